@@ -10,7 +10,7 @@ import { Failure, main, step } from "./say.mjs";
 import { setup } from "./setup.mjs";
 
 const RUNTIMES = { Node: ["node"], Bun: ["bun"], Deno: ["deno", "run", "--allow-all"] };
-/** What the quick start prints. */
+/** The output of the quick start. */
 const EXPECTED = /id: ["']drill["'].*name: ["']Drill["'],\s+count: 2/s;
 const WAIT_MS = 60_000;
 

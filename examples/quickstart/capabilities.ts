@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 
 /**
- * What Arctic needs of a host to carry traffic. Each probe runs in a temporary network namespace, so that it leaves the
+ * The capabilities that a host needs to carry traffic. Each probe runs in a temporary network namespace, so that it leaves the
  * host unchanged.
  */
 export type Capability = keyof typeof probes;

@@ -12,7 +12,7 @@ export type HostSpec = {
   name: string;
   /** Network namespace. If absent, the agent runs on loopback in the host's own network. */
   namespace?: string;
-  /** Where other hosts reach its API, as HOST:PORT. */
+  /** The API's address for other hosts, as HOST:PORT. */
   address: string;
 };
 

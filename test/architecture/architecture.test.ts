@@ -16,7 +16,7 @@ describe("imports", () => {
     for (const name of PACKAGES) expect(foldersInCycles(name)).toEqual([]);
   });
 
-  it("lead to folders that one can take in at a look", () => {
+  it("lead to folders of at most 15 files", () => {
     for (const name of PACKAGES) {
       const folders = Map.groupBy(filesUsing(name, /./), (path) => dirname(path));
       expect([...folders].filter(([, files]) => files.length > 15).map(([folder]) => folder)).toEqual([]);
@@ -58,7 +58,7 @@ describe("the folders of core", () => {
     "host",
   ];
 
-  it("are these, and beside them what others import", () => {
+  it("are these, plus the entry points", () => {
     const entries = readdirSync(join(ROOT, "packages/core/src"));
     expect(entries.sort()).toEqual([...order, "index.ts", "verify.ts", "host.ts", "channel.ts"].sort());
   });
@@ -88,7 +88,7 @@ describe("the folders of core", () => {
   });
 });
 
-describe("what only one place may do", () => {
+describe("restricted APIs", () => {
   it("sockets are opened by the transports, the API's server and client, Pegasus, the control socket and the tunnel", () => {
     const places =
       /^packages\/(agent\/src\/(transport\/|api\/http\/server\.ts|api\/client\/opening\.ts)|dataplane\/src\/(pegasus\/|control\/|tempest\/))/;
@@ -123,7 +123,7 @@ describe("what only one place may do", () => {
     expect(PACKAGES.flatMap((name) => filesUsing(name, starting))).toEqual(["packages/dataplane/src/linux/runner.ts"]);
   });
 
-  it("nobody draws randomness from Math where it must not be guessed", () => {
+  it("the agent and the command do not use Math.random", () => {
     expect(["agent", "cli"].flatMap((name) => filesUsing(name, /Math\.random/))).toEqual([]);
   });
 });

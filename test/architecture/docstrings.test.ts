@@ -28,7 +28,7 @@ function unexplained(entry: string): string[] {
   });
 }
 
-describe("what core exports", () => {
+describe("the exports of core", () => {
   it.each(ENTRIES)("is explained, all of %s", (entry) => {
     expect(unexplained(entry)).toEqual([]);
   });

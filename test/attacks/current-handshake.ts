@@ -9,7 +9,7 @@ import {
 } from "../../packages/core/src/trust/handshake.ts";
 import { bytesOf, crypto, identities, type Message, type Name, type Protocol, type Session, text } from "./protocol.ts";
 
-/** What the signature does not cover. The real handshake omits nothing. */
+/** The fields that the signature does not cover. The real handshake omits nothing. */
 export type Omission = "nothing" | "binding" | "binding and responder";
 
 /** Core's handshake in the three messages of docs/protocol.md, or a weakened one whose signature omits something. */

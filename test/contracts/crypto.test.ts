@@ -47,7 +47,7 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it("refuses a signature with one bit turned", () => {
+  it("refuses a signature with one bit flipped", () => {
     fc.assert(
       fc.property(bytes(32), message, fc.nat(511), (secretKey, text, bit) => {
         const signature = crypto.sign(secretKey, text);
@@ -58,7 +58,7 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it("answers false for keys that are no points, and never throws", () => {
+  it("answers false for keys that are not curve points, and never throws", () => {
     fc.assert(
       fc.property(bytes(32), message, bytes(64), (publicKey, text, signature) => {
         expect(crypto.verify(publicKey, text, signature)).toBe(false);
@@ -72,7 +72,7 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     expect(verdict).toBe(valid);
   });
 
-  it("gives other random bytes each time", () => {
+  it("gives different random bytes each time", () => {
     const [one, other] = [crypto.randomBytes(32), crypto.randomBytes(32)];
     expect([one.length, other.length]).toEqual([32, 32]);
     expect(one).not.toEqual(other);
@@ -80,7 +80,7 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
 });
 
 describe("cryptoFromNode", () => {
-  it("says that a key of another length is none", () => {
+  it("rejects a key of the wrong length", () => {
     const crypto = cryptoFromNode(nodeCrypto);
     expect(() => crypto.sign(new Uint8Array(31), Uint8Array.of())).toThrow(/32 bytes/);
     expect(crypto.verify(new Uint8Array(33), Uint8Array.of(), new Uint8Array(64))).toBe(false);

@@ -118,7 +118,7 @@ export class World {
     return this.license;
   }
 
-  /** What an operator needs to sign a decision now. */
+  /** The context that an operator needs to sign a decision now. */
   decider(operator: OperatorKey): Decider {
     return { crypto: this.#crypto, operator, customerId: this.authority.license.customer_id, now: this.now };
   }

@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 
-/** What an agent gets from another one behind a cut: a reset connection, or no answer. */
+/** The symptom of a partition: a reset connection, or no answer. */
 export type CutKind = "refused" | "silent";
 
 /** Returns the agents that hold the sockets with these local ports, by port. */

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 
-/** What the arguments ask for. */
+/** The parsed arguments. */
 export type Plan =
   | { readonly type: "soak"; readonly minutes: number; readonly agents: number; readonly seed: number }
   | { readonly type: "kills"; readonly kills: number; readonly seed: number }

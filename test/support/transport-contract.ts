@@ -13,7 +13,7 @@ export interface Station {
 
 type Opened = Extract<TransportEvent, { type: "opened" }>;
 
-/** What every transport does, whatever carries its links. */
+/** The tests that every transport must pass. */
 export function describeTransport(name: string, pair: () => Promise<readonly [Station, Station]>): void {
   describe(`the ${name}`, () => {
     let stations: readonly Station[] = [];

@@ -9,7 +9,7 @@ import { type AgentStatus, type Dependencies, type RunningAgent, startRunning } 
 /** All agents of a process share it. */
 const hostCrypto = cryptoFromNode(nodeCrypto);
 
-/** What an agent needs besides its configuration. The defaults are those of the host. */
+/** An agent's dependencies. The defaults are those of the host. */
 export interface AgentParts {
   readonly clock?: Clock;
   readonly crypto?: Dependencies["crypto"];

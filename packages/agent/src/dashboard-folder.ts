@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** Where the built dashboard is: beside the built agent, or in its own package if the sources run. */
+/** The folder of the built dashboard: next to the built agent, or in its own package if the sources run. */
 export function dashboardFolder(): string {
   const folders = ["./dashboard/", "../../dashboard/dist/"].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),

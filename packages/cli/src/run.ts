@@ -11,7 +11,7 @@ export async function run(argv: string[]): Promise<void> {
   await runOclif(argv, options);
 }
 
-/** What oclif knows of all commands. */
+/** oclif's metadata for all commands. */
 export function loadConfig(): Promise<Config> {
   return Config.load(options);
 }

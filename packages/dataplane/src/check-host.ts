@@ -16,7 +16,7 @@ export type HostCheckOptions = Pick<DataplaneOptions, "state" | "runner" | "sysc
 
 /** Something that stands in the way of services, or may soon, and what to do about it. */
 export interface HostFinding {
-  /** What it stops. `speed`: it only slows TCP down. `nothing`: for information only. */
+  /** The affected traffic. `speed`: it only slows TCP down. `nothing`: for information only. */
   readonly part: ServiceFault["part"] | "speed" | "nothing";
   /** Absent if it concerns all services. */
   readonly serviceId?: string;

@@ -27,7 +27,7 @@ import type { Wireguard } from "./tempest/wireguard.ts";
 
 /** The complete data plane of a host. It executes one operation at a time. */
 export interface Dataplane extends Omit<ControlHandler, "trace" | "inspect">, Pick<Pegasus, "probe"> {
-  /** What this host knows about exits. */
+  /** This host's view of the exits. */
   readonly exits: Pick<ExitMonitor, "reports" | "lostServiceIds">;
   /** With `remove`, deletes everything that the data plane created. Otherwise the refusing rules stay. */
   stop(remove: boolean): Promise<void>;

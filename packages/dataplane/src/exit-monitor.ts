@@ -2,7 +2,7 @@ import type { ExitReport, ExitReports } from "./contract/exit-report.ts";
 import type { KernelReport } from "./reconcile/reconciler.ts";
 
 /**
- * What this host knows about exits: those that its services lead to, as Pegasus sees them, and its own, as the kernel's
+ * Tracks the state of exits: those that its services lead to, as Pegasus sees them, and its own, as the kernel's
  * links show them.
  */
 export class ExitMonitor {

@@ -120,7 +120,7 @@ async function run(config: Config): Promise<void> {
   log.info({}, "dataplane_stopped");
 }
 
-/** What the control socket offers: the data plane, and questions about it. */
+/** The control socket's operations: those of the data plane, and diagnostics. */
 function handlerFrom(dataplane: Dataplane, inspector: Inspector): ControlHandler {
   return {
     get identity() {

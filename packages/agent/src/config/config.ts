@@ -20,7 +20,7 @@ export function configFromFile(path: string, environment: Environment = process.
   return configFrom(environment, readSettingsFile(path, new Set(SETTINGS.map(fileKeyOf))));
 }
 
-/** What a service manager says about itself in the environment (sd_notify(3), sd_watchdog_enabled(3)). */
+/** The service manager's environment variables (sd_notify(3), sd_watchdog_enabled(3)). */
 export interface NotifySettings {
   /** A path, or `@` and an abstract name. */
   readonly socket: string;

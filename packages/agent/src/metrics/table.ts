@@ -20,7 +20,7 @@ interface Metric {
     /** How long that has to last. */
     readonly lasting: string;
     readonly severity: "critical" | "warning";
-    /** What it means and what to do, with Prometheus' templates. */
+    /** The alert's meaning and remedy, with Prometheus' templates. */
     readonly text: string;
   };
 }

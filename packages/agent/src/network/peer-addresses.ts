@@ -2,7 +2,7 @@ import type { LinkId, Notice, PeerId } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
 import type { HostPort } from "../transport/address.ts";
 
-/** Where this host's socket found the other end of a link. */
+/** The remote address of a link's socket. */
 export interface LinkEnd extends HostPort {
   /** `out`: this host dialled, so the peer answers there. `in`: the port belongs to one connection only. */
   readonly direction: "in" | "out";

@@ -21,7 +21,7 @@ export interface PlanSource {
   readonly services: readonly LiveRecord[];
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
-  /** What this peer knows about another one besides its record. `undefined` for a stranger. */
+  /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
   readonly peerView: (peer: PeerId) => Pick<PeerView, "standing" | "provenAddresses"> | undefined;
   readonly members: readonly Pick<PeerView, "peerId" | "provenAddresses">[];
   readonly linkEndOf: (peer: PeerId) => LinkEnd | undefined;

@@ -4,7 +4,7 @@ import { canonicalJson, type JsonObject, type PeerBody } from "@arctic/core";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import { hostPortText, isLoopback, parseHostPort } from "../transport/address.ts";
 
-/** What a host knows about itself that belongs in the peer's signed record. */
+/** The local metadata that belongs in the peer's signed record. */
 export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;

@@ -2,7 +2,7 @@ import type { Change as NodeChange, Store as NodeStore, StoredState } from "@arc
 import * as z from "zod";
 import { address, clusterId, customerId, licenseRoot, peerId, publicKey } from "../api/schema/fields.ts";
 
-/** What the bootstrap fixed, and this peer's local settings that are not in its signed record. */
+/** The values set at bootstrap, and this peer's local settings that are not in its signed record. */
 export const localMetadataSchema = z.object({
   peer_id: peerId,
   public_key: publicKey,

@@ -15,7 +15,7 @@ export interface AgentProcess {
   /** Its log lines of one event. */
   lines(event: string): Readonly<Record<string, unknown>>[];
   client(auth?: ClientOptions["auth"]): Client;
-  /** Sends the signal and resolves with the exit code; `null` where a signal ended it. */
+  /** Sends the signal and resolves with the exit code, or `null` if a signal ended it. */
   end(signal: "SIGKILL" | "SIGTERM"): Promise<number | null>;
 }
 
@@ -24,7 +24,7 @@ export interface ProcessOptions {
   readonly args?: readonly string[];
   /** Runs as this user and group. */
   readonly user?: number;
-  /** A command that runs another one in its own place, as `nsenter` does. */
+  /** A wrapper that executes another command, as `nsenter` does. */
   readonly within?: readonly string[];
   /** Called with each chunk of its log. */
   readonly onLog?: (text: string) => void;
@@ -43,7 +43,7 @@ export function loopbackEnvironment(stateDir: string, rootsPath: string, port = 
   };
 }
 
-/** Starts the process and waits until it listens. Throws an Error with its log where it ends instead. */
+/** Starts the process and waits until it listens. Throws an Error with its log if it ends instead. */
 export function startAgentProcess(options: ProcessOptions): Promise<AgentProcess> {
   return launchAgentProcess(options).listening();
 }

@@ -84,7 +84,7 @@ export async function bootstrapped(test: TestAgent, license: License, name: stri
   }
 }
 
-/** A client of the shared credential that `made` shows, at another agent than the one that showed it, too. */
+/** A client for any agent, with the shared credential in `made`. */
 export function clientOf(test: TestAgent, made: Pick<Bootstrapped, "client_id" | "client_secret">): Client {
   return createClient({
     endpoints: [`https://${test.address()}`],

@@ -20,13 +20,13 @@ export interface BareDriverParts
   readonly identity: Identity;
   readonly roots: readonly LicenseRoot[];
   readonly license: License;
-  /** Its cluster, and the decisions by which it and others belong; one of its own where left out. */
+  /** Its cluster and the admissions of its members. Default: a new cluster. */
   readonly cluster?: { readonly clusterId: ClusterId; readonly records: readonly SignedRecord[] };
-  /** For so long any cluster may take the peer in, from the start on. */
+  /** The time after the start during which any cluster may add the peer. */
   readonly openMs?: number;
 }
 
-/** A driver and its node with no agent about them. It is not started. */
+/** A driver and its node with no agent around them. It is not started. */
 export function bareDriver({
   identity,
   roots,

@@ -31,7 +31,7 @@ export interface BareMemberParts {
   readonly identity: Identity;
   readonly license: License;
   readonly authority: Pick<Authority, "roots">;
-  /** By which records it and others belong to which cluster. */
+  /** The cluster and the records that admit its members. */
   readonly cluster: { readonly clusterId: ClusterId; readonly records: readonly SignedRecord[] };
 }
 
@@ -41,14 +41,14 @@ export interface RelayReply {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-/** A peer without an agent, over real TLS. It says on its links whatever a test says. */
+/** A peer without an agent, over real TLS. It sends the messages that a test gives it. */
 export interface BareMember {
   readonly driver: Driver<Snapshot>;
-  /** Opens a link to the agent at the address, and answers what says a message on it. */
+  /** Opens a link to the agent at the address, and returns a function that sends messages on it. */
   linkTo(address: string, peer: PeerId): Promise<(message: object) => void>;
-  /** What the peer's heartbeats on its link name its present run. */
+  /** The boot id in the peer's heartbeats. */
   bootOf(peer: PeerId): string | undefined;
-  /** Sends an operator's request on to a linked peer, as this member pleases. */
+  /** Relays an operator's request to a linked peer, without checks. */
   relay(peer: PeerId, request: Partial<RelayedRequest>): Promise<RelayReply>;
   stop(): void;
 }
@@ -112,8 +112,8 @@ export function startBareMember({ identity, license, authority, cluster }: BareM
 export type Thief = Awaited<ReturnType<typeof stealMember>>;
 
 /**
- * Has a thief push records, and its own one behind them: once the witness, another member than the one that is told, has
- * that one, all of them were judged.
+ * Makes a thief push records, followed by a record of its own. When that one reaches the witness, a third member,
+ * the receiver has validated all of them.
  */
 export async function push(
   { identity, driver }: Thief,

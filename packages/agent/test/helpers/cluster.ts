@@ -16,14 +16,14 @@ export interface TestCluster {
   readonly authority: Authority;
   readonly license: License;
   readonly members: readonly TestMember[];
-  /** The member at the place; throws where there is none. */
+  /** The member at the index. Throws if there is none. */
   at(index: number): TestMember;
   /** Waits until all members have converged. */
   settle(): Promise<void>;
   remove(): Promise<void>;
 }
 
-/** `partsOf` gives each agent what it takes from outside. */
+/** `partsOf` returns each agent's dependencies. */
 export async function startCluster(
   size: number,
   partsOf: (index: number) => AgentParts = () => ({}),

@@ -8,7 +8,7 @@ export interface LoneAgent {
   readonly agent: TestAgent;
 }
 
-/** One for all tests of the suite: its parts are there from `beforeAll` on, and gone after the last test. */
+/** Shared by all tests of the suite, from `beforeAll` until the last test ends. */
 export function loneAgent(): LoneAgent {
   const authority = createAuthority();
   let agent: TestAgent | undefined;

@@ -30,7 +30,7 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
   return { peer, node, founder, customerId: license.customer_id };
 }
 
-/** Has the node take up what the founder decides. Throws an Error where it refuses. */
+/** Applies the founder's decision. Throws an Error if the node refuses it. */
 export function decideOn(
   { node, founder, customerId }: ReturnType<typeof loneNode>,
   sign: (by: Decider) => SignedRecord,

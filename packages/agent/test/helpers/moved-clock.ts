@@ -2,9 +2,9 @@ import type { Clock } from "../../src/host/clock.ts";
 
 /** A clock that stands still until a test moves it. */
 export interface MovedClock extends Clock {
-  /** So much time passes; what is due on the way is called back at its time. */
+  /** Advances the clock and fires each timer when it is due. */
   pass(ms: number): void;
-  /** Somebody sets the wall clock. No time passes. */
+  /** Sets the wall clock. No time passes. */
   set(byMs: number): void;
   /** How many timers wait. */
   readonly waiting: number;

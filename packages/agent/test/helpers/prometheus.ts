@@ -8,7 +8,7 @@ export interface Sample {
 export interface Metrics {
   readonly samples: readonly Sample[];
   readonly typeByName: ReadonlyMap<string, string>;
-  /** The value under the name whose labels include the given ones; `undefined` where there is none, or more than one. */
+  /** The value under the name whose labels include the given ones; `undefined` if there is none, or more than one. */
   value(name: string, labels?: Readonly<Record<string, string>>): number | undefined;
 }
 
@@ -18,8 +18,8 @@ const SAMPLE = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? (\S+)$/;
 const LABEL = /([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\\n]|\\["\\n])*)"(?:,|$)/y;
 
 /**
- * Reads the text format of Prometheus, version 0.0.4. Throws an Error with the line where it is not valid: each metric is
- * told once, by HELP, TYPE and its samples together, and no series comes twice.
+ * Reads the text format of Prometheus, version 0.0.4. Throws an Error with the line if it is not valid: each metric is
+ * declared once, by HELP, TYPE and its samples together, and no series comes twice.
  */
 export function parseMetrics(text: string): Metrics {
   if (!text.endsWith("\n")) throw new Error("the last line has no newline");

@@ -2,20 +2,20 @@ import { randomBytes } from "node:crypto";
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
-/** A connection on which a test says whatever it likes. */
+/** A connection on which a test sends arbitrary bytes. */
 export interface RawSocket {
   readonly socket: Socket;
-  /** What came so far. */
+  /** The data received so far. */
   received(): string;
   isClosed(): boolean;
-  /** Resolves with what came once either side has closed, or with `undefined` if neither does. */
+  /** Resolves with the received data once either side has closed, or with `undefined` if neither does. */
   closed(): Promise<string | undefined>;
 }
 
 /** Longer than any timeout of the server, even on a host that is busy with other work. */
 const CLOSED_LIMIT_MS = 60_000;
 
-/** Where to, and from which loopback address. */
+/** The destination, and the loopback address to connect from. */
 export interface Target {
   readonly port: number;
   readonly from?: string;
@@ -70,7 +70,7 @@ const UPGRADE = [
   "Sec-WebSocket-Protocol: arctic.gossip.v1",
 ];
 
-/** The request that asks for a link, with headers beside or instead of the usual ones. */
+/** A WebSocket upgrade request, with added or replaced headers. */
 export function upgradeRequest(path = "/v1/gossip", headers: readonly string[] = UPGRADE): string {
   const key = `Sec-WebSocket-Key: ${randomBytes(16).toString("base64")}`;
   return [`GET ${path} HTTP/1.1`, "Host: 127.0.0.1", ...headers, key, "", ""].join("\r\n");

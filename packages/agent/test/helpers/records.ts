@@ -55,7 +55,7 @@ export function recordOf(
   return issueRecord(crypto, owner, { kind, id, version, customerId: customer }, { body });
 }
 
-/** What a store knows of its peer from the bootstrap. */
+/** The values that the bootstrap stores. */
 export function metadataOf(identity: Identity): LocalMetadata {
   return {
     peer_id: identity.peerId,

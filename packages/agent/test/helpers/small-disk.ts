@@ -8,9 +8,9 @@ import { until } from "./agents.ts";
 export interface SmallDisk {
   /** The directory, as processes inside see it. */
   readonly path: string;
-  /** What makes a command run inside. */
+  /** The prefix that runs a command in the namespace. */
   readonly within: readonly string[];
-  /** Takes all that is free, but for so many bytes. */
+  /** Fills the disk, except for this many bytes. */
   fill(freeBytes?: number): void;
   empty(): void;
   remove(): void;

@@ -6,7 +6,7 @@ import { type JWTHeaderParameters, SignJWT } from "jose";
 import type { Bootstrapped } from "../../src/api/client/index.ts";
 import { crypto, newOperator } from "./records.ts";
 
-/** What a test says of a token, beside what a right one says. `undefined` leaves a claim out. */
+/** Overrides for a valid token. `undefined` omits a claim. */
 export interface TokenChange {
   readonly header?: Partial<JWTHeaderParameters>;
   readonly claims?: Readonly<Record<string, unknown>>;
@@ -20,7 +20,7 @@ export function operatorOf({ client_id, client_secret }: ClientSecret): Operator
   return operatorKeyFrom(crypto, client_secret, { clientId: client_id });
 }
 
-/** Signs tokens that open for an hour with a client's own key, and with whatever else a test wants. */
+/** Signs tokens that are valid for an hour with a client's own key, and with whatever else a test wants. */
 export function createTokenForge(made: ClientSecret): Forge {
   const { clientId, keyId, publicKey, secretKey } = operatorOf(made);
   const ownKey = jwkOf(publicKey, secretKey);
@@ -43,7 +43,7 @@ function jwkOf(publicKey: Uint8Array, secretKey: Uint8Array) {
   return { kty: "OKP", crv: "Ed25519", x: base64urlFromBytes(publicKey), d: base64urlFromBytes(secretKey) };
 }
 
-/** What a thief reads from a host's disk. */
+/** The secrets that a thief reads from a host's disk. */
 export function stolenPeerKey(stateDir: string, peerId: PeerId) {
   const secretKey = new Uint8Array(Buffer.from(readFileSync(join(stateDir, "peer.key"), "utf8").trim(), "base64url"));
   const publicKey = crypto.publicKeyOf(secretKey);
@@ -56,7 +56,7 @@ export interface Defect {
   readonly token: () => Promise<string>;
 }
 
-/** Every way in which a token may be wrong. `revoked` is a client that was one, `thief` the key of a member. */
+/** Every way in which a token may be wrong. `revoked` is a revoked client, `thief` the key of a member. */
 export function tokenDefects(
   made: Bootstrapped,
   revoked: ClientSecret,

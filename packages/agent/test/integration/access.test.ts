@@ -79,7 +79,7 @@ describe("each route of the API", () => {
       outgoing.on("error", reject);
       outgoing.end(body);
     });
-  /** Ids of the right form that name nothing, so that nothing happens where a call is let through. */
+  /** Ids of the right form that name nothing, so that nothing happens if a call is let through. */
   const pathOf = ({ path }: Operation) =>
     path
       .replace("{peer_id}", made.peer_id)
@@ -190,7 +190,7 @@ describe("each route of the API", () => {
 
   it("refuses an unknown field and names it", async () => {
     const token = await forge();
-    // What a license says is open to fields of later versions, and here it lacks all the others.
+    // A license allows unknown fields, but this one lacks all required fields.
     for (const [name, operation] of withBody.filter(([name]) => name !== "putLicense")) {
       const { status, error } = await send(operation, { token, body: '{"surprise":1}' });
       expect([name, status]).toEqual([name, 400]);

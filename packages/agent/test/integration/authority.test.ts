@@ -29,7 +29,7 @@ async function agentOf(authority: Authority): Promise<TestAgent> {
   return agent;
 }
 
-/** Waits as long as a heartbeat and a round of gossip take, so that what does not count could have come everywhere. */
+/** Waits for a heartbeat and a round of gossip, so that an invalid record would have reached all peers. */
 const gossiped = () => new Promise((resolve) => setTimeout(resolve, 2_500));
 
 describe("an outsider without a license", () => {
@@ -209,7 +209,7 @@ describe("an operator who may add peers", () => {
     await expect(client.createCredential()).rejects.toMatchObject(forbidden);
     await expect(client.rotateClusterCredentials()).rejects.toMatchObject(forbidden);
     await expect(client.deleteCredential(a.made.client_id)).rejects.toMatchObject(forbidden);
-    // What its bootstrap's client could do ended with the cluster that it founded.
+    // The bootstrap client lost its rights when the peer left its first cluster.
     const former = clientOf(laptop, made);
     cleanups.push(() => former.close());
     await expect(former.allPeers()).rejects.toMatchObject({ status: 401 });
@@ -262,7 +262,7 @@ describe("a cluster whose first host is gone", () => {
   });
 });
 
-/** A server in a peer's place. Whatever is sent to it as the first message of a link is noted, and it hangs up. */
+/** A server that impersonates a peer. It records the first message of each link and disconnects. */
 async function listenOn(port: number, heard: Record<string, unknown>[]): Promise<Server> {
   const tls = createTlsIdentity(crypto.randomBytes(16));
   const server = createServer({ key: tls.key, cert: tls.certificate, minVersion: "TLSv1.3" });

@@ -52,7 +52,7 @@ describe.each([
     (await clients[at]?.getReady())?.checks.find(({ name }) => name === "clock") ?? { status: "?", reason: "" };
 
   it("is reported by the host and by the others, and the links stay", async () => {
-    // The first word may come from a round trip that the jump cut in two.
+    // The first estimate may come from a round trip during which the clock jumped.
     await until("the host itself says so", async () =>
       /this host's clock differs from most neighbours .*60 min.*set it/.test((await clockCheck(2)).reason ?? ""),
     );
@@ -70,7 +70,7 @@ describe.each([
     const [, , skewed] = agents;
     const own = made[2]?.peer_id;
     if (skewed === undefined || own === undefined) throw new Error("there are three agents");
-    // HTTP's Date is by the clock that all agents of this process have, so no signed request can follow this one's.
+    // HTTP's Date header uses the process's clock, so a signed request cannot adjust to this agent's clock.
     const token = readFileSync(join(skewed.config.stateDir, "recovery.token"), "utf8").trim();
     const owner = createClient({
       endpoints: [`https://${skewed.address()}`],

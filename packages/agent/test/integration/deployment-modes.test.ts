@@ -196,7 +196,7 @@ describe("a peer that is internal", () => {
   });
 });
 
-/** What comes first over a plain connection that sends the text and no more. */
+/** Sends the text over a plain connection and returns the first reply. */
 function firstAnswer(agent: TestAgent, text: string): Promise<string> {
   const [host = "", port = ""] = agent.address().split(":");
   return new Promise((resolve, reject) => {

@@ -22,7 +22,7 @@ import {
 /** RFC 8446 section 5.1. */
 const TLS_ALERT = 0x15;
 
-/** Who means ill comes from here; the agent tells callers apart by their addresses. */
+/** The attacker's address. The agent distinguishes callers by address. */
 const ATTACKER = "127.0.0.66";
 
 describe("an agent's port under attack", () => {
@@ -134,7 +134,7 @@ describe("an agent's port under attack", () => {
     garbage.socket.write(Buffer.concat([Buffer.from([0x16, 3, 1, 0, 100]), Buffer.alloc(100, 0xff)]));
     const halfway = await keep(openPlain(target()));
     halfway.socket.write(Buffer.from([0x16, 3, 1, 2, 0, 1]));
-    // An alert or nothing, and never a word of HTTP.
+    // A TLS alert or nothing, but no HTTP.
     for (const raw of [garbage, halfway]) {
       const text = await raw.closed();
       expect(text).not.toBeUndefined();

@@ -5,7 +5,7 @@ import { createTlsIdentity } from "../../src/transport/tls.ts";
 import { createWebSocketTransport, type WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { openLink, openPlain, type RawSocket } from "../helpers/raw-socket.ts";
 
-/** More than the port has places. */
+/** More than the port's connection limit. */
 const STRANGERS = 320;
 
 let server: ApiServer;
@@ -49,7 +49,7 @@ async function open(from: string): Promise<RawSocket> {
   return raw;
 }
 
-/** Strangers take every place. Each sends a request, so that the server does not time out their connections. */
+/** Strangers take every slot. Each sends a request, so that the server does not time out their connections. */
 async function fillPort(addressOf: (index: number) => string, meanwhile?: () => Promise<unknown>): Promise<void> {
   for (let index = 0; index < STRANGERS; index += 1) {
     await isServed(await open(addressOf(index)));

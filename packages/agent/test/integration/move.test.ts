@@ -48,7 +48,7 @@ describe("a member whose owner opens it to another cluster", () => {
     await until("the others agree", async () => (await b.client.getStatus()).converged);
     expect((await b.client.allServices()).map(({ name }) => name).sort()).toEqual(["between", "stays"]);
     expect((await owner.getStatus()).standing).toBe("member");
-    // Nor does it bring anything of the one along into the other.
+    // It also carries no records from the old cluster into the new one.
     for (const client of [owner, otherClient]) expect(await client.allServices()).toEqual([]);
     expect((await otherClient.allPeers()).map(({ id }) => id).sort()).toEqual(
       [otherMade.peer_id, moving.made.peer_id].sort(),

@@ -121,7 +121,7 @@ describe("the arctic-agent process", () => {
     const file = join(stateDir, "agent.yaml");
     const write = (text: string) => writeFileSync(file, text, { mode: 0o644 });
     write("api_port: 0\nlog_level: warn\nadvertise: [127.0.0.1:9]\n");
-    // The line that tells where it listens is wanted here, whatever the file says.
+    // The test needs the log line with the listening address, whatever the file sets.
     const agent = await start({ environment: { ...rest, LOG_LEVEL: "info" }, args: ["--config", file] });
     const made = await agent.client().bootstrap({ license: authority.issue(), name: "one" });
     const auth = { type: "credentials" as const, clientId: made.client_id, clientSecret: made.client_secret };

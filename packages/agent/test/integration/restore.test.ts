@@ -100,7 +100,7 @@ describe("a backup and its restore", () => {
     });
     const restored = await start("restored", a.port);
     const again = restored.client(auth);
-    // The first write waits by itself until the peer has heard what others hold of its records.
+    // The first write waits for the initial sync.
     const written = await again.createService({
       name: "written",
       target_peer_id: madeB.peer_id,
@@ -144,7 +144,7 @@ describe("a backup and its restore", () => {
     await writing;
     expect(await command("restore", join(directory, "two"), "copy")).toMatchObject({ code: 0 });
     await agent.end("SIGKILL");
-    // What the kill left in the log of the database is in a backup, too.
+    // A backup includes the write-ahead log that the kill left behind.
     expect(await command("backup", join(directory, "of the dead"), "a")).toMatchObject({ code: 0 });
     expect(await command("restore", join(directory, "of the dead"), "revived")).toMatchObject({ code: 0 });
     const revived = await start("revived");

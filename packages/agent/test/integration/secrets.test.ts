@@ -16,7 +16,7 @@ describe("secrets", () => {
   let token = "";
   const frames: string[] = [];
   const errorReplies: string[] = [];
-  /** Each by what it is; wherever one turns up later, the name says what leaked. */
+  /** The secrets by name, so that a failure says which one leaked. */
   const planted = new Map<string, string>();
 
   beforeAll(async () => {
@@ -113,7 +113,7 @@ describe("secrets", () => {
     await ask("POST", "/v1/services", json, `{"name":"x","target_peer_id":"${mistake("a secret for a target")}"}`);
   }
 
-  /** What is right and common, the recovery token and a relayed write with it. */
+  /** Ordinary valid requests, including the recovery token and a relayed write. */
   async function use(otherMade: Bootstrapped): Promise<void> {
     await ask("GET", "/v1/peers", { "x-arctic-recovery": planted.get("the recovery token of one") ?? "" });
     await client.updatePeer(otherMade.peer_id, { description: "by a relayed write" });

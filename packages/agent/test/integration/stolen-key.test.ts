@@ -52,7 +52,7 @@ describe("a member's key that was stolen", () => {
 
   const servicesAt = async (client: Client) =>
     (await client.allServices()).filter(({ name }) => name.startsWith("from "));
-  /** Links end by what the thief does: it comes back each time. */
+  /** The thief's attacks close its links, so it reconnects each time. */
   const linkAll = async () => {
     for (const member of honest) sayTo.set(member, await thief.linkTo(member.agent.address(), member.made.peer_id));
   };
@@ -81,7 +81,7 @@ describe("a member's key that was stolen", () => {
     ];
   };
 
-  /** What it may write as a member, and should not: services without end, a claim to be the entry, two contents at once. */
+  /** Abuses a member's rights: writes too many services, claims the entry role, and equivocates. */
   const abusedRights = async () => {
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const service = (name: string) => ({
@@ -142,7 +142,7 @@ describe("a member's key that was stolen", () => {
   it("does no lasting harm after the peer is deleted on one host", async () => {
     const { made: founder } = cluster.at(0);
     await attack();
-    // All of it was heard, or the rest would say nothing.
+    // The following checks mean something only if all attacks arrived.
     for (const { agent, client } of honest) {
       const { checks } = await client.getReady();
       expect(checks).toContainEqual(expect.objectContaining({ name: "identity", status: "warning" }));
@@ -189,7 +189,7 @@ describe("a member's key that was stolen", () => {
     const service = { name: "by the thief", source_peer_id: a.made.peer_id, target_peer_id: b.made.peer_id };
     say({ type: "call", call: "a-call-of-the-thief", body: JSON.stringify(signedRequest("/v1/services", service)) });
 
-    // What was only in memory is gone, and what was stored counts.
+    // Only the stored state survives.
     for (const { agent } of honest) await agent.restart();
     for (const member of honest) {
       const [admin, second, narrow] = operators.map((operator) => clientOf(member.agent, operator));

@@ -273,7 +273,7 @@ describeWhere(missing, "two agents with their data planes", () => {
   }
 });
 
-/** Connects, and waits for what becomes of it: a relay accepts before it knows. */
+/** Connects and waits for the outcome, because the proxy may accept before it reaches the server. */
 const DIAL = `
   const socket = require("net").connect(80, process.argv[1]);
   socket.on("error", () => {}).on("close", () => process.exit(0)).resume();

@@ -68,7 +68,7 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
       bandwidth_limit_mbps: 0,
     });
   const namesAt = async (at: Client) => (await at.listServices()).services.map(({ name }) => name).sort();
-  /** Writes until the disk takes no more; the names that were acknowledged. */
+  /** Writes until the disk is full. Returns the acknowledged names. */
   const writeUntilRefused = async (prefix: string) => {
     const acknowledged: string[] = [];
     for (let count = 0; count < 90; count += 1) {

@@ -13,7 +13,7 @@ describe("docs/api.md", () => {
     const lines = text.split("\n").map((line) => (line.startsWith("|") ? line.replace(/ +/g, " ") : line));
     const from = lines.indexOf(HEAD) + 2;
     const listed = lines.slice(from, lines.indexOf("", from));
-    // After a change that is meant: WRITE_OPENAPI=1 vitest run --project unit api-document
+    // After an intended change: WRITE_OPENAPI=1 vitest run --project unit api-document
     if (process.env.WRITE_OPENAPI === "1")
       writeFileSync(PATH, [...lines.slice(0, from), ...rows, ...lines.slice(from + listed.length)].join("\n"));
     else expect(listed).toEqual(rows);

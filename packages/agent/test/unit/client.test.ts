@@ -12,7 +12,7 @@ describe("the typed client", () => {
     expect(methods).toContain("events");
   });
 
-  it("refuses what is no agent's address, and plain HTTP to another host", () => {
+  it("refuses an invalid agent address, and plain HTTP to another host", () => {
     const create = (endpoint: string) => () => createClient({ endpoints: [endpoint] });
     for (const bad of ["ftp://host:1", "https://user:word@host:1", "https://host:1/v1", "https://"])
       expect(create(bad)).toThrow(TypeError);
@@ -25,7 +25,7 @@ describe("the typed client", () => {
     expect(() => createClient({ endpoints: ["https://127.0.0.1:1"], auth })).toThrow(/"cli_x" is not a client id/);
   });
 
-  it("sends no secret over TLS to a server that it has nothing to know by", async () => {
+  it("sends no secret to a TLS server that it cannot authenticate", async () => {
     const blind = createClient({
       endpoints: ["https://127.0.0.1:1"],
       auth: { type: "credentials", clientId: "cli_01KB0000000000000000000000", clientSecret: "s" },

@@ -88,12 +88,12 @@ describe("the configuration", () => {
     });
   });
 
-  it("leaves alone what belongs to others", () => {
+  it("ignores the variables of other programs", () => {
     const foreign = { ARCTIC_DATAPLANE_STATE_DIR: "/x", API_KEY: "x", ARCTIC_CONFIG: "x", PATH: "x", LOG_DIR: "x" };
     expect(configFromEnvironment(foreign)).toMatchObject({ ok: true });
   });
 
-  it("knows which changes count only from the next start on", () => {
+  it("knows which changes need a restart", () => {
     const read = (environment: Record<string, string>) => {
       const result = configFromEnvironment(environment);
       if (!result.ok) throw new Error(result.problems.join());
@@ -137,7 +137,7 @@ describe("the configuration file", () => {
     ["api_port: [1\n", "2: not valid YAML (bad indent)"],
     ["- api_port\n", '1: expected lines of the form "key: value"'],
     ["__proto__: 1\n", "1: __proto__ is not a setting: see arctic-agent --help"],
-  ])("refuses %j by its place", (text, problem) => {
+  ])("refuses %j and names its position", (text, problem) => {
     expect(read(text)).toEqual({ ok: false, problems: [`${path}:${problem}`] });
   });
 
@@ -145,7 +145,7 @@ describe("the configuration file", () => {
     expect(read("api_port: x\n", { API_PORT: "1" })).toMatchObject({ ok: false });
   });
 
-  it("is refused where others may write it, or where it cannot be read", () => {
+  it("is refused if others may write it, or if it cannot be read", () => {
     read("");
     chmodSync(path, 0o666);
     expect(configFromFile(path, {})).toEqual({

@@ -8,8 +8,8 @@ const placeToEnd = (open: readonly Connection[]) => {
   return ending === undefined ? undefined : open.indexOf(ending);
 };
 
-describe("the connection that ends in a full port", () => {
-  it("is none while there are places", () => {
+describe("the connection evicted at the connection limit", () => {
+  it("is none while slots are free", () => {
     expect(placeToEnd(connections(300, () => "192.0.2.1"))).toBeUndefined();
   });
 
@@ -20,24 +20,24 @@ describe("the connection that ends in a full port", () => {
     expect(placeToEnd([...quiet, ...busy, ...rest])).toBe(100);
   });
 
-  it("is the oldest of all where each source has one", () => {
+  it("is the oldest of all if each source has one", () => {
     expect(placeToEnd(connections(301, (index) => `source ${index}`))).toBe(0);
   });
 
-  it("is no proven one, however many its source has", () => {
+  it("is not a proven one, however many its source has", () => {
     const links = connections(200, () => "192.0.2.1", true);
     const strangers = connections(101, (index) => `source ${index}`);
     expect(placeToEnd([...links, ...strangers])).toBe(200);
   });
 
-  it("is a proven one where those hold more than their places, so that newcomers have some", () => {
+  it("is a proven one if those exceed their slots, so that newcomers can connect", () => {
     const tokenHolder = connections(300, () => "192.0.2.1", true);
     const newcomer = connections(1, () => "192.0.2.2");
     expect(placeToEnd([...tokenHolder, ...newcomer])).toBe(200);
   });
 });
 
-it("takes an IPv6 network of 64 bits for one source, and each IPv4 address for another", () => {
+it("counts an IPv6 /64 network or an IPv4 address as one source", () => {
   expect(sourceOf("2001:db8::1")).toBe(sourceOf("2001:db8::ffff:1:2:3"));
   expect(sourceOf("2001:db8::1")).not.toBe(sourceOf("2001:db8:0:1::1"));
   expect(sourceOf("192.0.2.1")).not.toBe(sourceOf("192.0.2.2"));

@@ -28,14 +28,14 @@ function closureOf(...names: readonly string[]): string[] {
   return [...found];
 }
 
-it("what a host runs is few packages of others, each by a hash in the lock file", () => {
+it("a host runs few third-party packages, each pinned by a hash in the lock file", () => {
   const installed = closureOf("core", "agent", "dataplane");
   expect(installed.length).toBeGreaterThan(5);
   expect(installed.length).toBeLessThan(40);
   expect(installed.filter((place) => !/^sha512-/.test(packages[place]?.integrity ?? ""))).toEqual([]);
 });
 
-it("what is installed for any reason is known by a hash", () => {
+it("every installed package is pinned by a hash", () => {
   const foreign = Object.entries(packages).filter(
     ([place, { link }]) => place.includes("node_modules/") && link !== true,
   );

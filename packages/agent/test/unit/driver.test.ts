@@ -71,7 +71,7 @@ describe("the driver", () => {
     driver.stop();
   });
 
-  it("changes nothing where the disk refuses, and refuses writes until it takes them again", () => {
+  it("changes nothing if the disk fails, and refuses writes until it recovers", () => {
     const { driver, write, nameIn, fail, clock } = makeDriver();
     driver.start();
     write("one");

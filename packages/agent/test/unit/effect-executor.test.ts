@@ -11,7 +11,7 @@ import { newClusterId, newIdentity, recordOf } from "../helpers/records.ts";
 
 const [self, other] = [newIdentity(), newIdentity()];
 
-/** A executor whose disk works when it is told to. What happens is told in its order. */
+/** An executor whose disk syncs on demand. It records events in order. */
 function executorOnSlowDisk() {
   const told: string[] = [];
   const clock = createMovedClock();
@@ -106,7 +106,7 @@ it("waits once more for what was written while the disk worked", async () => {
   expect(await diskEnds()).toEqual(["sent two"]);
 });
 
-it("has an operator's change on disk at once, and all that was said before it goes first", async () => {
+it("syncs an operator's change at once, and sends earlier messages first", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
   executor.executeInTurn([persist(self), send("one")]);
   executor.executeNow([persist(self), send("two"), moved]);
@@ -125,7 +125,7 @@ it("sends nothing that could not be stored, and reports the error to the caller"
   expect(happened()).toEqual(["sent anew"]);
 });
 
-it("waits for the disk itself where too much waits for it", () => {
+it("syncs in the foreground if too many effects wait for the disk", () => {
   const { executor, happened } = executorOnSlowDisk();
   executor.executeInTurn([persist(self)]);
   executor.executeInTurn(Array.from({ length: 10_000 }, (_, index) => send(String(index))));
@@ -134,7 +134,7 @@ it("waits for the disk itself where too much waits for it", () => {
   expect(happened().slice(0, 2)).toEqual(["committed", "sent 0"]);
 });
 
-it("keeps what is for the book of peers alone until the next write, and the newer entry of a peer", () => {
+it("defers peer book entries until the next write, and keeps a peer's newest entry", () => {
   const { executor, happened, clock, flushes } = executorOnSlowDisk();
   executor.executeInTurn([bookAlone(self, "a:old"), bookAlone(other, "b:old"), send("at once")]);
   executor.executeInTurn([bookAlone(self, "a:new")]);
@@ -150,7 +150,7 @@ it("keeps what is for the book of peers alone until the next write, and the newe
   expect(happened()).toEqual(["written"]);
 });
 
-it("writes the book alone a second after the first entry that waits", async () => {
+it("writes the peer book a second after the first deferred entry", async () => {
   const { executor, happened, diskEnds, clock, flushes } = executorOnSlowDisk();
   executor.executeInTurn([bookAlone(self, "a:1")]);
   clock.pass(600);
@@ -176,7 +176,7 @@ it("writes the book alone a second after the first entry that waits", async () =
   expect(happened()).toEqual(["written with a:3"]);
 });
 
-it("writes at once what holds more than entries of the book", () => {
+it("writes a change at once if it has more than peer book entries", () => {
   const { executor, happened } = executorOnSlowDisk();
   const authority = createAuthority();
   const license = authority.issue();
@@ -187,7 +187,7 @@ it("writes at once what holds more than entries of the book", () => {
   }
 });
 
-it("writes what waits for the book when it stops, once", () => {
+it("writes deferred peer book entries once when it stops", () => {
   const idle = executorOnSlowDisk();
   idle.executor.stop();
   expect(idle.happened()).toEqual([]);
@@ -199,7 +199,7 @@ it("writes what waits for the book when it stops, once", () => {
   expect(happened()).toEqual([]);
 });
 
-it("forgets what waits for the book where all is forgotten", () => {
+it("drops deferred peer book entries when the store is cleared", () => {
   const { executor, happened, clock } = executorOnSlowDisk();
   executor.executeInTurn([bookAlone(self, "a:1")]);
   executor.clear();
@@ -209,7 +209,7 @@ it("forgets what waits for the book where all is forgotten", () => {
   expect(happened()).toEqual(["written"]);
 });
 
-it("tells that the disk did not take the book, but not while it stops", () => {
+it("reports a failed write of the peer book, except while it stops", () => {
   const { executor, happened, clock, fail } = executorOnSlowDisk();
   executor.executeInTurn([bookAlone(self, "a:1")]);
   fail(new StoreError("full", "there is no space on the disk"));

@@ -10,7 +10,7 @@ const claim = (name: string, role: "server" | "fallback" | "none", claimed_at: s
 });
 
 describe("the entry peers", () => {
-  it("are none where nobody claims to be one, and a fallback alone is none", () => {
+  it("are absent if no peer claims the role, even if there is a fallback", () => {
     expect(entryPeersFrom([{ peer: peer("A"), entry: undefined }], NOW)).toEqual({});
     expect(entryPeersFrom([claim("A", "fallback", "2026-01-01T00:00:00Z")], NOW)).toEqual({});
     expect(entryPeersFrom([claim("A", "none", "2026-01-01T00:00:00Z")], NOW)).toEqual({});

@@ -14,7 +14,7 @@ const closed = (error: string) => ({ type: "closed", code: "STOPPED", error });
 const block = (event: object) => `event: x\ndata: ${JSON.stringify(event)}\n\n`;
 
 describe("a stream of server-sent events", () => {
-  it("is read event by event, wherever it is cut, within a letter too", async () => {
+  it("is parsed correctly wherever it is split, even inside a character", async () => {
     const text = block(closed("größer")) + block(closed("two"));
     const bytes = Buffer.from(text);
     const expected = [closed("größer"), closed("two")];
@@ -30,7 +30,7 @@ describe("a stream of server-sent events", () => {
     }
   });
 
-  it("leaves out comments, events of types that it does not know, and what is no JSON", async () => {
+  it("skips comments, unknown event types and invalid JSON", async () => {
     const others = [": heartbeat\n\n", block({ type: "of_tomorrow" }), "data: {\n\n", "event: x\n\n"];
     expect(await read(...others, block(closed("last")))).toEqual([closed("last")]);
   });
@@ -40,7 +40,7 @@ describe("a stream of server-sent events", () => {
     expect(await read(`data: ${first},\ndata: ${rest.join(",")}\n\n`)).toEqual([closed("joined")]);
   });
 
-  it("makes nothing of an event that was cut off", async () => {
+  it("drops a truncated event", async () => {
     expect(await read(block(closed("whole")), block(closed("cut")).slice(0, -1))).toEqual([closed("whole")]);
   });
 });

@@ -8,7 +8,7 @@ import { createMemoryStore } from "../../src/store/memory-store.ts";
 import type { Store } from "../../src/store/store.ts";
 import { metadataOf, newIdentity, recordOf } from "../helpers/records.ts";
 
-/** A disk that has room for so many more changes; the reserve is one of them that can be given back. */
+/** A disk with space for a given number of changes. The reserve takes one of them and can be released. */
 function smallDisk(room: number) {
   const memory = createMemoryStore();
   let free = room;
@@ -102,7 +102,7 @@ describe("the guarded store", () => {
     expect(() => guarded.commit({ flags: { hasLeft: true } })).toThrow(StoreError);
   });
 
-  it("begins without open writes where there is no room for the reserve, and opens them by itself", () => {
+  it("refuses writes at the start if the reserve does not fit, and recovers by itself", () => {
     const { guarded, fire, give } = smallDisk(0);
     expect(guarded.refusal?.reason).toBe("full");
     give(2);

@@ -41,7 +41,7 @@ describe("outcomes by request id", () => {
     return { outcomes, start, store, work, write, done: () => done, pass: (ms: number) => (nowMs += ms) };
   };
 
-  it("are made once and answered again, also while the first still runs", async () => {
+  it("are computed once and replayed, even while the first request runs", async () => {
     const { outcomes, work, done } = create();
     const [first, second] = await Promise.all([outcomes.once(named("a"), work), outcomes.once(named("a"), work)]);
     expect([first.isRepeat, second.isRepeat]).toEqual([false, true]);
@@ -58,7 +58,7 @@ describe("outcomes by request id", () => {
       await expect(outcomes.once(named("a", change), work)).rejects.toMatchObject({ code: "CONFLICT" });
   });
 
-  it("are not remembered where nothing was carried out", async () => {
+  it("are not remembered if nothing was executed", async () => {
     const { outcomes, work, done } = create();
     expect((await outcomes.once(named("a"), async () => answerOf("", 422))).answer.status).toBe(422);
     const refuse = async () => {
@@ -69,7 +69,7 @@ describe("outcomes by request id", () => {
     expect(done()).toBe(1);
   });
 
-  it("outlive a restart where something was written, and belong to the same request then", async () => {
+  it("survive a restart if the request wrote something, and stay bound to that request", async () => {
     const { outcomes, start, work, write, done } = create();
     const first = await outcomes.once(named("a"), write);
     await outcomes.once(named("b"), work);
@@ -81,7 +81,7 @@ describe("outcomes by request id", () => {
     expect(done()).toBe(3);
   });
 
-  it("are not made a second time where the first was cut off behind its write", async () => {
+  it("are not computed again if the first request was interrupted after its write", async () => {
     const { outcomes, start, store, write, done } = create();
     const cutOff = async () => {
       store.commit({ flags: {} });
@@ -95,7 +95,7 @@ describe("outcomes by request id", () => {
     expect(done()).toBe(0);
   });
 
-  it("are not noted where a write was taken back by a refusal, nor by what comes after the request", async () => {
+  it("are not journaled for a write that was rolled back, or for writes after the request", async () => {
     const { outcomes, start, store, write } = create();
     const half = async () => {
       store.commit({ flags: {} });
@@ -112,7 +112,7 @@ describe("outcomes by request id", () => {
     expect((await start().once(named("a"), write)).isRepeat).toBe(false);
   });
 
-  it("leave no secret on the disk: such an answer is known to have been given, and not kept", async () => {
+  it("leave no secret on disk: the journal records only that such an answer was given", async () => {
     const { outcomes, start, store, write } = create();
     const secret = `sec_${"A".repeat(43)}`;
     await outcomes.once(named("a"), async () => ({ ...(await write()), body: JSON.stringify({ secret }) }));
@@ -141,7 +141,7 @@ describe("outcomes by request id", () => {
       expect(() => requestIdFrom(new Headers({ "idempotency-key": bad }))).toThrow(/Idempotency-Key/);
   });
 
-  it("are named by the id that the caller signed, and by no other beside it", () => {
+  it("are named only by the id that the caller signed", () => {
     const [signed, other] = ["0123456789abcdef", "fedcba9876543210"];
     expect(requestIdFrom(new Headers(), signed)).toBe(signed);
     expect(requestIdFrom(new Headers({ "idempotency-key": signed }), signed)).toBe(signed);

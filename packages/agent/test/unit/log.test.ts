@@ -23,7 +23,7 @@ describe.each<LogOptions["format"]>(["json", "text"])("a log line as %s", (forma
     expect(lineOf(`a.${SECRET}`, {})).not.toMatch(/notAReal/);
   });
 
-  it("shows nothing of a field whose name says that it is secret", () => {
+  it("hides a field whose name marks it as secret", () => {
     const plain = "a word that looks like nothing";
     for (const name of [
       "client_secret",

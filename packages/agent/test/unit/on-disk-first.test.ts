@@ -14,7 +14,7 @@ const license = authority.issue();
 authority.remove();
 const network = createMemoryNetwork();
 
-/** A peer that tells, in their order, which descriptions of itself it stores and sends. */
+/** A peer that records in order which descriptions of itself it stores and sends. */
 function peerAt(address: string, told: string[]) {
   const [identity, operator] = [newIdentity(), newOperator()];
   const memory = createMemoryStore();
@@ -86,7 +86,7 @@ it("a peer stores its own records before it sends them, and received records soo
     await until("the one writes", () => one.write("word 0").rejection === undefined);
     for (let count = 1; count <= 5; count += 1) {
       one.write(`word ${count}`);
-      // What is written again before it was sent is sent once.
+      // A record that is written again before it was sent is sent once.
       await until("it was sent", () => near.includes(`sent word ${count}`));
     }
     await until("the other has it", () => far.includes("stored word 5"));

@@ -18,7 +18,7 @@ const described = Object.entries(document.paths as Record<string, Record<string,
 
 describe("the OpenAPI document", () => {
   it("is the one in docs/openapi.json", () => {
-    // After a change that is meant: WRITE_OPENAPI=1 vitest run --project unit openapi && biome check --write docs
+    // After an intended change: WRITE_OPENAPI=1 vitest run --project unit openapi && biome check --write docs
     if (process.env.WRITE_OPENAPI === "1") writeFileSync(SNAPSHOT, `${JSON.stringify(document, null, 2)}\n`);
     expect(document).toEqual(JSON.parse(readFileSync(SNAPSHOT, "utf8")));
   });
@@ -35,7 +35,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  it("refers to nothing that is not there", () => {
+  it("has no dangling references", () => {
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/([^"]+)"/g)].map(([, path = ""]) => path);
     expect(references.length).toBeGreaterThan(10);
     for (const reference of references) {
@@ -46,7 +46,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  it("says that a body is needed where an empty one is refused", () => {
+  it("marks a body as required if an empty one is refused", () => {
     const optional = described.filter(({ operation }) => operation.requestBody?.required === false);
     expect(optional.map(({ operation }) => operation.operationId).sort()).toEqual([
       "createCredential",

@@ -131,7 +131,7 @@ describe("the plan of a host", () => {
     expect(planWith([...services].reverse())).toEqual(planWith(services));
   });
 
-  it("gives a service its interface with the addresses that are wished for", () => {
+  it("gives a service its interface with the requested addresses", () => {
     const wished = { requires_interface: true, fully_transparent: true, desired_ipv4_cidr: "192.0.2.77/24" };
     const [entry] = planWith([service(self, ID_1, target.peerId, wished)]).services;
     expect(entry).toMatchObject({ interface: { ipv4_cidr: "192.0.2.77/24" }, fully_transparent: true });
@@ -147,7 +147,7 @@ describe("the plan of a host", () => {
     expect(planWith(services).services).toEqual([]);
   });
 
-  it("names an id once where two owners use it, its own first", () => {
+  it("names an id once if two owners use it, its own first", () => {
     const plan = planWith([service(source, ID_1, self.peerId), service(self, ID_1, target.peerId)]);
     expect(plan.services.map(({ role }) => role)).toEqual(["entry"]);
   });
@@ -164,7 +164,7 @@ describe("the plan of a host", () => {
     expect(plan.peers).toEqual([]);
   });
 
-  it("refuses everything when the license is suspended or this peer is no member any more", () => {
+  it("refuses everything when the license is suspended or this peer is no longer a member", () => {
     const services = [service(self, ID_1, target.peerId)];
     expect(planWith(services, { licenseState: "suspended" }).services[0]?.refuse).toMatch(/license has expired/);
     expect(planWith(services, { isMember: false }).services[0]?.refuse).toMatch(/has left its cluster or was revoked/);

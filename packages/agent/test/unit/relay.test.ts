@@ -24,7 +24,7 @@ describe("a relayed call", () => {
   const ask = async (message: object, body = "{}") =>
     JSON.parse(await answerWith(body)(FROM, JSON.stringify(message))) as { status: number; body: string };
 
-  it("is carried out where it is well-formed", async () => {
+  it("is executed if it is well-formed", async () => {
     expect(await ask({ format: 1, ...request })).toEqual({ status: 200, body: "{}" });
   });
 
@@ -40,11 +40,11 @@ describe("a relayed call", () => {
     ["smuggles one in its path", { path: "/v1/peers HTTP/1.1\r\nX: y" }],
     ["smuggles one in its decision", { decision: "x\r\nX: y" }],
     ["reads with a body", { method: "GET" }],
-  ])("is refused where it %s", async (_, change) => {
+  ])("is refused if it %s", async (_, change) => {
     expect(await ask({ format: 1, ...request, ...change })).toMatchObject({ status: 400 });
   });
 
-  it("is answered with a problem where the answer would not fit a frame", async () => {
+  it("is answered with a problem if the answer would not fit a frame", async () => {
     expect(await ask({ format: 1, ...request }, "x".repeat(500_000))).toMatchObject({ status: 413 });
   });
 
@@ -55,7 +55,7 @@ describe("a relayed call", () => {
     });
   });
 
-  it("tells apart what was never sent, what may have been done, and what nobody understands", async () => {
+  it("distinguishes an unsent call, an unknown outcome and a malformed answer", async () => {
     const sent = (outcome: object) => expect(relay(peerWith(outcome), FROM, request)).rejects;
     await sent({ type: "failed", wasSent: false }).toMatchObject({ status: 422, code: "PEER_UNREACHABLE" });
     const details = { idempotency_key: request.id };

@@ -47,7 +47,7 @@ describe("a call that a member relays", () => {
   };
   const unauthorized = { status: 401, code: "UNAUTHORIZED" };
 
-  it("is answered where its operator signed just this", async () => {
+  it("is answered if its operator signed exactly this request", async () => {
     expect(await ask(LIST, tokenFor(LIST))).toMatchObject({ status: 200 });
     expect(await ask(SYNC, tokenFor(SYNC, { peer: peer.identity.peerId }))).toMatchObject({ status: 200 });
     expect(await ask(PUT, tokenFor(PUT))).toEqual({ status: 404, code: "NOT_FOUND" });
@@ -64,7 +64,7 @@ describe("a call that a member relays", () => {
     expect(await ask(sent, tokenFor(signed))).toEqual(unauthorized);
   });
 
-  it("is refused where it was signed for another peer, or speaks of this one without naming it", async () => {
+  it("is refused if it was signed for another peer, or refers to this one without naming it", async () => {
     const { peerId } = createIdentity(crypto, NOW);
     expect(await ask(LIST, tokenFor(LIST, { peer: peerId }))).toEqual(unauthorized);
     for (const about of [{ method: "DELETE", path: "/v1/peers/self" }, SYNC])
@@ -72,11 +72,11 @@ describe("a call that a member relays", () => {
         expect(await ask(about, tokenFor(about, { peer }))).toEqual(unauthorized);
   });
 
-  it("is answered where the peer that was named passes it on", async () => {
+  it("is answered if the named peer forwards it", async () => {
     expect(await ask(LIST, tokenFor(LIST, { peer: member.peerId }))).toMatchObject({ status: 200 });
   });
 
-  it("is refused with a token that opens for an hour, and with one that nobody here signed", async () => {
+  it("is refused with a one-hour token, and with a token from an unknown signer", async () => {
     const hour = signToken(crypto, founder, { tokenId: ID, ttlSeconds: 3600 }, NOW);
     expect(await ask(LIST, hour)).toEqual(unauthorized);
     expect(await ask(LIST, tokenFor(LIST, {}, newOperator()))).toEqual(unauthorized);
@@ -86,7 +86,7 @@ describe("a call that a member relays", () => {
     expect(await ask(LIST, "x\r\nX-Arctic-Recovery: y")).toMatchObject({ status: 400 });
   });
 
-  it("is refused before and after its minute, give or take what clocks differ", async () => {
+  it("is refused outside its minute, allowing for clock skew", async () => {
     const signedAt = (seconds: number) => tokenFor(LIST, {}, founder, NOW + seconds * 1000);
     expect(await ask(LIST, signedAt(-80))).toMatchObject({ status: 200 });
     expect(await ask(LIST, signedAt(-100))).toEqual({ status: 401, code: "TOKEN_EXPIRED" });
@@ -94,7 +94,7 @@ describe("a call that a member relays", () => {
     expect(await ask(LIST, signedAt(320))).toEqual({ status: 401, code: "TOKEN_EXPIRED" });
   });
 
-  it("is refused under another id than was signed, by which it could be done twice", async () => {
+  it("is refused under an id that was not signed, which would allow a replay", async () => {
     expect(await ask(PUT, tokenFor(PUT), "fedcba9876543210")).toEqual({ status: 400, code: "INVALID_REQUEST" });
   });
 

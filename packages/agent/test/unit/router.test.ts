@@ -11,7 +11,7 @@ describe("the route of a request", () => {
     }
   });
 
-  it("is the one with the text where a text and a parameter both fit", () => {
+  it("prefers a literal segment to a parameter", () => {
     expect(routeOf("DELETE", "/v1/peers/self")?.name).toBe("removeSelf");
     expect(routeOf("DELETE", "/v1/peers/selfish")?.name).toBe("deletePeer");
   });
@@ -32,7 +32,7 @@ describe("the route of a request", () => {
     expect(routeOf(method, path)).toBeUndefined();
   });
 
-  it("has its parameters decoded, and as they are where they cannot be", () => {
+  it("has its parameters decoded, or unchanged if decoding fails", () => {
     expect(routeOf("GET", "/v1/peers/a%2Fb%20c")?.params).toEqual({ peer_id: "a/b c" });
     expect(routeOf("GET", "/v1/peers/%zz")?.params).toEqual({ peer_id: "%zz" });
   });

@@ -16,7 +16,7 @@ const kinds = (ledger: Ledger, found: Record<string, number>) =>
   ledger.check("here", new Map(Object.entries(found))).map(({ kind, name }) => `${kind} ${name}`);
 
 describe("the verdict of a soak", () => {
-  it("is content with what was acknowledged", () => {
+  it("passes if all acknowledged writes are present", () => {
     expect(
       kinds(
         ledgerOf([
@@ -30,7 +30,7 @@ describe("the verdict of a soak", () => {
     ).toEqual([]);
   });
 
-  it("names what is lost: a thing, or its latest change", () => {
+  it("reports a lost item or a lost change", () => {
     const ledger = ledgerOf([
       ["a", 1],
       ["b", 1],
@@ -39,7 +39,7 @@ describe("the verdict of a soak", () => {
     expect(kinds(ledger, { b: 1 })).toEqual(["lost a", "lost b"]);
   });
 
-  it("names what was deleted and is there again, what nobody wrote, and what is newer than anything written", () => {
+  it("reports resurrected items, unknown items and versions that were never written", () => {
     const ledger = ledgerOf([
       ["a", 1],
       ["a", "absent"],
@@ -48,7 +48,7 @@ describe("the verdict of a soak", () => {
     expect(kinds(ledger, { a: 1, b: 7, c: 1 })).toEqual(["resurrected a", "wrong b", "unknown c"]);
   });
 
-  it("takes either outcome of a write that was not answered, and no third", () => {
+  it("accepts either outcome of an unanswered write, and no other", () => {
     const ledger = ledgerOf([["a", 1]], ["a", 2]);
     expect(kinds(ledger, { a: 1 })).toEqual([]);
     expect(kinds(ledger, { a: 2 })).toEqual([]);
@@ -56,7 +56,7 @@ describe("the verdict of a soak", () => {
     expect(kinds(ledgerOf([], ["b", 1]), {})).toEqual([]);
   });
 
-  it("takes a refusal at its word: nothing was changed", () => {
+  it("requires that a refused write changed nothing", () => {
     const ledger = ledgerOf([["a", 1]], ["a", 2]);
     ledger.refuse("a");
     expect(kinds(ledger, { a: 2 })).toEqual(["wrong a"]);

@@ -36,7 +36,7 @@ describe("the files of an agent's state", () => {
     }
   });
 
-  it("are made for their owner alone, and never in the place of a file or a symlink", () => {
+  it("are private to their owner, and never replace a file or a symlink", () => {
     createSecretFile(at("key"), "one");
     expect(modeOf(at("key"))).toBe(0o600);
     expect(() => createSecretFile(at("key"), "two")).toThrow(/EEXIST/);
@@ -46,7 +46,7 @@ describe("the files of an agent's state", () => {
     expect(statSync(at("elsewhere"), { throwIfNoEntry: false })).toBeUndefined();
   });
 
-  it("take the place of a token that others may read, and do not follow a symlink to do it", () => {
+  it("replace a token that others may read, without following a symlink", () => {
     closeSync(openSync(at("other"), "w", 0o644));
     symlinkSync(at("other"), at("token"));
     replaceSecretFile(at("token"), "fresh");
@@ -54,14 +54,14 @@ describe("the files of an agent's state", () => {
     expect(readFileSync(at("other"), "utf8")).toBe("");
   });
 
-  it("are closed where a database was open to others", () => {
+  it("become private if a database was readable by others", () => {
     closeSync(openSync(at("arctic.sqlite"), "w", 0o644));
     chmodSync(at("arctic.sqlite"), 0o644);
     openDatabaseFile(at("arctic.sqlite")).close();
     expect(modeOf(at("arctic.sqlite"))).toBe(0o600);
   });
 
-  it("hold one peer key: it is not made anew beside one, and a database without its peer is no reason to", () => {
+  it("keep an existing peer key, even if the database has no peer", () => {
     createSecretFile(at("peer.key"), "a key that is there");
     expect(() => preparePeerKey(directory, crypto.randomBytes(32))).toThrow(/peer\.key already exists/);
     expect(() => loadIdentity(directory, undefined, crypto)).toThrow(/the database contains no peer/);

@@ -95,7 +95,7 @@ it.each([-HOUR_MS, HOUR_MS])("a waking comes on time if the wall clock is set by
   expect(wokenAt).toEqual([0, 1700, 2700]);
 });
 
-it("the node is woken on after the disk was gone, and not while it is", () => {
+it("wake-ups pause while the disk fails, and resume afterwards", () => {
   const { clock, wokenAt, ask, loseDisk } = sleeper();
   loseDisk(true);
   expect(() => ask(500)).toThrow(StoreError);
@@ -104,7 +104,7 @@ it("the node is woken on after the disk was gone, and not while it is", () => {
   expect(wokenAt).toEqual([0, 5000, 6000, 7000]);
 });
 
-it("a driver that was stopped wakes nobody", () => {
+it("a stopped driver does not wake its node", () => {
   const { clock, driver, wokenAt } = sleeper();
   driver.stop();
   clock.pass(HOUR_MS);

@@ -27,7 +27,7 @@ it("a client for each job of a CI, revoked after it, never meets a limit", () =>
   ]);
 });
 
-it("a secret that is replaced each day can be replaced for a year, and only the last two open", () => {
+it("a secret that is replaced each day can be replaced for a year, and only the last two are valid", () => {
   const world = loneNode(inTwentyYears());
   const { clientId } = world.founder;
   const start = Date.now();

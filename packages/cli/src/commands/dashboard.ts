@@ -27,7 +27,7 @@ export default class Dashboard extends ClusterCommand {
   }
 }
 
-/** What a person needs to know to open the link. */
+/** Instructions for opening the link. */
 function hintsFor(url: string, fingerprints: readonly string[]): string[] {
   const { host, port, isTls } = parseEndpoint(new URL(url).origin);
   const code = new URL(url).hash;

@@ -83,7 +83,7 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
   return entryFor(source.address, networks) ?? answering;
 }
 
-/** What the service's target says about its own side. */
+/** The target peer's trace of its own side. */
 async function farSide(
   client: Client,
   peers: readonly Peer[],

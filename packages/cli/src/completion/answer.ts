@@ -1,7 +1,7 @@
 import type { Command } from "@oclif/core/command";
 import type { Named } from "../session/cached-names.ts";
 
-/** What completion needs from oclif's manifest of the commands, by their ids (`topic:verb`). */
+/** The commands in oclif's manifest, by id (`topic:verb`). */
 export type Commands = Readonly<Record<string, KnownCommand>>;
 type KnownCommand = Pick<Command.Cached, "args" | "flags" | "summary">;
 

@@ -29,7 +29,7 @@ export async function waitUntil(
   }
 }
 
-/** What the peer does not have yet. Connection errors count too, because they can be temporary. */
+/** The changes that the peer does not have yet. Connection errors count too, because they can be temporary. */
 export async function askedOf(name: string, ask: () => Promise<readonly string[]>): Promise<string[]> {
   try {
     return (await ask()).map((missing) => `${name}: ${missing}`);

@@ -1,7 +1,7 @@
 import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/agent/client";
 import { isEnded } from "../session/pick.ts";
 
-/** What a member answered, or why it did not. `needsOperator`: it answers only requests that an operator's secret signs. */
+/** A member's answer, or why there is none. `needsOperator`: it answers only requests that an operator's secret signs. */
 export type Answered<T> =
   | { readonly peer: Peer; readonly type: "answer"; readonly value: T }
   | { readonly peer: Peer; readonly type: "silent"; readonly reason: string; readonly needsOperator?: boolean };

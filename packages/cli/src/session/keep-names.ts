@@ -4,7 +4,7 @@ import { environmentOf } from "../host/environment.ts";
 import { namedPeers, namedServices, readNames, writeNames } from "./cached-names.ts";
 import type { Session } from "./session.ts";
 
-/** What a command has read from the cluster. */
+/** The data that a command has read from the cluster. */
 export interface Seen {
   readonly peers?: readonly Peer[];
   readonly services?: readonly Service[];

@@ -41,7 +41,7 @@ export async function invite(client: Client, known: KnownCluster | undefined): P
   return { ticket, peer_id: peerId, expires_at };
 }
 
-/** What a person does with the ticket. */
+/** Instructions for using the ticket. */
 export function invitedText({ ticket }: Invited): string {
   return `To add a host, run there:  arctic join ${ticket}  (one host, valid for 1 hour)`;
 }

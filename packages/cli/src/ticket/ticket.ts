@@ -10,7 +10,7 @@ import {
 import { usageFailure } from "../host/failure.ts";
 
 /**
- * What a new host needs to join a cluster, as one text. Nobody else may read it before it is used. Afterwards it opens
+ * The data that a new host needs to join a cluster, as one text. Nobody else may read it before it is used. Afterwards it opens
  * nothing: the newcomer's key also needs a half that the inviting peer gives to one host only.
  */
 export interface Ticket {

@@ -181,7 +181,7 @@ describe("three real agents on loopback", () => {
     const planted = [client_secret, "hunter2", "Bearer-of-bad-news"];
     await ok("peers", "update", "beta", "--description", `password: hunter2 for https://root:hunter2@10.0.0.1/`);
     await ok("services", "update", "lan", "--name", `lan ${client_secret}`);
-    // What a caller puts into a path or a header may be quoted in a log or an answer.
+    // A log or an answer may quote a request's path and headers.
     await arctic("peers", "get", client_secret);
     await arctic("peers", "list", "--token", "Bearer-of-bad-news");
     await ok("bugreport", "--out", at("report.txt"));

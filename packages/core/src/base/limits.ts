@@ -19,7 +19,7 @@ export const unknownKindPerOwner = 256;
 export const tombstonesPerLive = 4;
 export const routesPerService = 256;
 
-// What each peer does with records.
+// Local handling of records.
 export const evidenceKept = 16;
 export const renewAfterDays = { from: 8, to: 14 };
 export const ownSignaturesKept = 4096;

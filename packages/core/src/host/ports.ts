@@ -21,7 +21,7 @@ export interface Log {
   error(event: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** What a node needs from its last run. */
+/** The state that a node restores from its last run. */
 export interface StoredState {
   readonly records: readonly SignedRecord[];
   readonly book: readonly PeerBookEntry[];

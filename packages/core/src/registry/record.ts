@@ -108,7 +108,7 @@ export function checkSignedBytes(record: SignedRecord, limit: number = LIMITS.re
   try {
     bytes = signedBytes("record", record as unknown as JsonObject);
   } catch (error) {
-    // What canonical JSON cannot carry was never signed.
+    // A value without a canonical JSON form cannot have been signed.
     return refuse("record_malformed", error instanceof Error ? error.message : undefined);
   }
   return bytes.length > limit ? refuse("record_too_large", `${bytes.length} of ${limit} bytes`) : accept(bytes);
@@ -134,7 +134,7 @@ export function checkRecordProof(crypto: Crypto, record: SignedRecord, bytes?: U
   try {
     isSealed = isSealedBy(crypto, "record", publicKey, record as unknown as JsonObject, bytes);
   } catch (error) {
-    // What canonical JSON cannot carry was never signed.
+    // A value without a canonical JSON form cannot have been signed.
     return refuse("record_malformed", error instanceof TypeError ? error.message : undefined);
   }
   if (!isSealed) return refuse("record_signature_invalid");

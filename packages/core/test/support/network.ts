@@ -26,7 +26,7 @@ const INPUTS_PER_RUN = 50_000;
 
 /**
  * Connects peers in memory: a dial opens a link with one binding on both ends, frames arrive in the order in which
- * they were sent, time stands still until `advance`. What happened is kept as a transcript, one line an event.
+ * they were sent, time stands still until `advance`. A transcript records each event on one line.
  */
 export class Network {
   now: Millis = NOW;

@@ -3,7 +3,7 @@ export class RequestError extends Error {
   override readonly name = "RequestError";
   readonly status: number;
   readonly code: string;
-  /** What is wrong with which field of the body. A path looks like `body.routes.0.dest_cidr`. */
+  /** The errors by field of the body. A path looks like `body.routes.0.dest_cidr`. */
   readonly issues: readonly { readonly path: string; readonly message: string }[];
 
   constructor(status: number, code: string, message: string, issues: RequestError["issues"] = []) {

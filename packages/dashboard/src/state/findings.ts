@@ -1,7 +1,7 @@
 import type { Peer, Report, Service } from "@arctic/agent/client";
 import type { Reported, State } from "./store.ts";
 
-/** What the pages conclude from the reports of all peers. Pure. */
+/** Derives findings from the reports of all peers. Pure. */
 
 type Reports = State["reportByPeer"];
 

@@ -62,7 +62,7 @@ function report(error: unknown): void {
   update({ trouble: message, ...(isSignedOut ? { session: "signed_out" } : {}) });
 }
 
-/** What has to be read again because of an event, soon and once for many events. */
+/** The data that events have made stale. One reload covers many events. */
 const stale = { peers: false, license: false, services: new Set<string>() };
 let isRefreshing = false;
 const REFRESH_AFTER_MS = 200;

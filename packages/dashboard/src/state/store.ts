@@ -1,7 +1,7 @@
 import type { ClusterEvent, LicenseReply, Peer, Report, Service } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 
-/** Who is signed in at the agent, and what they may do. */
+/** The signed-in user and their permissions. */
 export interface Session {
   readonly peer_id: Peer["id"];
   readonly client_id: string;
@@ -23,7 +23,7 @@ export interface Change {
 /** Everything that the pages show. */
 export interface State {
   readonly session: Session | "loading" | "signed_out";
-  /** What keeps the page from being up to date. */
+  /** The problem that keeps the page from being up to date. */
   readonly trouble: string | undefined;
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];

@@ -32,7 +32,7 @@ interface Told {
 
 const EARLIER = 50;
 
-/** What has happened since the page was opened. */
+/** The events since the page was opened. */
 function liveChanges(state: State): Told[] {
   return state.changes.flatMap(({ at, event }) => {
     const text = changeText(event, state);

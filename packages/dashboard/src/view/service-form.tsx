@@ -6,7 +6,7 @@ import { keepService } from "../state/live.ts";
 import type { State } from "../state/store.ts";
 import { Card } from "./parts.tsx";
 
-/** What the fields contain. Empty texts stand for absent values. */
+/** The values of the fields. Empty texts stand for absent values. */
 interface Draft {
   readonly name: string;
   readonly source: string;

@@ -1,7 +1,7 @@
 import type { RoutedService } from "./match.ts";
 import type { PlanService } from "./plan.ts";
 
-/** What an entry sees of the host at the other end of its services. */
+/** An entry's view of the host at the other end of its services. */
 export interface ExitReport {
   readonly peerId: string;
   readonly isAnswering: boolean;
@@ -14,7 +14,7 @@ export interface ExitReport {
 /** By peer id. An exit without a report counts as usable. */
 export type ExitReports = ReadonlyMap<string, ExitReport>;
 
-/** What decides between this service and others for the same networks. */
+/** The values that decide between this service and others for the same networks. */
 export function exitStateOf(
   service: Pick<PlanService, "service_id" | "peer_id" | "refuse">,
   reports: ExitReports,

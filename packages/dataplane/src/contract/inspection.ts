@@ -26,7 +26,7 @@ const hopSchema = z.strictObject({
   name: z.enum(HOP_NAMES),
   /** `unknown`: this host could not try it. */
   status: z.enum(["ok", "failing", "unknown"]),
-  /** What was found and, if it fails, what to do. */
+  /** The finding and, after a failure, the remedy. */
   text: z.string(),
 });
 export type Hop = z.infer<typeof hopSchema>;
@@ -45,7 +45,7 @@ export const inspectRequestSchema = z.strictObject({
 });
 
 export const inspectionSchema = z.strictObject({
-  /** What stands in the way of the services, and what to change. */
+  /** Problems that block the services, and their remedies. */
   findings: z.array(
     z.strictObject({
       part: z.enum(["all", "tcp", "tunnel", "interface", "route", "exit", "speed", "nothing"]),

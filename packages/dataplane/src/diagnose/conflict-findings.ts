@@ -5,7 +5,7 @@ import type { ForeignChain } from "./foreign-ruleset.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export interface Finding {
-  /** What it stops: TCP or everything except TCP. `slow`: it only slows TCP down. `nothing`: for information only. */
+  /** The affected traffic: TCP or everything except TCP. `slow`: it only slows TCP down. `nothing`: for information only. */
   readonly part: "tcp" | "tunnel" | "speed" | "nothing";
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;

@@ -11,13 +11,13 @@ import type { HostLink } from "../planning/host-links.ts";
 import { vxlanName } from "../planning/names.ts";
 import { predictService, routeText } from "./predict-service.ts";
 
-/** What a trace needs to know about this host, and to try on it. */
+/** The host's state and the probes that a trace uses. */
 export interface TraceMeans {
   readonly plan: NetworkPlan;
   readonly pegasusPlan: PegasusPlan;
   readonly links: readonly HostLink[];
   readonly observation: Observation;
-  /** What keeps this host from carrying the service's traffic of this kind. */
+  /** The reason why this host cannot carry the service's traffic of this kind. */
   readonly faults: (service: PlanService, part: "tcp" | "tunnel") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
   readonly host: HostAddresses;
@@ -109,7 +109,7 @@ async function entryHops(
   return [captured, ...hopsOfProbe(outcome, question, peerName(service, means.plan))];
 }
 
-/** What a flow over the link has shown about each hop after the entry. Pure. */
+/** The result of a probe flow for each hop after the entry. Pure. */
 export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Question, exit: string): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
   if (outcome.type === "no_link")

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-/** What the data plane cannot do without a capability (capabilities(7)). The number is its bit. */
+/** The data plane's use of each capability (capabilities(7)). The number is its bit. */
 const NEEDED = [
   { name: "CAP_CHOWN", bit: 0, without: "the control socket cannot belong to the agent's group" },
   { name: "CAP_KILL", bit: 5, without: "worker processes cannot be ended" },

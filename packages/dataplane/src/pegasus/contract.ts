@@ -63,7 +63,7 @@ export interface PegasusPlan {
   readonly tunnelPort?: number;
   /** The port on which Pegasus exchanges STUN. Other hosts see the tunnel's port instead. */
   readonly stunPort?: number;
-  /** What the host's owner lets this exit reach. Absent if the owner set no restrictions. */
+  /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
 }
 
@@ -136,7 +136,7 @@ export interface LimitedUse {
   readonly bytes: number;
 }
 
-/** What became of a flow that was opened only to see whether it works. */
+/** The outcome of a probe flow. */
 export type ProbeOutcome =
   | { readonly type: "connected"; readonly afterMs: number }
   /** The exit refused the flow, or could not connect to the destination. */

@@ -26,7 +26,7 @@ import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 const FAMILIES = [4, 6] as const;
 const UDP_TIMEOUT_S = 120;
 
-/** Computes the complete kernel state for a plan. Pure. What is impossible becomes a fault of the service. */
+/** Computes the complete kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
 export function desiredFromPlan(plan: NetworkPlan, facts: HostFacts, config: HostConfig): DesiredKernel {
   const numbered = numberServices(plan, facts.allocations);
   const services = numbered.services;

@@ -27,7 +27,7 @@ export interface DesiredKernel {
 export interface ServiceFault {
   readonly serviceId: string;
   /**
-   * What does not work: everything, TCP, everything except TCP, the service's own interface, one of its routes, or the way
+   * The broken part: everything, TCP, everything except TCP, the service's own interface, one of its routes, or the way
    * from the exit into its networks.
    */
   readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit";
@@ -47,7 +47,7 @@ export interface DesiredTunnelPeer {
   /** 32 bytes, base64url. */
   readonly publicKey: string;
   readonly endpoint: { readonly address: string; readonly port: number };
-  /** Where else the peer may answer. */
+  /** The peer's alternative endpoints. */
   readonly alternatives?: readonly { readonly address: string; readonly port: number }[];
   readonly overlayAddress: string;
 }

@@ -22,15 +22,15 @@ export interface HostConfig {
 export interface HostFacts {
   readonly links: readonly HostLink[];
   readonly allocations: Allocations;
-  /** What to install if the host has no WireGuard. */
+  /** Installation advice if the host has no WireGuard. */
   readonly missingWireguard: string | undefined;
-  /** What to install if the host has no DHCP client. */
+  /** Installation advice if the host has no DHCP client. */
   readonly missingDhcpClient: string | undefined;
   /** Addresses of service interfaces from DHCP, with their prefix lengths, by service id. */
   readonly leasedCidrs: ReadonlyMap<string, string>;
   /** MACs of other hosts that use an address which a service's interface should get, by address. */
   readonly addressOwners: ReadonlyMap<string, string>;
-  /** What Pegasus sees of the exits. */
+  /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: ExitReports;
   /** The link of the default route, if there is one. */
   readonly defaultLink: string | undefined;

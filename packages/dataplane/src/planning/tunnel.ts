@@ -29,7 +29,7 @@ export interface TunnelledPeer {
 const VXLAN_OVERHEAD = 70;
 /**
  * The minimum MTU of IPv6. With it, the tunnel's packets pass almost every path between two hosts: they have at most 1430
- * bytes. Where they do not pass, the links carry them.
+ * bytes. If they do not pass, the links carry them.
  */
 const INNER_MTU = 1280;
 /** The MTU of the WireGuard interface. */

@@ -45,13 +45,13 @@ export interface ReconcilerOptions {
   readonly config: HostConfig;
   /** Undefined when the host has no WireGuard. */
   readonly wireguard: Wireguard | undefined;
-  /** What to install in that case. */
+  /** Installation advice for that case. */
   readonly missingWireguard: string | undefined;
   /** The tunnel's current key. */
   readonly tunnelKey: () => TunnelKey;
   /** The addresses that services' interfaces got by DHCP, by service id. */
   readonly leasedCidrs: () => ReadonlyMap<string, string>;
-  /** What Pegasus sees of the exits. */
+  /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
   /** Called for each command that was run, for the log. */
   readonly onCommand: (kind: string, text: string, error: string | undefined) => void;
@@ -69,9 +69,9 @@ export interface KernelReport {
   readonly counts: Counts;
   /** Packets that the bandwidth limit dropped on this host, by service id. */
   readonly limitDrops: ReadonlyMap<string, number>;
-  /** What was missing although the plan is unchanged. Another program removed it, or it was impossible before. */
+  /** Kernel state that was missing although the plan is unchanged. Another program removed it, or it was impossible before. */
   readonly restored: readonly string[];
-  /** What is still missing, with the error of the program, if any. */
+  /** Kernel state that is still missing, with the error of the program, if any. */
   readonly pending: readonly (Change & { readonly error?: string })[];
   readonly sysctlFailures: readonly SysctlFailure[];
   readonly tunnelError: string | undefined;

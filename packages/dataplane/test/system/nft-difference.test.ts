@@ -22,7 +22,7 @@ const rulesets = {
 type Name = keyof typeof rulesets;
 const names = Object.keys(rulesets) as Name[];
 
-/** What the kernel holds after it has got these texts, one after the other. Chains and sets are in the order of their names. */
+/** The kernel's ruleset after it has loaded these texts in order. Chains and sets are in the order of their names. */
 function kernelAfter(...texts: string[]): string[] {
   const load = "for text; do printf '%s\\n' \"$text\" | nft -f - || exit 1; done; nft -s list table inet arctic";
   const listing = execFileSync("unshare", ["--net", "sh", "-c", load, "sh", ...texts], { encoding: "utf8" });

@@ -22,7 +22,7 @@ export interface WantedDecision {
   readonly kind: "admission" | "revocation" | "credential" | "rotation";
   /** The id of the subject. Absent if the operator chooses it. */
   readonly id?: string;
-  /** What a caller needs to know to sign the decision itself. */
+  /** The details that a caller needs to sign the decision itself. */
   readonly details?: Readonly<Record<string, unknown>>;
   /** Signs the decision on this peer, for a caller that gave it its secret. */
   readonly sign: (by: Decider) => SignedRecord;

@@ -79,7 +79,7 @@ export const clusterOperations = {
     path: "/v1/cluster/status",
     access: "peers.read",
     license: "lasting",
-    summary: "What this peer knows about every other peer, and whether their state agrees",
+    summary: "This peer's view of every other peer, and whether their state agrees",
     reply: statusSchema,
   },
   sync: {

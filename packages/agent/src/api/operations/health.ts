@@ -29,7 +29,7 @@ export const healthOperations = {
     path: "/.well-known/openid-configuration",
     access: "public",
     license: "lasting",
-    summary: "Where tokens are issued (RFC 8414)",
+    summary: "Authorization server metadata (RFC 8414)",
     reply: discoverySchema,
   },
   getJwks: {

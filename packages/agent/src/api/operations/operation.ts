@@ -2,7 +2,7 @@ import type { Scope } from "@arctic/core";
 import * as z from "zod";
 import { pageQuery } from "../schema/fields.ts";
 
-/** What a caller needs: nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
+/** The access rule. It requires nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
 export type Access = "public" | "any_token" | "own_rule" | Scope;
 
 /** An operation of the API. `{name}` in the path is a parameter. */

@@ -106,7 +106,7 @@ function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], 
   throw new Problem("LICENSE_EXPIRED", `the license expired at ${expires_at}: install a renewed one`);
 }
 
-/** What an operation adds to its line in the audit log. */
+/** The fields that an operation adds to its line in the audit log. */
 type Notes = Record<string, unknown>;
 
 async function performAndLog(state: ApiState, request: Request): Promise<Answer> {

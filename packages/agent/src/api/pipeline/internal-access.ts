@@ -9,7 +9,7 @@ const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set(["getLive", "getRead
 /** Only the peer itself can answer these, so other members may relay them. */
 const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"]);
 
-/** What `checkInternal` needs to know about a request. */
+/** The parts of a request that `checkInternal` reads. */
 export interface InternalRequest {
   /** `undefined` for endpoints outside the table: the token endpoint and metrics. */
   readonly operation: OperationName | undefined;

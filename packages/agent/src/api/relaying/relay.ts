@@ -73,7 +73,7 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
   throw new Problem("PEER_UNREACHABLE", `${to} cannot be reached from here; nothing was changed`);
 }
 
-/** What another peer answers becomes an HTTP answer of this one, so it must be one. */
+/** This peer forwards the other peer's answer, so it must be a valid HTTP response. */
 const answerSchema = z.object({
   status: z.int().min(200).max(599),
   body: z.string(),

@@ -3,7 +3,7 @@ import type { OperationName } from "../operations/index.ts";
 import type { Answer } from "../relaying/relay.ts";
 import type { ApiContext, RequestOrigin } from "./context.ts";
 
-/** What the log says about a write: the caller, its address, the operation and its subject. Never the body. */
+/** The audit log's entry for a write: the caller, its address, the operation and its subject. Never the body. */
 export interface AuditedWrite {
   readonly operation: OperationName;
   readonly caller: Caller | undefined;

@@ -43,7 +43,7 @@ export interface ApiContext {
   /** The agent's latest log lines. */
   readonly recentLog: () => string;
   readonly outcomes: OutcomeMemory;
-  /** What `/metrics` reads besides the peer itself. */
+  /** The sources of `/metrics` besides the peer itself. */
   readonly gauges: {
     readonly meters: Meters;
     readonly hashWatch: HashWatch;

@@ -18,7 +18,7 @@ export const dashboardLinkSchema = z.object({
 /** The code of a link. */
 export const signInSchema = z.strictObject({ code: z.string().max(256) });
 
-/** What a signed-in browser may do. */
+/** The permissions of a signed-in browser. */
 export interface DashboardSessionReply {
   readonly peer_id: PeerId;
   readonly client_id: ClientId;

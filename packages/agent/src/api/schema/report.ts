@@ -10,7 +10,7 @@ const address = z.union([z.ipv4(), z.ipv6()]);
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs `admin`. */
 export const reportQuery = z.strictObject({ detail: z.enum(["state", "host", "texts"]).optional() });
 
-/** What a peer knows about itself and its links. */
+/** A peer's report about itself and its links. */
 export const reportSchema = z.object({
   peer_id: peerId,
   name: z.string(),
@@ -37,7 +37,7 @@ export const reportSchema = z.object({
   faults: z.array(
     z.object({ service_id: serviceId, name: z.string(), state: serviceStateSchema, reason: z.string().optional() }),
   ),
-  /** What stands in the way of services on this host, and what to change. Absent with `state`, or without a data plane. */
+  /** Problems that block services on this host, and their remedies. Absent with `state`, or without a data plane. */
   findings: z.array(z.object({ part: z.string(), text: z.string() })).optional(),
   texts: z.array(z.object({ name: z.string(), text: z.string() })).optional(),
 });
@@ -58,7 +58,7 @@ const hopSchema = z.object({
   name: z.enum(["service", "entry", "link", "tunnel", "exit", "destination"]),
   /** `unknown`: the answering peer could not try it. */
   status: z.enum(["ok", "failing", "unknown"]),
-  /** What was found and, if it fails, what to do. */
+  /** The finding and, after a failure, the remedy. */
   text: z.string(),
 });
 export type Hop = z.infer<typeof hopSchema>;

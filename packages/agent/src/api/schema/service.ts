@@ -56,7 +56,7 @@ export const serviceSchema = z.object({
   created_at: instant,
   local_role: localRoleSchema,
   state: serviceStateSchema,
-  /** What is wrong and what to do. Absent if the service is active. */
+  /** The problem and its remedy. Absent if the service is active. */
   reason: z.string().optional(),
   /** Absent if the answering peer's data plane does not report this service. */
   traffic: trafficSchema.optional(),

@@ -13,7 +13,7 @@ export const createTicketSchema = z.strictObject({
   proof_hash: bytes32,
 });
 
-/** What a ticket says besides its secret. */
+/** A ticket's contents without its secret. */
 export const ticketSchema = z.object({
   expires_at: instant,
   addresses: z.array(address),

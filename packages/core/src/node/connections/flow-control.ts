@@ -6,7 +6,7 @@ import { type Link, PerLink } from "../state/link.ts";
 import { type Attempts, tryAgain } from "../state/retry.ts";
 import type { NodeState } from "../state/state.ts";
 
-/** What one link may still carry. */
+/** The send window of one link. */
 interface SendWindow {
   /** Characters of records since the receiver last confirmed that it has read everything. */
   chars: number;

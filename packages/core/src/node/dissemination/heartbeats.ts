@@ -7,7 +7,7 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { sendOffer } from "./offer.ts";
 
-/** What this peer sent in its heartbeats on a link. */
+/** The values that this peer sent in its heartbeats on a link. */
 interface Sent {
   count: number;
   hashes: RegistryHashes | undefined;

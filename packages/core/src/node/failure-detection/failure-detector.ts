@@ -15,7 +15,7 @@ interface Ping {
   tries: number;
 }
 
-/** What this peer knows about the other side of a link. Instants are monotonic. */
+/** The health of the other side of a link. Instants are monotonic. */
 interface Health {
   heardAt: Millis;
   rttMs: number | undefined;

@@ -20,7 +20,7 @@ import type { SerializedRecord } from "../state/outbox.ts";
 import type { NodeState } from "../state/state.ts";
 import { ReportRelay } from "./report-relay.ts";
 
-/** What this peer reports about a neighbour. */
+/** This peer's report about a neighbour. */
 interface OwnReport {
   reachable: boolean;
   /** How often it answered although others suspected it. SWIM calls this the incarnation number. */

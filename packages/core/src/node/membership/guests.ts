@@ -15,7 +15,7 @@ import { introductionOf } from "./introduction.ts";
  */
 export class Guests {
   readonly #state: NodeState;
-  /** What was shown on a link. Each is shown once. */
+  /** The items already shown on a link. Each is shown once. */
   readonly #shown = new PerLink(() => new Set<"standing" | "decisions">());
 
   constructor(state: NodeState) {

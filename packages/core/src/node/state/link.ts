@@ -21,7 +21,7 @@ export interface Link {
   heartbeat: ReceivedHeartbeat | undefined;
 }
 
-/** What a peer last reported about itself. */
+/** The contents of a peer's latest heartbeat. */
 export interface ReceivedHeartbeat {
   /** Names the run of the other side's process. */
   readonly boot: string;

@@ -1,6 +1,6 @@
 import type { Millis, Now } from "../../base/time.ts";
 
-/** What a timer does. `lateMs`: how much later than planned the host woke the node. */
+/** A timer's callback. `lateMs`: how much later than planned the host woke the node. */
 type Action = (lateMs: number) => void;
 
 interface Timer {

@@ -4,7 +4,7 @@ import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
-/** What the exit needs to know to admit or deny a flow. */
+/** The state that the exit needs to admit or deny a flow. */
 export interface AdmissionContext {
   readonly plan: PegasusPlan;
   /** Fingerprint of the certificate that the peer proved on the link. */

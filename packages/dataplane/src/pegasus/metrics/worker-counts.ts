@@ -7,7 +7,7 @@ export const text = z.string().max(1000);
 /** The last error of a worker, with its time, so that the latest one of all workers can be reported. */
 const lastSchema = z.object({ at: z.number(), text });
 
-/** What a worker has counted since it started. */
+/** A worker's counters since its start. */
 export const workerCountsSchema = z.object({
   services: z.array(
     z.object({

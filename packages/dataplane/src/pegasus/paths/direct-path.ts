@@ -24,7 +24,7 @@ type Message = z.infer<typeof messageSchema>;
 
 export interface DirectPathOptions {
   readonly socket: TunnelSocket;
-  /** Where relays answer STUN. */
+  /** The STUN addresses of the relays. */
   readonly observers: () => readonly Endpoint[];
   /** The tunnel's port at each address that the peer has announced. */
   readonly announced: () => readonly Endpoint[];
@@ -46,7 +46,7 @@ export class DirectPath {
   readonly #options: DirectPathOptions;
   readonly #name = randomBytes(12).toString("hex");
   #peerName = "";
-  /** Where the peer may be, by text. */
+  /** The peer's candidate addresses, by text. */
   readonly #candidates = new Map<string, Endpoint>();
   #found: { readonly endpoint: Endpoint; readonly answeredAt: number } | undefined;
   #askedAt = 0;
@@ -62,7 +62,7 @@ export class DirectPath {
     options.socket.answer(this.#name, (from) => this.#add(from));
   }
 
-  /** Where the peer has answered within the last seconds. */
+  /** The address from which the peer has answered within the last seconds. */
   get endpoint(): Endpoint | undefined {
     const found = this.#found;
     const now = performance.now();

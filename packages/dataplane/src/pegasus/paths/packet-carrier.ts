@@ -20,7 +20,7 @@ export interface PacketCarrierOptions {
   readonly tunnelPort: number;
   /** Calls `take` once, with the mux to open a flow on. Undefined if only the peer can open one, or if there is no link. */
   readonly whenUp: (take: (mux: Mux | undefined) => void) => void;
-  /** What a search for a direct path needs. Without it there is none. */
+  /** The dependencies of the search for a direct path. If absent, no search runs. */
   readonly direct?: {
     readonly socket: TunnelSocket;
     readonly observers: () => readonly Endpoint[];

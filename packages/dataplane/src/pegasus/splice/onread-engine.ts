@@ -51,7 +51,7 @@ class OnreadSplice implements Splice {
   /** The flow accepts no more bytes until it calls `writable`. */
   #isFlowFull = false;
   #hasFlowEnded = false;
-  /** The connection was reset. What it sent before is still on its way, and what comes for it is dropped. */
+  /** The connection was reset. Its earlier data is still delivered, and data for it is dropped. */
   #isBroken = false;
   #state: "connecting" | "splicing" | "finished";
 

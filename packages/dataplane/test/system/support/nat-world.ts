@@ -52,7 +52,7 @@ export interface NatWorld {
   answered(protocol: "tcp" | "udp", from: Site, to: Site): Promise<number>;
   /** Sends UDP packets on one socket from a client behind the entry to a server behind the exit. */
   steadyClient(from: Site, to: Site): Child;
-  /** What the entry's data plane reports about the exit. */
+  /** The entry's report about the exit. */
   peerAt(from: Site, to: Site): Promise<Awaited<ReturnType<DataplaneClient["observe"]>>["peers"][number] | undefined>;
   readonly relayId: string;
   destroy(): Promise<void>;
