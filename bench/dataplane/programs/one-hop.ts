@@ -3,7 +3,7 @@ import { formatAddress, parseAddress, parseSocketAddress } from "../../../packag
 import type { Endpoint } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
 import { bindTransparent, listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
 import { Limiter } from "../../../packages/dataplane/src/pegasus/splice/limiter.ts";
-import { onreadEngine } from "../../../packages/dataplane/src/pegasus/splice/onread-engine.ts";
+import { socketEngine } from "../../../packages/dataplane/src/pegasus/splice/socket-engine.ts";
 import { crossedFlows } from "./crossed.ts";
 
 /** The splice engine alone. It accepts connections from TPROXY and connects on with the client's address. Answers `count` with the bytes. */
@@ -26,7 +26,7 @@ for (const text of ["127.0.0.1", "::1"]) {
     const request = { serviceId: "", source, destination, transparent: true, byInterface: false };
     const [near, far] = crossedFlows(request);
     const host = formatAddress(destination.address);
-    onreadEngine.splice({
+    socketEngine.splice({
       end: {
         type: "dial",
         host,
@@ -38,7 +38,7 @@ for (const text of ["127.0.0.1", "::1"]) {
       limit,
       watcher: { connected: () => {}, fromSocket: () => {}, toSocket: count, finished: () => {} },
     });
-    onreadEngine.splice({
+    socketEngine.splice({
       end: { type: "accepted", socket },
       flow: near,
       limit,

@@ -8,7 +8,7 @@ import type { Runner } from "./linux/runner.ts";
 import type { StateDir } from "./linux/state-dir.ts";
 import type { Sysctls } from "./linux/sysctl.ts";
 import type { StartPegasus } from "./pegasus/contract.ts";
-import type { HostConfig } from "./planning/host-facts.ts";
+import type { HostConfig } from "./planning/host-info.ts";
 
 export interface DataplaneOptions {
   readonly version: string;

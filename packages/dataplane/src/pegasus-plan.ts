@@ -4,7 +4,7 @@ import type { NetworkPlan, PlanService } from "./contract/plan.ts";
 import type { ExitMonitor } from "./exit-monitor.ts";
 import type { PegasusPlan, PegasusService } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
-import type { HostConfig } from "./planning/host-facts.ts";
+import type { HostConfig } from "./planning/host-info.ts";
 
 /** Converts the plan for Pegasus. */
 export function pegasusPlanFrom(

@@ -4,7 +4,7 @@ import { kindTable } from "../../../packages/core/src/kinds/kinds.ts";
 import { compareVersions } from "../../../packages/core/src/registry/merge.ts";
 import { issueRecord, recordKey, type SignedRecord } from "../../../packages/core/src/registry/record.ts";
 import { isDurable } from "../../../packages/core/src/registry/retention.ts";
-import { Authority, type AuthorityFacts } from "../../../packages/core/src/trust/authority.ts";
+import { Authority, type AuthorityInput } from "../../../packages/core/src/trust/authority.ts";
 import { DECISION_KINDS, sortedDecisions } from "../../../packages/core/src/trust/decision.ts";
 import {
   admitPeer,
@@ -63,7 +63,7 @@ function headOf(kind: string, peer: number) {
   return { kind, id: peers[peer]?.peerId ?? "", customerId };
 }
 
-function authorityOf(records: Iterable<SignedRecord>, license: AuthorityFacts["license"] = {}): Authority {
+function authorityOf(records: Iterable<SignedRecord>, license: AuthorityInput["license"] = {}): Authority {
   const held = [...records];
   return new Authority({
     cluster: clusterId,

@@ -4,8 +4,8 @@ import { admissionShape, ownAdmissionShape } from "../kinds/admission.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import {
   type Client,
-  type ClientFacts,
   Clients,
+  type ClientsInput,
   type Ending,
   earlierEnding,
   endedByLicense,
@@ -16,8 +16,8 @@ import type { OwnAdmission, Revocation } from "./decision.ts";
 /** How a peer stands in the cluster. */
 export type Standing = "member" | "left" | "revoked";
 
-/** The signed facts from which a peer computes its members and operators. Their order does not matter. */
-export interface AuthorityFacts extends ClientFacts {
+/** The signed input from which a peer computes its members and operators. Their order does not matter. */
+export interface AuthorityInput extends ClientsInput {
   /** Peers whose own record is a tombstone. */
   readonly left: Iterable<PeerId>;
 }
@@ -36,12 +36,12 @@ export class Authority {
   readonly #founder: ClientId;
   #members: readonly PeerId[] | undefined;
 
-  constructor(facts: AuthorityFacts) {
-    const { license, decisions, left } = facts;
-    this.#founder = founderOf(facts.cluster);
-    this.clients = new Clients(facts);
+  constructor(input: AuthorityInput) {
+    const { license, decisions, left } = input;
+    this.#founder = founderOf(input.cluster);
+    this.clients = new Clients(input);
     for (const admission of decisions.admissions) {
-      if (isOwnAdmission(admission)) this.#admitOwn(admission, facts);
+      if (isOwnAdmission(admission)) this.#admitOwn(admission, input);
       else this.admit(admission);
     }
     for (const revocation of decisions.revocationsOfPeers) {
@@ -116,7 +116,7 @@ export class Authority {
   }
 
   /** Admissions come in the order of their versions, so a peer belongs to the first client that it agreed to. */
-  #admitOwn(admission: OwnAdmission, { isConsented }: ClientFacts): void {
+  #admitOwn(admission: OwnAdmission, { isConsented }: ClientsInput): void {
     const { id, body } = admission;
     const decider = this.clients.deciderOf(admission, "peers.write") ?? this.clients.deciderOf(admission, "peers.own");
     if (decider === undefined || decider.clientId !== body.client_id || !isConsented(admission)) return;

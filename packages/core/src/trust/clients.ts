@@ -36,7 +36,7 @@ export interface Ending {
   readonly reason: string;
 }
 
-export interface ClientFacts {
+export interface ClientsInput {
   readonly cluster: ClusterId;
   readonly license: Pick<License, "ends" | "operator">;
   readonly decisions: Decisions;
@@ -55,7 +55,7 @@ export class Clients {
   readonly #clients = new Map<ClientId, OpenClient>();
   readonly #keys = new Map<OperatorKeyId, Mutable<ClientKey>>();
 
-  constructor({ cluster, license, decisions, isConsented }: ClientFacts) {
+  constructor({ cluster, license, decisions, isConsented }: ClientsInput) {
     const { operator } = license;
     if (operator !== undefined) this.#add(operator.client_id, operator.public_key, { scopes: ["admin"] });
     const founder = founderOf(cluster);
@@ -132,7 +132,7 @@ export class Clients {
    * Ends a client if the license or a client above it says so. Returns the highest version of its decisions that
    * counts.
    */
-  #end(client: OpenClient, license: ClientFacts["license"], revocations: readonly Revocation[]): number {
+  #end(client: OpenClient, license: ClientsInput["license"], revocations: readonly Revocation[]): number {
     let decidesUntil = Number.POSITIVE_INFINITY;
     for (const revocation of revocations) {
       const revoker = this.deciderOf(revocation, "credentials.write");

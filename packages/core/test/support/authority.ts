@@ -1,6 +1,6 @@
 import type { OperatorKey } from "../../src/identity/identity.ts";
 import type { SignedRecord } from "../../src/registry/record.ts";
-import { Authority, type AuthorityFacts } from "../../src/trust/authority.ts";
+import { Authority, type AuthorityInput } from "../../src/trust/authority.ts";
 import { isConsented } from "../../src/trust/consent.ts";
 import { sortedDecisions } from "../../src/trust/decision.ts";
 import { clusterOf, crypto } from "./fixtures.ts";
@@ -9,7 +9,7 @@ import { clusterOf, crypto } from "./fixtures.ts";
 export function authorityOf(
   founder: OperatorKey,
   records: readonly SignedRecord[],
-  facts: Partial<Pick<AuthorityFacts, "license" | "left">> = {},
+  input: Partial<Pick<AuthorityInput, "license" | "left">> = {},
 ): Authority {
   return new Authority({
     cluster: clusterOf(founder),
@@ -17,6 +17,6 @@ export function authorityOf(
     left: [],
     decisions: sortedDecisions(records),
     isConsented: (record) => isConsented(crypto, record),
-    ...facts,
+    ...input,
   });
 }

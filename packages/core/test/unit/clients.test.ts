@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, rfc3339FromMs } from "../../src/base/time.ts";
 import { base64urlFromBytes } from "../../src/encoding/base64url.ts";
 import { recordKey, type SignedRecord } from "../../src/registry/record.ts";
-import type { AuthorityFacts } from "../../src/trust/authority.ts";
+import type { AuthorityInput } from "../../src/trust/authority.ts";
 import type { Scope } from "../../src/trust/scope.ts";
 import { createClient, revoke, rotateKey } from "../../src/trust/sign-decision.ts";
 import { authorityOf } from "../support/authority.ts";
@@ -14,8 +14,8 @@ const START = NOW - 10 * HOUR_MS;
 /** A client that another one makes, so many minutes after the start. */
 const made = (maker: typeof ann, key: typeof ann, minute: number, ...scopes: readonly Scope[]) =>
   createClient(by(maker, START + minute * MINUTE_MS), key, scopes.length === 0 ? ["admin"] : scopes);
-const clientsOf = (records: readonly SignedRecord[], facts?: Partial<Pick<AuthorityFacts, "license">>) =>
-  authorityOf(founder, [...founding, ...records], facts).clients;
+const clientsOf = (records: readonly SignedRecord[], input?: Partial<Pick<AuthorityInput, "license">>) =>
+  authorityOf(founder, [...founding, ...records], input).clients;
 const idsOf = (records: readonly SignedRecord[]) => [...clientsOf(records).all()].map(({ clientId }) => clientId);
 
 describe("the tree of clients", () => {

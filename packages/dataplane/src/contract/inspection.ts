@@ -14,7 +14,7 @@ export const traceRequestSchema = z.strictObject({
   /** Ignored for ICMP. */
   port: port.optional(),
   protocol: z.enum(["tcp", "udp", "icmp"]),
-  /** The service to judge, such as at its exit. Default: the one whose route takes the connection here. */
+  /** The service to check, such as at its exit. Default: the one whose route takes the connection here. */
   service_id: serviceId.optional(),
 });
 export type TraceRequest = z.infer<typeof traceRequestSchema>;

@@ -39,12 +39,12 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   const udhcpc = ["busybox", "udhcpc", ...OPTIONS, "-i", link, "-s", script, ...request];
   const child = startProcess("setpriv", ["--pdeathsig", "KILL", ...udhcpc]);
   let isOurEnd = false;
-  let lastWords = "";
+  let lastError = "";
   let hasStarted = false;
   let rest = "";
   child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
     for (const text of chunk.trim().split("\n")) onMessage(text);
-    lastWords = chunk.trim().split("\n").at(-1) ?? lastWords;
+    lastError = chunk.trim().split("\n").at(-1) ?? lastError;
   });
   child.stdout?.setEncoding("utf8").on("data", (chunk: string) => {
     const lines = (rest + chunk).split("\n");
@@ -62,7 +62,7 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
     isOurEnd = true;
   };
   child.on("error", (error) => ended(error.message));
-  child.on("exit", () => ended(lastWords || "it ended"));
+  child.on("exit", () => ended(lastError || "it ended"));
   return {
     release: async () => {
       isOurEnd = true;

@@ -11,7 +11,7 @@ export interface Finding {
   readonly text: string;
 }
 
-export interface ConflictFacts {
+export interface ConflictInput {
   readonly chains: readonly ForeignChain[];
   /** Links of the host by which clients and servers may be reached. */
   readonly links: readonly string[];
@@ -38,15 +38,15 @@ export interface ConflictFacts {
   readonly tunnelledWays: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
 }
 
-/** Pure; the same facts give the same findings in the same order. */
-export function findingsFrom(facts: ConflictFacts): Finding[] {
+/** Pure; the same input give the same findings in the same order. */
+export function findingsFrom(input: ConflictInput): Finding[] {
   return [
-    ...(facts.hasEntry ? [...capturedFindings(facts), ...bridgeFindings(facts)] : []),
-    ...(facts.hasExit ? linkFindings(facts) : []),
-    ...(facts.tunnels.length > 0 ? tunnelFindings(facts) : []),
-    ...reversePathFindings(facts),
-    ...(facts.hasBbr ? [] : [NO_BBR]),
-    ...wayFindings(facts),
+    ...(input.hasEntry ? [...capturedFindings(input), ...bridgeFindings(input)] : []),
+    ...(input.hasExit ? linkFindings(input) : []),
+    ...(input.tunnels.length > 0 ? tunnelFindings(input) : []),
+    ...reversePathFindings(input),
+    ...(input.hasBbr ? [] : [NO_BBR]),
+    ...wayFindings(input),
   ];
 }
 
@@ -56,8 +56,8 @@ const NO_BBR: Finding = {
 };
 
 /** TPROXY delivers connections to the host itself, so its input rules apply to them. */
-function capturedFindings(facts: ConflictFacts): Finding[] {
-  return found(facts, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
+function capturedFindings(input: ConflictInput): Finding[] {
+  return found(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
     {
       nft: `meta mark and 0xf == 0x${TPROXY_MARK.toString(16)} accept`,
       iptables: `-m mark --mark 0x${TPROXY_MARK.toString(16)}/0xf -j ACCEPT`,
@@ -66,47 +66,47 @@ function capturedFindings(facts: ConflictFacts): Finding[] {
 }
 
 /** With such a setting, TPROXY assigns a connection to Pegasus while its packets are in the bridge. The kernel then loses the assignment. */
-function bridgeFindings(facts: ConflictFacts): Finding[] {
-  if (facts.bridges.length === 0) return [];
-  return facts.bridgeFilters.map((name) => ({
+function bridgeFindings(input: ConflictInput): Finding[] {
+  if (input.bridges.length === 0) return [];
+  return input.bridgeFilters.map((name) => ({
     part: "tcp",
-    text: `${name} is 1, so connections from clients behind the bridge ${facts.bridges.join(", ")} cannot be captured; ${changeText(facts, name, "0")}`,
+    text: `${name} is 1, so connections from clients behind the bridge ${input.bridges.join(", ")} cannot be captured; ${changeText(input, name, "0")}`,
   }));
 }
 
-function linkFindings(facts: ConflictFacts): Finding[] {
-  const { pegasusPort: port } = facts;
+function linkFindings(input: ConflictInput): Finding[] {
+  const { pegasusPort: port } = input;
   const probe = { protocol: "tcp", mark: 0, port } as const;
-  return found(facts, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
+  return found(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
     { nft: `tcp dport ${port} accept`, iptables: `-p tcp --dport ${port} -j ACCEPT` },
   ]);
 }
 
-function tunnelFindings(facts: ConflictFacts): Finding[] {
-  const { tunnelPort: port } = facts;
-  const tunnel = facts.tunnels[0] ?? "";
+function tunnelFindings(input: ConflictInput): Finding[] {
+  const { tunnelPort: port } = input;
+  const tunnel = input.tunnels[0] ?? "";
   const rules = [
     { nft: `iifname "${VXLAN_PREFIX}*" accept`, iptables: `-i ${VXLAN_PREFIX}+ -j ACCEPT` },
     { nft: `oifname "${VXLAN_PREFIX}*" accept`, iptables: `-o ${VXLAN_PREFIX}+ -j ACCEPT` },
   ];
   const what = "what goes into and comes out of the tunnels";
   return [
-    ...found(facts, "input", "tunnel", { protocol: "udp", mark: 0, port }, `the tunnel's packets on UDP port ${port}`, [
+    ...found(input, "input", "tunnel", { protocol: "udp", mark: 0, port }, `the tunnel's packets on UDP port ${port}`, [
       { nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` },
     ]),
     ...found(
-      facts,
+      input,
       "input",
       "tunnel",
-      { protocol: "udp", mark: 0, port: VXLAN_PORT, inLink: facts.tunnelInterface },
-      `what comes out of WireGuard by ${facts.tunnelInterface}`,
-      [{ nft: `iifname "${facts.tunnelInterface}" accept`, iptables: `-i ${facts.tunnelInterface} -j ACCEPT` }],
+      { protocol: "udp", mark: 0, port: VXLAN_PORT, inLink: input.tunnelInterface },
+      `what comes out of WireGuard by ${input.tunnelInterface}`,
+      [{ nft: `iifname "${input.tunnelInterface}" accept`, iptables: `-i ${input.tunnelInterface} -j ACCEPT` }],
     ),
-    ...(facts.hasEntry
-      ? found(facts, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
+    ...(input.hasEntry
+      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
       : []),
-    ...(facts.hasExit && !facts.hasEntry
-      ? found(facts, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
+    ...(input.hasExit && !input.hasEntry
+      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
       : []),
   ];
 }
@@ -121,7 +121,7 @@ type Pattern = Omit<Probe, "family" | "inLink"> & { readonly inLink?: string };
 
 /** Reports a chain that drops the probe on every link of the host, in either family. */
 function found(
-  facts: ConflictFacts,
+  input: ConflictInput,
   hook: "input" | "forward",
   part: Finding["part"],
   pattern: Pattern,
@@ -129,10 +129,10 @@ function found(
   rules: readonly LetRule[],
 ): Finding[] {
   const droppers = ([4, 6] as const).flatMap((family): ForeignChain[] => {
-    const dropped = facts.links.map((link) => {
+    const dropped = input.links.map((link) => {
       const inLink = pattern.inLink ?? link;
       const outLink = pattern.outLink ?? (hook === "forward" ? link : undefined);
-      return dropperOf(facts.chains, hook, {
+      return dropperOf(input.chains, hook, {
         ...pattern,
         family,
         inLink,
@@ -143,7 +143,7 @@ function found(
     return first === undefined || dropped.includes(undefined) ? [] : [first];
   });
   const named = new Map(droppers.map((chain) => [`${chain.tool} ${chain.family} ${chain.table} ${chain.name}`, chain]));
-  return [...named.values()].map((chain) => ({ part, text: dropText(chain, facts.chains, what, rules) }));
+  return [...named.values()].map((chain) => ({ part, text: dropText(chain, input.chains, what, rules) }));
 }
 
 function dropText(
@@ -169,26 +169,26 @@ function dropText(
 }
 
 /** The kernel uses the larger value of `all` and the link. Only 0 accepts a source without a route back. */
-function reversePathFindings(facts: ConflictFacts): Finding[] {
+function reversePathFindings(input: ConflictInput): Finding[] {
   const name = "net.ipv4.conf.all.rp_filter";
-  if (facts.tunnels.length === 0 || facts.hasDefaultRoute) return [];
-  if (facts.reversePathFilter === undefined || facts.reversePathFilter === "0") return [];
+  if (input.tunnels.length === 0 || input.hasDefaultRoute) return [];
+  if (input.reversePathFilter === undefined || input.reversePathFilter === "0") return [];
   return [
     {
       part: "tunnel",
-      text: `${name} is ${facts.reversePathFilter} and this host has no default route, so it drops what comes out of a tunnel from networks that it knows no way to; ${changeText(facts, name, "0")}`,
+      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops what comes out of a tunnel from networks that it knows no way to; ${changeText(input, name, "0")}`,
     },
   ];
 }
 
-function changeText(facts: ConflictFacts, name: string, value: string): string {
-  const place = facts.settingIn(name);
+function changeText(input: ConflictInput, name: string, value: string): string {
+  const place = input.settingIn(name);
   return place === undefined
     ? `put "${name} = ${value}" into /etc/sysctl.d/60-arctic.conf and run: sysctl -w ${name}=${value}`
     : `it is set in ${place}: write "${name} = ${value}" there and run: sysctl -w ${name}=${value}`;
 }
 
-function wayFindings({ tunnelledWays }: ConflictFacts): Finding[] {
+function wayFindings({ tunnelledWays }: ConflictInput): Finding[] {
   return tunnelledWays.map(({ peer, address, link }) => ({
     part: "nothing",
     text: `the way to ${peer} (${address}) leads through ${link}, another's tunnel, and stands and falls with it; a route of its own goes around: ip route add ${address} via GATEWAY`,

@@ -4,7 +4,7 @@ import { hasBbr } from "../linux/bbr.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
 import type { DesiredKernel } from "../planning/desired.ts";
-import type { HostConfig } from "../planning/host-facts.ts";
+import type { HostConfig } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
 import { BRIDGE_FILTERS, NFT_TABLE } from "../planning/names.ts";
 import { type Finding, findingsFrom } from "./conflict-findings.ts";

@@ -32,7 +32,7 @@ interface Question extends Pick<TraceRequest, "protocol"> {
 
 /** Any port that a client could use. */
 const CLIENT_PORT = 49_152;
-/** Only to judge traffic that has no port. */
+/** Only to check traffic that has no port. */
 const ANY_PORT = 1;
 
 /**
@@ -163,7 +163,7 @@ async function exitHops(service: PlanService, question: Question, means: TraceMe
   const policy = pegasusPlan.exitPolicy;
   const plan = policy === undefined ? pegasusPlan : { ...pegasusPlan, exitPolicy: policyFor(protocol, policy) };
   const linkFingerprint = plan.peers.find(({ peerId }) => peerId === service.peer_id)?.tlsFingerprint ?? "";
-  const judge = (byInterface: boolean) =>
+  const checkAdmission = (byInterface: boolean) =>
     admit(
       {
         serviceId: service.service_id,
@@ -174,8 +174,8 @@ async function exitHops(service: PlanService, question: Question, means: TraceMe
       },
       { plan, linkFingerprint, host },
     );
-  const byRoute = judge(false);
-  const admission = byRoute.type === "denied" && service.interface !== undefined ? judge(true) : byRoute;
+  const byRoute = checkAdmission(false);
+  const admission = byRoute.type === "denied" && service.interface !== undefined ? checkAdmission(true) : byRoute;
   if (admission.type === "denied")
     return [failing("exit", `${admission.reason}: change the service, or this host's exit policy`)];
   const admitted = ok("exit", "the service and this host's exit policy allow it");

@@ -5,7 +5,7 @@ import type { Allocations } from "./allocation.ts";
 import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
 import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
-import type { HostConfig, HostFacts, NumberedService } from "./host-facts.ts";
+import type { HostConfig, HostInfo, NumberedService } from "./host-info.ts";
 import { lostExits } from "./lost-exits.ts";
 import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
@@ -27,17 +27,17 @@ const FAMILIES = [4, 6] as const;
 const UDP_TIMEOUT_S = 120;
 
 /** Computes the complete kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
-export function desiredFromPlan(plan: NetworkPlan, facts: HostFacts, config: HostConfig): DesiredKernel {
-  const numbered = numberServices(plan, facts.allocations);
+export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredKernel {
+  const numbered = numberServices(plan, hostInfo.allocations);
   const services = numbered.services;
-  const tunnelled = tunnelledPeers(plan, facts, config);
-  const interfaces = interfacesFrom(services, facts);
-  const tunnel = tunnelParts(plan.peer_id, tunnelled.peers, facts, config);
+  const tunnelled = tunnelledPeers(plan, hostInfo, config);
+  const interfaces = interfacesFrom(services, hostInfo);
+  const tunnel = tunnelParts(plan.peer_id, tunnelled.peers, hostInfo, config);
   const limits = limitsFrom(services, tunnelled.peers);
-  const forwarding = forwardingFrom(tunnelled.peers, interfaces.made, facts);
+  const forwarding = forwardingFrom(tunnelled.peers, interfaces.made, hostInfo);
   // An exit's transparent connections also need the route back to Pegasus.
   const tproxy = services.length > 0 ? tproxyParts() : { routes: [], rules: [] };
-  const refusing = refusingParts(plan, facts.allocations);
+  const refusing = refusingParts(plan, hostInfo.allocations);
   return {
     ...(tunnel.tunnel === undefined ? {} : { tunnel: tunnel.tunnel }),
     links: [...tunnel.links, ...interfaces.links],
@@ -45,12 +45,17 @@ export function desiredFromPlan(plan: NetworkPlan, facts: HostFacts, config: Hos
     neighbours: tunnel.neighbours,
     routes: [...tproxy.routes, ...refusing.routes, ...tunnel.routes, ...interfaces.routes],
     rules: [...tproxy.rules, ...refusing.rules, ...interfaces.rules],
-    forwardBlocks: forwardBlocksFrom(plan.services, facts),
+    forwardBlocks: forwardBlocksFrom(plan.services, hostInfo),
     limits,
-    sysctls: [...forwarding.sysctls, ...interfaces.sysctls, ...tcpSysctls(plan, facts), ...udpSysctls(plan, facts)],
+    sysctls: [
+      ...forwarding.sysctls,
+      ...interfaces.sysctls,
+      ...tcpSysctls(plan, hostInfo),
+      ...udpSysctls(plan, hostInfo),
+    ],
     ruleset: {
-      ...rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, facts, config),
-      connectedNetworks: connectedNetworksOf(facts.links),
+      ...rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
+      connectedNetworks: connectedNetworksOf(hostInfo.links),
     },
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
@@ -58,8 +63,8 @@ export function desiredFromPlan(plan: NetworkPlan, facts: HostFacts, config: Hos
       ...tunnelled.faults,
       ...interfaces.faults,
       ...tcpFaults(plan),
-      ...routeFaults(plan, facts),
-      ...lostExits(plan, facts),
+      ...routeFaults(plan, hostInfo),
+      ...lostExits(plan, hostInfo),
     ],
   };
 }
@@ -112,7 +117,7 @@ function tcpFaults(plan: NetworkPlan): ServiceFault[] {
 }
 
 /** Routes to networks that this host is connected to itself. Packets to them are not captured. */
-function routeFaults(plan: NetworkPlan, { links }: HostFacts): ServiceFault[] {
+function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
   const linkByNetwork = new Map(
     links
       .filter((link) => !link.isOurs && !link.isLoopback)
@@ -136,7 +141,7 @@ function connectedNetwork(cidr: string): string | undefined {
 }
 
 /** A server may be silent for two minutes before it speaks to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
-function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostFacts): DesiredSysctl[] {
+function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
   if (services.length === 0 || Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) >= UDP_TIMEOUT_S) return [];
   return [{ path: UDP_TIMEOUT, value: String(UDP_TIMEOUT_S), isForeign: true, owner: "host" }];
 }
@@ -145,7 +150,7 @@ function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostFacts): Desir
  * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would tell it. Lets
  * the workers of a new data plane accept the connections that came to the former one.
  */
-function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostFacts): DesiredSysctl[] {
+function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
   if (services.length === 0) return [];
   return [TCP_MTU_PROBING, TCP_MIGRATION]
     .filter((path) => baseSysctl(path) === "0")
@@ -201,7 +206,7 @@ function rulesetFrom(
   tunnelled: readonly TunnelledPeer[],
   interfaces: readonly ServiceInterface[],
   openedLinks: Ruleset["openedLinks"],
-  facts: HostFacts,
+  hostInfo: HostInfo,
   config: HostConfig,
 ): Omit<Ruleset, "connectedNetworks"> {
   const linksByPeer = new Map(tunnelled.map((peer) => [peer.peerId, peer.link]));
@@ -209,7 +214,7 @@ function rulesetFrom(
   const exits = services.filter(({ service }) => service.role === "exit" && service.refuse === undefined);
   const carriedExits = exits.filter(({ service }) => linksByPeer.has(service.peer_id));
   const liveEntries = entries.filter(({ service }) => service.refuse === undefined);
-  const entryMaps = matchMaps(entries.map((entry) => markedEntry(entry, facts)));
+  const entryMaps = matchMaps(entries.map((entry) => markedEntry(entry, hostInfo)));
   return {
     countedMarks: services.filter(({ service }) => service.refuse === undefined).map(({ mark }) => mark),
     entryMaps: entryMaps.maps,
@@ -245,14 +250,14 @@ function rulesetFrom(
     exitPolicy: config.exitPolicy,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
-    filtersBridges: BRIDGE_FILTERS.some((path) => facts.baseSysctl(path) === "1"),
+    filtersBridges: BRIDGE_FILTERS.some((path) => hostInfo.baseSysctl(path) === "1"),
     tunnelInterface: config.tunnelInterface,
     tunnelPort: config.tunnelPort,
     keepsPorts: config.keepsPorts === true,
   };
 }
 
-function connectedNetworksOf(links: HostFacts["links"]): Ruleset["connectedNetworks"] {
+function connectedNetworksOf(links: HostInfo["links"]): Ruleset["connectedNetworks"] {
   const networks = links
     .filter((link) => !link.isOurs && !link.isLoopback)
     .flatMap((link) => link.addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []));
@@ -271,7 +276,7 @@ function limitsFrom(services: readonly NumberedService[], tunnelled: readonly Tu
   });
 }
 
-function markedEntry({ service, mark }: NumberedService, { exitReports }: HostFacts): MarkedService {
+function markedEntry({ service, mark }: NumberedService, { exitReports }: HostInfo): MarkedService {
   return { serviceId: service.service_id, routes: service.routes, mark, ...exitStateOf(service, exitReports) };
 }
 

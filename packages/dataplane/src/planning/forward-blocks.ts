@@ -1,6 +1,6 @@
 import { formatCidr, networkOf, parseCidr } from "../addresses/cidr.ts";
 import type { PlanService } from "../contract/plan.ts";
-import type { HostFacts } from "./host-facts.ts";
+import type { HostInfo } from "./host-info.ts";
 
 /**
  * A second safeguard besides nftables: XFRM policies (ip-xfrm(8)) with the action `block`. The nftables table marks every
@@ -25,11 +25,11 @@ const ANY = { 4: "0.0.0.0/0", 6: "::/0" } as const;
  * A gateway blocks the networks of its services, in both directions. Any other host blocks all forwarding, because only
  * the data plane has enabled it.
  */
-export function forwardBlocksFrom(services: readonly PlanService[], facts: HostFacts): ForwardBlock[] {
+export function forwardBlocksFrom(services: readonly PlanService[], hostInfo: HostInfo): ForwardBlock[] {
   if (services.length === 0) return [];
   const blocks = ([4, 6] as const).flatMap((family) => {
-    if (!isGateway(family, facts)) return [{ source: ANY[family], destination: ANY[family] }];
-    const oneWay = services.flatMap((service) => blocksOf(service, family, facts));
+    if (!isGateway(family, hostInfo)) return [{ source: ANY[family], destination: ANY[family] }];
+    const oneWay = services.flatMap((service) => blocksOf(service, family, hostInfo));
     return oneWay.flatMap(({ source, destination }) => [
       { source, destination },
       { source: destination, destination: source },
@@ -39,10 +39,10 @@ export function forwardBlocksFrom(services: readonly PlanService[], facts: HostF
 }
 
 /** Whether the host forwards this family between all its links, independently of the data plane. */
-export const isGateway = (family: 4 | 6, { baseSysctl }: Pick<HostFacts, "baseSysctl">): boolean =>
+export const isGateway = (family: 4 | 6, { baseSysctl }: Pick<HostInfo, "baseSysctl">): boolean =>
   baseSysctl(`net/ipv${family}/conf/all/forwarding`) === "1";
 
-function blocksOf(service: PlanService, family: 4 | 6, { leasedCidrs }: HostFacts): ForwardBlock[] {
+function blocksOf(service: PlanService, family: 4 | 6, { leasedCidrs }: HostInfo): ForwardBlock[] {
   const { ipv4_cidr, ipv6_cidr } = service.interface ?? {};
   const interfaces = [ipv4_cidr, ipv6_cidr, leasedCidrs.get(service.service_id)].flatMap((text) => {
     const network = text === undefined ? undefined : networkOf(text);

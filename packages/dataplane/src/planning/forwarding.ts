@@ -1,5 +1,5 @@
 import type { DesiredSysctl } from "./desired.ts";
-import type { HostFacts } from "./host-facts.ts";
+import type { HostInfo } from "./host-info.ts";
 import type { HostLink } from "./host-links.ts";
 import type { ServiceInterface } from "./macvlan.ts";
 import type { Ruleset } from "./ruleset.ts";
@@ -19,21 +19,21 @@ type Ipv6Forwarding = "on_already" | "per_link" | "all_links";
 export function forwardingFrom(
   tunnelled: readonly TunnelledPeer[],
   interfaces: readonly ServiceInterface[],
-  facts: HostFacts,
+  hostInfo: HostInfo,
 ): Forwarding {
   if (tunnelled.length === 0) return { sysctls: [], openedLinks: { 4: [], 6: [] } };
   const tunnels = tunnelled.map(({ link, peerId }) => [link, peerId] as const);
   const own = [...tunnels, ...interfaces.map(({ link, numbered }) => [link, numbered.service.service_id] as const)];
-  const foreign = facts.links.filter(mayBringTraffic);
+  const foreign = hostInfo.links.filter(mayBringTraffic);
   const [foreign4, foreign6] = [
     foreign.filter((link) => hasFamily(link, 4)),
     foreign.filter((link) => hasFamily(link, 6)),
   ];
-  const ipv6 = ipv6Forwarding(facts);
+  const ipv6 = ipv6Forwarding(hostInfo);
   return {
     sysctls: [
       ...own.map(([link, owner]) => ownSysctl(forwardingPath(4, link), "1", owner)),
-      ...tunnels.map(([link, owner]) => ownSysctl(`net/ipv4/conf/${link}/rp_filter`, tunnelRpFilter(facts), owner)),
+      ...tunnels.map(([link, owner]) => ownSysctl(`net/ipv4/conf/${link}/rp_filter`, tunnelRpFilter(hostInfo), owner)),
       ...foreign4.map(({ name }) => ({
         ...foreignSysctl(forwardingPath(4, name), "1"),
         overwrittenBy: forwardingPath(4, "all"),
@@ -46,22 +46,22 @@ export function forwardingFrom(
         : []),
       // A router ignores router advertisements, unless accept_ra is 2. So that comes first.
       ...(ipv6 === "all_links"
-        ? [...keepRouterAdvertisements(facts), foreignSysctl(forwardingPath(6, "all"), "1")]
+        ? [...keepRouterAdvertisements(hostInfo), foreignSysctl(forwardingPath(6, "all"), "1")]
         : []),
     ],
     openedLinks: {
-      4: foreign4.map(({ name }) => name).filter((name) => facts.baseSysctl(forwardingPath(4, name)) === "0"),
-      6: openedLinks6(ipv6, foreign6, facts),
+      4: foreign4.map(({ name }) => name).filter((name) => hostInfo.baseSysctl(forwardingPath(4, name)) === "0"),
+      6: openedLinks6(ipv6, foreign6, hostInfo),
     },
   };
 }
 
-function openedLinks6(ipv6: Ipv6Forwarding, links: readonly HostLink[], facts: HostFacts): Ruleset["openedLinks"][6] {
+function openedLinks6(ipv6: Ipv6Forwarding, links: readonly HostLink[], hostInfo: HostInfo): Ruleset["openedLinks"][6] {
   switch (ipv6) {
     case "on_already":
       return [];
     case "per_link":
-      return links.map(({ name }) => name).filter((name) => facts.baseSysctl(forcePath(name)) === "0");
+      return links.map(({ name }) => name).filter((name) => hostInfo.baseSysctl(forcePath(name)) === "0");
     case "all_links":
       return "all";
   }
@@ -70,14 +70,14 @@ function openedLinks6(ipv6: Ipv6Forwarding, links: readonly HostLink[], facts: H
 const forwardingPath = (family: 4 | 6, link: string): string => `net/ipv${family}/conf/${link}/forwarding`;
 const forcePath = (link: string): string => `net/ipv6/conf/${link}/force_forwarding`;
 
-function ipv6Forwarding({ baseSysctl }: HostFacts): Ipv6Forwarding {
+function ipv6Forwarding({ baseSysctl }: HostInfo): Ipv6Forwarding {
   if (baseSysctl(forwardingPath(6, "all")) === "1") return "on_already";
   const hasLinkSetting = ["all", "default"].some((name) => baseSysctl(forcePath(name)) !== undefined);
   return hasLinkSetting ? "per_link" : "all_links";
 }
 
 /** For the links that accept router advertisements now, and for those that appear later. */
-function keepRouterAdvertisements({ links, baseSysctl }: HostFacts): DesiredSysctl[] {
+function keepRouterAdvertisements({ links, baseSysctl }: HostInfo): DesiredSysctl[] {
   const names = ["default", ...links.filter((link) => !link.isOurs && !link.isLoopback).map(({ name }) => name)];
   return names
     .map((name) => `net/ipv6/conf/${name}/accept_ra`)
@@ -86,8 +86,8 @@ function keepRouterAdvertisements({ links, baseSysctl }: HostFacts): DesiredSysc
 }
 
 /** Clients' addresses need no route through the tunnel in the main table, so the strict check would drop their packets. */
-function tunnelRpFilter(facts: HostFacts): string {
-  return facts.baseSysctl("net/ipv4/conf/all/rp_filter") === "0" ? "0" : "2";
+function tunnelRpFilter(hostInfo: HostInfo): string {
+  return hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") === "0" ? "0" : "2";
 }
 
 function mayBringTraffic(link: HostLink): boolean {

@@ -1,14 +1,14 @@
 import { type Cidr, cidrContains, networkOf, parseCidr } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { ServiceFault } from "./desired.ts";
-import type { HostFacts } from "./host-facts.ts";
+import type { HostInfo } from "./host-info.ts";
 import type { HostLink } from "./host-links.ts";
 
 /**
  * The exit services whose networks this host cannot reach, because its links into them are down or have no carrier. Pegasus
  * tells the entries, which then use other exits.
  */
-export function lostExits({ services }: NetworkPlan, { links }: Pick<HostFacts, "links">): ServiceFault[] {
+export function lostExits({ services }: NetworkPlan, { links }: Pick<HostInfo, "links">): ServiceFault[] {
   const foreign = links.filter((link) => !link.isOurs && !link.isLoopback);
   return services.flatMap(({ service_id: serviceId, role, routes }): ServiceFault[] => {
     if (role !== "exit") return [];

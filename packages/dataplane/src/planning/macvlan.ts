@@ -2,7 +2,7 @@ import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { macFrom } from "../addresses/overlay.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
-import type { HostFacts, NumberedService } from "./host-facts.ts";
+import type { HostInfo, NumberedService } from "./host-info.ts";
 import { type HostLink, linkHolding } from "./host-links.ts";
 import { ALIAS_PREFIX, RULE_PRIORITY, serviceLinkName, serviceTable } from "./names.ts";
 
@@ -27,13 +27,13 @@ export interface InterfaceParts {
 /** Higher than the metric of the parent's connected routes, so that the host's own traffic keeps its path. */
 const CONNECTED_METRIC = 4000;
 
-export function interfacesFrom(services: readonly NumberedService[], facts: HostFacts): InterfaceParts {
+export function interfacesFrom(services: readonly NumberedService[], hostInfo: HostInfo): InterfaceParts {
   const made: ServiceInterface[] = [];
   const faults: ServiceFault[] = [];
   const names = new Set<string>();
   for (const numbered of services) {
     if (numbered.service.role !== "entry" || numbered.service.interface === undefined) continue;
-    const found = interfaceOf(numbered, facts, names);
+    const found = interfaceOf(numbered, hostInfo, names);
     if (typeof found !== "string") {
       made.push(found);
       names.add(found.link);
@@ -44,11 +44,11 @@ export function interfacesFrom(services: readonly NumberedService[], facts: Host
     }
   }
   const leasedOf = ({ numbered }: ServiceInterface): string | undefined =>
-    asksDhcp(numbered.service) ? facts.leasedCidrs.get(numbered.service.service_id) : undefined;
+    asksDhcp(numbered.service) ? hostInfo.leasedCidrs.get(numbered.service.service_id) : undefined;
   for (const one of made) {
     const { service_id: serviceId, ...service } = one.numbered.service;
     if (!asksDhcp(service) || leasedOf(one) !== undefined) continue;
-    const why = facts.missingDhcpClient ?? "is there a DHCP server?";
+    const why = hostInfo.missingDhcpClient ?? "is there a DHCP server?";
     const reason = `its interface ${one.link} has no address yet from DHCP on ${one.parent}: ${why}`;
     faults.push({ serviceId, part: service.routes.length === 0 ? "all" : "interface", reason });
   }
@@ -59,8 +59,8 @@ export function interfacesFrom(services: readonly NumberedService[], facts: Host
     addresses: parts.flatMap((part) => part.addresses),
     routes: parts.flatMap((part) => part.routes),
     rules: parts.flatMap((part) => part.rules),
-    sysctls: sysctlsFrom(made, facts),
-    faults: [...faults, ...duplicateFaults(made, facts.links)],
+    sysctls: sysctlsFrom(made, hostInfo),
+    faults: [...faults, ...duplicateFaults(made, hostInfo.links)],
   };
 }
 
@@ -71,7 +71,7 @@ export function asksDhcp({ interface: wanted }: Pick<PlanService, "interface">):
 
 function interfaceOf(
   numbered: NumberedService,
-  facts: HostFacts,
+  hostInfo: HostInfo,
   names: ReadonlySet<string>,
 ): ServiceInterface | string {
   const { service, capturePort } = numbered;
@@ -81,13 +81,13 @@ function interfaceOf(
   if (capturePort === undefined) return "no loopback port is left for its interface: delete services with interfaces";
   const link = serviceLinkName(service.service_id);
   if (names.has(link)) return `its interface's name ${link} is also that of another service: create the service anew`;
-  if (facts.links.some((found) => found.name === link && !found.isOurs)) {
+  if (hostInfo.links.some((found) => found.name === link && !found.isOurs)) {
     return `a link named ${link} is there already and is not ours: remove it or give it another name`;
   }
-  const held = heldElsewhere(addresses, link, facts.links) ?? heldByNeighbour(addresses, facts);
+  const held = heldElsewhere(addresses, link, hostInfo.links) ?? heldByNeighbour(addresses, hostInfo);
   if (held !== undefined) return held;
   const parent =
-    first === undefined ? leasedParent(wanted?.parent, facts) : parentOf(wanted?.parent, first, facts.links);
+    first === undefined ? leasedParent(wanted?.parent, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
   return typeof parent === "string" ? parent : { numbered, link, parent: parent.name, capturePort };
 }
 
@@ -100,7 +100,7 @@ function heldElsewhere(addresses: readonly string[], link: string, links: readon
   return undefined;
 }
 
-function heldByNeighbour(addresses: readonly string[], { addressOwners }: HostFacts): string | undefined {
+function heldByNeighbour(addresses: readonly string[], { addressOwners }: HostInfo): string | undefined {
   for (const address of addresses.map((cidr) => cidr.split("/")[0] ?? "")) {
     const mac = addressOwners.get(address);
     if (mac !== undefined)
@@ -122,11 +122,11 @@ function duplicateFaults(made: readonly ServiceInterface[], links: readonly Host
 }
 
 /** Without an address there is no network to search for, so DHCP uses the link of the default route. */
-function leasedParent(named: string | undefined, facts: HostFacts): HostLink | string {
-  if (named !== undefined || facts.defaultLink !== undefined) {
-    return parentOf(named ?? facts.defaultLink, "", facts.links);
+function leasedParent(named: string | undefined, hostInfo: HostInfo): HostLink | string {
+  if (named !== undefined || hostInfo.defaultLink !== undefined) {
+    return parentOf(named ?? hostInfo.defaultLink, "", hostInfo.links);
   }
-  const candidates = facts.links.filter(
+  const candidates = hostInfo.links.filter(
     (link) => link.isUp && !link.isOurs && !link.isLoopback && link.kind !== "tun" && link.kind !== "wireguard",
   );
   const [only] = candidates;
@@ -184,22 +184,22 @@ function partsOf(
 }
 
 /** Without these settings the parent answers ARP requests for the service's address, and the host drops packets that arrive on two links. */
-function sysctlsFrom(made: readonly ServiceInterface[], facts: HostFacts): DesiredSysctl[] {
+function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): DesiredSysctl[] {
   const settings: DesiredSysctl[] = [];
   const owners = new Map<string, string>();
   for (const { numbered, link, parent } of made) {
     const owner = numbered.service.service_id;
-    settings.push(...linkSysctls(link, false, owner, facts));
-    if (!owners.has(parent)) settings.push(...linkSysctls(parent, true, owner, facts));
+    settings.push(...linkSysctls(link, false, owner, hostInfo));
+    if (!owners.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
     owners.set(parent, owner);
   }
   return settings;
 }
 
-function linkSysctls(link: string, isForeign: boolean, owner: string, facts: HostFacts): DesiredSysctl[] {
+function linkSysctls(link: string, isForeign: boolean, owner: string, hostInfo: HostInfo): DesiredSysctl[] {
   const conf = `net/ipv4/conf/${link}`;
-  const own = facts.baseSysctl(`${conf}/rp_filter`) ?? facts.baseSysctl("net/ipv4/conf/default/rp_filter");
-  const isStrict = Math.max(Number(facts.baseSysctl("net/ipv4/conf/all/rp_filter") ?? 0), Number(own ?? 0)) === 1;
+  const own = hostInfo.baseSysctl(`${conf}/rp_filter`) ?? hostInfo.baseSysctl("net/ipv4/conf/default/rp_filter");
+  const isStrict = Math.max(Number(hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? 0), Number(own ?? 0)) === 1;
   return [
     { path: `${conf}/arp_ignore`, value: "1", isForeign, owner },
     { path: `${conf}/arp_announce`, value: "2", isForeign, owner },

@@ -9,7 +9,7 @@ import type {
   DesiredTunnel,
   ServiceFault,
 } from "./desired.ts";
-import type { HostConfig, HostFacts } from "./host-facts.ts";
+import type { HostConfig, HostInfo } from "./host-info.ts";
 import { ALIAS_PREFIX, tunnelTable, vxlanName } from "./names.ts";
 
 /** A peer with a tunnel. */
@@ -44,7 +44,7 @@ export const TUNNEL_OWNER = "tunnel";
 /** Returns the peers of active services that can have a tunnel, and why the others cannot. */
 export function tunnelledPeers(
   plan: NetworkPlan,
-  facts: HostFacts,
+  hostInfo: HostInfo,
   config: HostConfig,
 ): { peers: TunnelledPeer[]; faults: ServiceFault[] } {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
@@ -53,7 +53,7 @@ export function tunnelledPeers(
   const peers: TunnelledPeer[] = [];
   const faults: ServiceFault[] = [];
   for (const peerId of [...new Set(live.map((service) => service.peer_id))].sort()) {
-    const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), facts, config, peerIdByVni);
+    const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), hostInfo, config, peerIdByVni);
     if (typeof found !== "string") peers.push(found);
     else {
       const own = live.filter((service) => service.peer_id === peerId);
@@ -75,7 +75,7 @@ export interface TunnelParts {
 export function tunnelParts(
   ownPeerId: string,
   peers: readonly TunnelledPeer[],
-  facts: HostFacts,
+  hostInfo: HostInfo,
   config: HostConfig,
 ): TunnelParts {
   if (peers.length === 0) return { links: [], addresses: [], neighbours: [], routes: [] };
@@ -90,7 +90,7 @@ export function tunnelParts(
     ],
     addresses: [
       { link: name, cidr: `${own}/128`, owner: TUNNEL_OWNER },
-      ...(isReversePathFiltered(facts)
+      ...(isReversePathFiltered(hostInfo)
         ? peers.map(({ link, peerId }) => ({ link, cidr: `${UNFILTERED_ADDRESS}/32`, owner: peerId }))
         : []),
     ],
@@ -104,24 +104,26 @@ export function tunnelParts(
 }
 
 /** With a reverse path filter, even a loose one, the kernel drops all packets on a link without an address. */
-function isReversePathFiltered(facts: HostFacts): boolean {
-  return (facts.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
+function isReversePathFiltered(hostInfo: HostInfo): boolean {
+  return (hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
 }
 
 function tunnelledPeer(
   ownPeerId: string,
   peerId: string,
   peer: PlanPeer | undefined,
-  facts: HostFacts,
+  hostInfo: HostInfo,
   config: HostConfig,
   peerIdByVni: Map<number, string>,
 ): TunnelledPeer | string {
-  const peerIndex = facts.allocations.peers.taken[peerId];
+  const peerIndex = hostInfo.allocations.peers.taken[peerId];
   if (peer === undefined || peerIndex === undefined) return `nothing is known about its other end, ${peerId}`;
-  if (facts.missingWireguard !== undefined) return facts.missingWireguard;
+  if (hostInfo.missingWireguard !== undefined) return hostInfo.missingWireguard;
   const link = vxlanName(peerId);
   for (const name of [link, config.tunnelInterface]) {
-    if (facts.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found.kind, name, config))) {
+    if (
+      hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found.kind, name, config))
+    ) {
       return `a link named ${name} is there already and is not ours: remove it or give it another name`;
     }
   }

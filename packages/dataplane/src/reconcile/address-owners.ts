@@ -1,6 +1,6 @@
 import type { Runner } from "../linux/runner.ts";
 import type { DesiredKernel } from "../planning/desired.ts";
-import type { HostFacts } from "../planning/host-facts.ts";
+import type { HostInfo } from "../planning/host-info.ts";
 
 /**
  * Finds the IPv4 addresses that service interfaces are about to get, but that other hosts on the LAN use (RFC 5227). For
@@ -10,15 +10,15 @@ import type { HostFacts } from "../planning/host-facts.ts";
 export async function findAddressOwners(
   runner: Runner,
   { links, addresses }: Pick<DesiredKernel, "links" | "addresses">,
-  facts: Pick<HostFacts, "links" | "leasedCidrs">,
+  hostInfo: Pick<HostInfo, "links" | "leasedCidrs">,
 ): Promise<ReadonlyMap<string, string>> {
-  const found = new Map(facts.links.map((link) => [link.name, link]));
+  const found = new Map(hostInfo.links.map((link) => [link.name, link]));
   const probes = links.flatMap((link) => {
     if (link.kind !== "macvlan" || !found.has(link.lower)) return [];
     const present = new Set(found.get(link.name)?.addresses.map(({ cidr }) => cidr));
     return addresses
       .filter(({ link: name, cidr }) => name === link.name && !cidr.includes(":") && !present.has(cidr))
-      .filter(({ cidr }) => cidr !== facts.leasedCidrs.get(link.owner))
+      .filter(({ cidr }) => cidr !== hostInfo.leasedCidrs.get(link.owner))
       .map(async ({ cidr }) => {
         const address = cidr.split("/")[0] ?? "";
         return [address, await ownerOf(runner, address, link.lower)] as const;

@@ -19,7 +19,7 @@ import { type Allocations, allocate, allocationsSchema, NO_ALLOCATIONS } from ".
 import type { DesiredKernel, DesiredLimit } from "../planning/desired.ts";
 import { desiredFromPlan } from "../planning/desired-from-plan.ts";
 import { keepOnly } from "../planning/forward-blocks.ts";
-import type { HostConfig, HostFacts } from "../planning/host-facts.ts";
+import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
 import { asksDhcp } from "../planning/macvlan.ts";
 import { NFT_TABLE } from "../planning/names.ts";
@@ -122,7 +122,7 @@ export class Reconciler {
     this.#journal ??= (await this.#options.state.read("sysctls.json", sysctlJournalSchema)) ?? {};
     const found = await this.#observe();
     const usesDhcp = plan.services.some(asksDhcp);
-    const facts: HostFacts = {
+    const hostInfo: HostInfo = {
       links: found.links,
       allocations,
       missingWireguard: this.#options.missingWireguard,
@@ -133,9 +133,9 @@ export class Reconciler {
       defaultLink: usesDhcp ? await readDefaultLink(runner) : undefined,
       baseSysctl: await readBaseSysctls(this.#options.sysctls, this.#journal, found.links),
     };
-    const free = desiredFromPlan(plan, facts, config);
-    const addressOwners = await findAddressOwners(runner, free, facts);
-    const wanted = addressOwners.size === 0 ? free : desiredFromPlan(plan, { ...facts, addressOwners }, config);
+    const free = desiredFromPlan(plan, hostInfo, config);
+    const addressOwners = await findAddressOwners(runner, free, hostInfo);
+    const wanted = addressOwners.size === 0 ? free : desiredFromPlan(plan, { ...hostInfo, addressOwners }, config);
     this.#desired = wanted;
     const desired = this.#withClassRates(wanted);
     // Starting the tunnel takes a while, and the refusing rules do not need it.

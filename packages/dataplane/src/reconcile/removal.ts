@@ -1,7 +1,7 @@
 import type { NetworkPlan } from "../contract/plan.ts";
 import { commandLogger, type Log } from "../linux/log.ts";
 import { runOrThrow } from "../linux/runner.ts";
-import type { HostConfig } from "../planning/host-facts.ts";
+import type { HostConfig } from "../planning/host-info.ts";
 import type { TunnelKey } from "../tempest/tunnel-key.ts";
 import { userspaceWireguard } from "../tempest/userspace-wireguard.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";

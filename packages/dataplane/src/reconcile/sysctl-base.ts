@@ -1,5 +1,5 @@
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
-import type { HostFacts } from "../planning/host-facts.ts";
+import type { HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
 import { BRIDGE_FILTERS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 
@@ -8,7 +8,7 @@ export async function readBaseSysctls(
   sysctls: Sysctls,
   journal: SysctlJournal,
   links: readonly HostLink[],
-): Promise<HostFacts["baseSysctl"]> {
+): Promise<HostInfo["baseSysctl"]> {
   const names = ["all", "default", ...links.map((link) => link.name)];
   const ofLinks = names.flatMap((name) => [
     `net/ipv4/conf/${name}/forwarding`,

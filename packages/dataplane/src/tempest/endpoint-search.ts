@@ -72,7 +72,7 @@ export class EndpointSearch {
   }
 
   /**
-   * Judges the present endpoints by the peers' status. Returns the peers whose next endpoint is due. WireGuard must forget
+   * Evaluates the present endpoints by the peers' status. Returns the peers whose next endpoint is due. WireGuard must forget
    * them first, or it repeats the handshake only after 5 s.
    * @param narrow peers whose present path drops large packets. The links carry those, too.
    */

@@ -9,9 +9,9 @@ import { TUNNEL_MTU } from "../planning/tunnel.ts";
  */
 
 interface Path {
-  /** When to judge the last packets or to send the next ones. */
+  /** When to evaluate the last packets or to send the next ones. */
   dueAt: number;
-  /** Whether packets have been sent that were not judged yet. */
+  /** Whether packets have been sent that were not evaluated yet. */
   isAsked: boolean;
   isSmallBack: boolean;
   isFullBack: boolean;
@@ -39,7 +39,7 @@ export class PathMtu {
   }
 
   /**
-   * Judges the paths to these peers and sends the next packets.
+   * Evaluates the paths to these peers and sends the next packets.
    * @returns the peers whose paths have turned out to be too narrow.
    */
   advance({ overlayAddress, peers }: DesiredTunnel, now: number): string[] {
@@ -50,7 +50,7 @@ export class PathMtu {
       const path = known.get(address) ?? newPath(now);
       this.#pathByAddress.set(address, path);
       if (now < path.dueAt) return [];
-      judge(path, now);
+      evaluate(path, now);
       if (path.losses >= LOSSES_MOST) {
         this.#pathByAddress.set(address, newPath(now + PROBE_EVERY_MS));
         return [peerId];
@@ -89,7 +89,7 @@ export class PathMtu {
 }
 
 /** Counts a loss, or lets the path rest because nothing speaks against it. */
-function judge(path: Path, now: number): void {
+function evaluate(path: Path, now: number): void {
   if (!path.isAsked) return;
   path.isAsked = false;
   if (path.isFullBack) path.losses = 0;

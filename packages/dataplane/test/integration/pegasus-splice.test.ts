@@ -7,13 +7,13 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { fdOf } from "../../src/pegasus/link/socket.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";
-import { onreadEngine } from "../../src/pegasus/splice/onread-engine.ts";
+import { socketEngine } from "../../src/pegasus/splice/socket-engine.ts";
 import { CLOCK, createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";
 
 /** Tests a splice engine over a real link. */
 
 const MEGABYTE = 1024 * 1024;
-const ENGINES = [onreadEngine];
+const ENGINES = [socketEngine];
 
 /** Pseudo-random bytes from a seed. */
 function* randomBytesOf(seed: number, total: number): Generator<Buffer> {

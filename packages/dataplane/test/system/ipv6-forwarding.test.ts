@@ -9,13 +9,13 @@ const SETTINGS = `
   const { applySysctls, procSysctls } = await import(${source("src/linux/sysctl.ts")});
   const { readBaseSysctls } = await import(${source("src/reconcile/sysctl-base.ts")});
   const { desiredFromPlan } = await import(${source("src/planning/desired-from-plan.ts")});
-  const { CONFIG, factsFor, LINKS, plan, routed } = await import(${source("test/unit/support/example.ts")});
+  const { CONFIG, hostInfoFor, LINKS, plan, routed } = await import(${source("test/unit/support/example.ts")});
   const { execFileSync } = await import("node:child_process");
   const sysctls = procSysctls();
   const base = await readBaseSysctls(sysctls, {}, LINKS);
   const baseSysctl = (path) => (path.includes("force_forwarding") ? undefined : base(path));
   const of = plan([routed("entry")]);
-  const wanted = desiredFromPlan(of, factsFor(of, { baseSysctl }), CONFIG).sysctls.filter(({ path }) => path.includes("ipv6"));
+  const wanted = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).sysctls.filter(({ path }) => path.includes("ipv6"));
   const state = async () => ({
     forwarding: await sysctls.read("net/ipv6/conf/all/forwarding"),
     acceptRa: await sysctls.read("net/ipv6/conf/wan0/accept_ra"),

@@ -5,12 +5,12 @@ import type { PlanService } from "../../src/contract/plan.ts";
 import { nftTable, tableParts } from "../../src/nftables/nft.ts";
 import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import { CONFIG, factsFor, onLan, plan, routed } from "../unit/support/example.ts";
+import { CONFIG, hostInfoFor, onLan, plan, routed } from "../unit/support/example.ts";
 import { missingForWorld } from "./support/world.ts";
 
 const rulesetFor = (...services: PlanService[]) => {
   const of = plan(services);
-  return desiredFromPlan(of, factsFor(of), CONFIG).ruleset;
+  return desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset;
 };
 const rulesets = {
   empty: rulesetFor(),

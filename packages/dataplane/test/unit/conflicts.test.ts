@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ConflictFacts } from "../../src/diagnose/conflict-findings.ts";
+import type { ConflictInput } from "../../src/diagnose/conflict-findings.ts";
 import { chainsFrom } from "../../src/diagnose/foreign-ruleset.ts";
 import { findingsOn } from "./support/conflict-findings.ts";
 
@@ -64,7 +64,7 @@ const OUR_INPUT = [
   [match({ "&": [{ meta: { key: "mark" } }, 15] } as Expression, 1), accept],
 ];
 
-const find = (json: string | undefined, more: Partial<ConflictFacts> = {}) =>
+const find = (json: string | undefined, more: Partial<ConflictInput> = {}) =>
   findingsOn({ chains: json === undefined ? [] : chainsFrom(json), ...more });
 
 test("a host without other programs' rules has no conflicts", () => {

@@ -4,7 +4,7 @@ import type { ExitReport } from "../../src/contract/exit-report.ts";
 import { createMatcher, type RoutedService } from "../../src/contract/match.ts";
 import { ExitWatch } from "../../src/pegasus/link/exit-watch.ts";
 import { lostExits } from "../../src/planning/lost-exits.ts";
-import { factsFor, LINKS, link, plan, service } from "./support/example.ts";
+import { hostInfoFor, LINKS, link, plan, service } from "./support/example.ts";
 
 const to = (
   serviceId: string,
@@ -102,7 +102,7 @@ test("an exit that stops answering is out at once, and is used again when it has
 test("an exit without a carrier into a service's network says so", () => {
   const exits = plan([service("svc_1", "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }] })]);
   const lostBy = (...links: ReturnType<typeof link>[]) =>
-    lostExits(exits, factsFor(exits, { links: [...LINKS, ...links] }));
+    lostExits(exits, hostInfoFor(exits, { links: [...LINKS, ...links] }));
   expect(lostBy()).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"]))).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false }))).toMatchObject([

@@ -2,10 +2,10 @@ import { describe, expect, test } from "vitest";
 import type { NetworkPlan } from "../../src/contract/plan.ts";
 import { nftTable } from "../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import type { HostFacts } from "../../src/planning/host-facts.ts";
+import type { HostInfo } from "../../src/planning/host-info.ts";
 import {
   CONFIG,
-  factsFor,
+  hostInfoFor,
   LINKS,
   link,
   ON_LAN,
@@ -18,8 +18,8 @@ import {
   service,
 } from "./support/example.ts";
 
-const faultsOf = (of: NetworkPlan, more: Partial<HostFacts> = {}): string[] =>
-  desiredFromPlan(of, factsFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
+const faultsOf = (of: NetworkPlan, more: Partial<HostInfo> = {}): string[] =>
+  desiredFromPlan(of, hostInfoFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
 
 test("a feasible plan has no faults", () => {
   expect(faultsOf(plan([routed("entry"), onLan("entry")]))).toEqual([]);
@@ -33,7 +33,7 @@ test("an interface without an address gets one by DHCP on the link of the defaul
   expect(faultsOf(of, { defaultLink: "wan0", missingDhcpClient: "install the package busybox" })).toEqual([
     "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on wan0: install the package busybox",
   ]);
-  const leased = factsFor(of, { defaultLink: "wan0", leasedCidrs: new Map([[ON_LAN, "10.71.2.77/24"]]) });
+  const leased = hostInfoFor(of, { defaultLink: "wan0", leasedCidrs: new Map([[ON_LAN, "10.71.2.77/24"]]) });
   const desired = desiredFromPlan(of, leased, CONFIG);
   expect(desired.faults).toEqual([]);
   expect(desired.addresses.at(-1)).toMatchObject({ link: "svc-EVGEMMVR2", cidr: "10.71.2.77/24" });
@@ -54,7 +54,7 @@ test("an interface whose address is in no network of the host needs a named pare
 
 test("a named parent is used even if its network is different", () => {
   const of = plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24", parent: "wan0" } })]);
-  expect(desiredFromPlan(of, factsFor(of), CONFIG).links.at(-1)).toMatchObject({ kind: "macvlan", lower: "wan0" });
+  expect(desiredFromPlan(of, hostInfoFor(of), CONFIG).links.at(-1)).toMatchObject({ kind: "macvlan", lower: "wan0" });
 });
 
 test("a missing parent, or one that is down, is reported", () => {
@@ -74,7 +74,7 @@ test("an address of the host itself is not given to a service", () => {
 test("an address of another host on the LAN is not given to a service", () => {
   const of = plan([onLan("entry")]);
   const addressOwners = new Map([["10.71.1.50", "02:00:00:00:00:09"]]);
-  const desired = desiredFromPlan(of, factsFor(of, { addressOwners }), CONFIG);
+  const desired = desiredFromPlan(of, hostInfoFor(of, { addressOwners }), CONFIG);
   expect(desired.faults).toEqual([
     {
       serviceId: ON_LAN,
@@ -120,7 +120,7 @@ describe("on a kernel that cannot forward IPv6 link by link", () => {
   };
   const desiredWith = (forwarding: string) => {
     const of = plan([routed("entry")]);
-    return desiredFromPlan(of, factsFor(of, { baseSysctl: settingsWith(forwarding) }), CONFIG);
+    return desiredFromPlan(of, hostInfoFor(of, { baseSysctl: settingsWith(forwarding) }), CONFIG);
   };
   const ipv6SettingsOf = ({ sysctls }: ReturnType<typeof desiredWith>): string[] =>
     sysctls.filter(({ path }) => path.startsWith("net/ipv6")).map(({ path, value }) => `${path}=${value}`);
@@ -149,7 +149,7 @@ test("a route to a network that the host is in itself is reported", () => {
 test("a network that the host is in wins against a wider route, and not against a narrower one", () => {
   const captureRule = (destination: string): string | undefined => {
     const of = plan([service(ROUTED, "entry", { routes: [{ route_id: 1, priority: 0, dest_cidr: destination }] })]);
-    const table = nftTable(desiredFromPlan(of, factsFor(of), CONFIG).ruleset);
+    const table = nftTable(desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset);
     return table
       .split("\n")
       .find((line) => line.includes("map @entry4"))
@@ -162,7 +162,7 @@ test("a network that the host is in wins against a wider route, and not against 
 test("strict reverse-path filtering is loosened only on the links that need it", () => {
   const of = plan([onLan("entry")]);
   const baseSysctl = (path: string) => (path === "net/ipv4/conf/all/rp_filter" ? "1" : "0");
-  const settings = desiredFromPlan(of, factsFor(of, { baseSysctl }), CONFIG).sysctls;
+  const settings = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).sysctls;
   expect(
     settings.filter(({ path }) => path.endsWith("rp_filter")).map(({ path, value }) => `${path}=${value}`),
   ).toEqual([
@@ -176,7 +176,7 @@ test("strict reverse-path filtering is loosened only on the links that need it",
 test("unrelated traffic is blocked only on links whose forwarding the data plane has enabled", () => {
   const of = plan([routed("entry")]);
   const baseSysctl = (path: string) => (path === "net/ipv4/conf/wan0/forwarding" ? "1" : "0");
-  expect(desiredFromPlan(of, factsFor(of, { baseSysctl }), CONFIG).ruleset.openedLinks).toEqual({
+  expect(desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).ruleset.openedLinks).toEqual({
     4: ["lan0"],
     6: ["lan0", "wan0"],
   });

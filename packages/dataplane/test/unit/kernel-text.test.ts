@@ -4,7 +4,7 @@ import { nftTable, nftTransaction } from "../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
 import { type Changes, changesBetween } from "../../src/reconcile/changes.ts";
 import type { ObservedKernel } from "../../src/reconcile/observed.ts";
-import { CONFIG, factsFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
+import { CONFIG, hostInfoFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
 
 const NOTHING: ObservedKernel = {
   links: LINKS,
@@ -17,7 +17,7 @@ const NOTHING: ObservedKernel = {
 
 const desiredFor = (...services: PlanService[]) => {
   const of = plan(services);
-  return desiredFromPlan(of, factsFor(of), CONFIG);
+  return desiredFromPlan(of, hostInfoFor(of), CONFIG);
 };
 
 /** With the WireGuard interface just made, as it is when links are compared. */
@@ -142,7 +142,7 @@ test("a host without services gets no links, routes or rules, and existing ones 
 
 test("without a tunnel to the peer, nftables refuses everything except TCP", () => {
   const of = plan([routed("entry")]);
-  const desired = desiredFromPlan(of, factsFor(of, { missingWireguard: "install wireguard-go" }), CONFIG);
+  const desired = desiredFromPlan(of, hostInfoFor(of, { missingWireguard: "install wireguard-go" }), CONFIG);
   expect(desired.ruleset.strandedFlows).toEqual([0x00010012]);
   expect(desired.tunnel).toBeUndefined();
   expect(desired.faults).toEqual([
@@ -164,7 +164,7 @@ test("the host owner's restrictions come before the services' admission rules", 
     allow: ["10.71.0.0/16"],
     sources: ["10.71.1.0/24", "fd71:1::/64"],
   };
-  const table = nftTable(desiredFromPlan(of, factsFor(of), { ...CONFIG, exitPolicy }).ruleset);
+  const table = nftTable(desiredFromPlan(of, hostInfoFor(of), { ...CONFIG, exitPolicy }).ruleset);
   expect(table).toContain(
     "    ip daddr 10.71.3.1/32 meta l4proto udp th dport 53 goto admission\n    goto unadmitted\n",
   );

@@ -8,11 +8,11 @@ import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
 import { TableWriter } from "../../src/reconcile/table-writer.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
-import { CONFIG, factsFor, onLan, plan, routed, service } from "./support/example.ts";
+import { CONFIG, hostInfoFor, onLan, plan, routed, service } from "./support/example.ts";
 
 const rulesetFor = (...services: PlanService[]) => {
   const of = plan(services);
-  return desiredFromPlan(of, factsFor(of), CONFIG).ruleset;
+  return desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset;
 };
 const to = (destination: string): PlanService =>
   service("svc_01CX5ZZKBKACTAV9WEVGEMMVR1", "entry", {

@@ -4,7 +4,7 @@ import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
 import type { KernelReport } from "../../src/reconcile/reconciler.ts";
 import { observationFrom } from "../../src/report/observation.ts";
 import type { PegasusReport } from "../../src/report/service-state.ts";
-import { CONFIG, factsFor, LINKS, link, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
+import { CONFIG, hostInfoFor, LINKS, link, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
 
 const NOW = Date.parse("2026-01-01T00:00:00Z");
 const PLAN = plan([routed("entry")]);
@@ -27,7 +27,7 @@ const running = (lastError?: string): PegasusReport => ({
 });
 
 const kernel = (more: Partial<KernelReport> = {}): KernelReport => ({
-  desired: desiredFromPlan(PLAN, factsFor(PLAN), CONFIG),
+  desired: desiredFromPlan(PLAN, hostInfoFor(PLAN), CONFIG),
   observed: {
     links: [...LINKS, link("arx-WEVGEMMVRZ", [], { kind: "vxlan", isOurs: true })],
     neighbours: [],

@@ -71,4 +71,4 @@ function setFeature(link: string, name: string): boolean {
   return askGeneric("ethtool", ETHTOOL_MSG_FEATURES_SET, Buffer.concat(body)) !== undefined;
 }
 
-const text = (words: string): Buffer => Buffer.from(`${words}\0`, "latin1");
+const text = (value: string): Buffer => Buffer.from(`${value}\0`, "latin1");

@@ -7,7 +7,7 @@ import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { AcceptedEndpoints } from "./accepted-endpoints.ts";
 import { type FirstPacket, readFirstPacket, sendPacket } from "./first-packet.ts";
-import { HeldFlow } from "./held-flow.ts";
+import { PendingFlow } from "./pending-flow.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and
@@ -22,7 +22,7 @@ export interface ConnectFirstOptions {
   /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
-  splice(socket: net.Socket, service: PegasusService, held: HeldFlow): void;
+  splice(socket: net.Socket, service: PegasusService, held: PendingFlow): void;
   /** Counts an attempt that has failed after this time. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
 }
@@ -95,7 +95,7 @@ interface Exit {
   readonly request: OpenRequest;
   readonly others: readonly PegasusService[];
   readonly startedAt: number;
-  held?: HeldFlow;
+  held?: PendingFlow;
 }
 
 /** A connection that the client has begun and that nobody has accepted yet. */
@@ -129,7 +129,7 @@ class PendingConnection {
           this.#fail("link_lost");
           return;
         }
-        exit.held = new HeldFlow(
+        exit.held = new PendingFlow(
           mux.open(request),
           () => ifCurrent(() => this.#answer()),
           (code) => ifCurrent(() => this.#fail(code)),

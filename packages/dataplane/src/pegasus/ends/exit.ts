@@ -48,7 +48,7 @@ export class Exit {
   apply(plan: PegasusPlan): void {
     this.#plan = plan;
     for (const flow of [...this.#flows]) {
-      if (this.#judge(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
+      if (this.#checkAdmission(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
     }
   }
 
@@ -74,7 +74,7 @@ export class Exit {
       flow.reset("overloaded");
       return;
     }
-    const admission = this.#judge(request, linkFingerprint);
+    const admission = this.#checkAdmission(request, linkFingerprint);
     if (admission.type === "admitted") {
       this.#splice(flow, request, linkFingerprint, admission.service);
       return;
@@ -88,7 +88,7 @@ export class Exit {
     flow.reset("not_admitted");
   }
 
-  #judge(request: OpenRequest, linkFingerprint: string) {
+  #checkAdmission(request: OpenRequest, linkFingerprint: string) {
     return admit(request, { plan: this.#plan, linkFingerprint, host: this.#options.host });
   }
 

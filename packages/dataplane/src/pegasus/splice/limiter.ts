@@ -1,4 +1,4 @@
-import { Bucket } from "./bucket.ts";
+import { TokenBucket } from "./token-bucket.ts";
 
 /** Limits the rate of one service in one direction. Its flows take turns to use one token bucket. */
 
@@ -25,7 +25,7 @@ export interface LimitUse {
 
 export class Limiter {
   readonly #clock: LimiterClock;
-  #bucket: Bucket | undefined;
+  #bucket: TokenBucket | undefined;
   readonly #waiting = new Set<Paced>();
   #cancelTimer: (() => void) | undefined;
   #releasedBytes = 0;
@@ -39,7 +39,7 @@ export class Limiter {
   setRate(bitsPerSecond: number): void {
     const now = this.#clock.nowMs();
     if (bitsPerSecond === 0) this.#bucket = undefined;
-    else if (this.#bucket === undefined) this.#bucket = new Bucket(bitsPerSecond, now);
+    else if (this.#bucket === undefined) this.#bucket = new TokenBucket(bitsPerSecond, now);
     else this.#bucket.setRate(bitsPerSecond, now);
     this.#restart();
   }

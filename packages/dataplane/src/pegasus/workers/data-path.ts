@@ -15,7 +15,7 @@ import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { PeerPaths } from "../paths/peer-paths.ts";
 import { Limiter, type LimiterClock } from "../splice/limiter.ts";
-import { onreadEngine } from "../splice/onread-engine.ts";
+import { socketEngine } from "../splice/socket-engine.ts";
 import type { SpliceEngine } from "../splice/splice-engine.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
@@ -37,7 +37,7 @@ export interface DataPathOptions {
 }
 
 /** Copies bytes between sockets and flows. */
-export const ENGINE: SpliceEngine = onreadEngine;
+export const ENGINE: SpliceEngine = socketEngine;
 
 const DRAIN_LOOK_MS = 20;
 /** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */

@@ -31,7 +31,7 @@ export interface WorkerPoolOptions {
   readonly onExits: (reports: readonly ExitReport[]) => void;
 }
 
-interface Place {
+interface WorkerSlot {
   worker: WorkerProcess | undefined;
   totals: WorkerTotals;
   /** Deaths in a row. A worker that ran for a while resets the count. */
@@ -51,7 +51,7 @@ const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
-  readonly #places: readonly Place[];
+  readonly #slots: readonly WorkerSlot[];
   readonly #rights: WorkerRights;
   readonly #limits = new WorkerRates(() => this.#running());
   #plan = NO_PLAN;
@@ -61,7 +61,7 @@ export class WorkerPool {
   private constructor(options: WorkerPoolOptions, rights: WorkerRights) {
     this.#options = options;
     this.#rights = rights;
-    this.#places = Array.from({ length: options.workers }, () => ({
+    this.#slots = Array.from({ length: options.workers }, () => ({
       worker: undefined,
       totals: NO_TOTALS,
       deaths: 0,
@@ -76,7 +76,7 @@ export class WorkerPool {
     const pool = new WorkerPool(options, rights);
     try {
       await Promise.all(
-        pool.#places.map((place, at) => (at === 0 ? pool.#employ(place, worker) : pool.#startWorker(place))),
+        pool.#slots.map((slot, at) => (at === 0 ? pool.#adopt(slot, worker) : pool.#startWorker(slot))),
       );
     } catch (error) {
       await pool.stop(0);
@@ -90,7 +90,7 @@ export class WorkerPool {
   }
 
   get engine(): string {
-    return this.#places.find(({ worker }) => worker !== undefined)?.worker?.engine ?? "";
+    return this.#slots.find(({ worker }) => worker !== undefined)?.worker?.engine ?? "";
   }
 
   get rights(): WorkerRights {
@@ -115,10 +115,10 @@ export class WorkerPool {
 
   /** @throws Error with the reason if no worker can take flows */
   async counters(): Promise<PegasusCounters> {
-    if (this.#places.every(({ fault }) => fault !== undefined))
-      throw new Error(`none of its workers runs: ${this.#places[0]?.fault}`);
+    if (this.#slots.every(({ fault }) => fault !== undefined))
+      throw new Error(`none of its workers runs: ${this.#slots[0]?.fault}`);
     await this.#count();
-    const total = totalOf([...this.#places.map(({ totals }) => totals), ...this.#options.former.totals]);
+    const total = totalOf([...this.#slots.map(({ totals }) => totals), ...this.#options.former.totals]);
     const countsByKey = new Map(total.services.map((counts) => [keyOf(counts), counts]));
     const services = this.#plan.services.map((service) => countsByKey.get(keyOf(service)) ?? noCountsOf(service));
     return { ...total, services };
@@ -152,11 +152,11 @@ export class WorkerPool {
     this.#state = "stopping";
     clearInterval(this.#countTimer);
     this.#limits.stop();
-    for (const { restart } of this.#places) clearTimeout(restart);
+    for (const { restart } of this.#slots) clearTimeout(restart);
   }
 
   #running(): WorkerProcess[] {
-    return this.#places.flatMap(({ worker }) => (worker === undefined ? [] : [worker]));
+    return this.#slots.flatMap(({ worker }) => (worker === undefined ? [] : [worker]));
   }
 
   async #applyTo(worker: WorkerProcess): Promise<void> {
@@ -170,27 +170,27 @@ export class WorkerPool {
     }
   }
 
-  async #startWorker(place: Place): Promise<void> {
+  async #startWorker(slot: WorkerSlot): Promise<void> {
     const { workerPath, folder } = this.#options;
     const command = workerCommand(this.#rights, process.execPath, workerPath);
-    const packetLogFd = place === this.#places[0] ? this.#options.packetLog?.fd : undefined;
+    const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
     const worker = await WorkerProcess.start(command, newSocketPath(folder), packetLogFd);
     if (this.#state === "stopping") worker.kill();
-    else await this.#employ(place, worker);
+    else await this.#adopt(slot, worker);
   }
 
-  async #employ(place: Place, worker: WorkerProcess): Promise<void> {
-    place.worker = worker;
+  async #adopt(slot: WorkerSlot, worker: WorkerProcess): Promise<void> {
+    slot.worker = worker;
     worker.onFlows = (flows, missed) => {
       for (const flow of flows) this.#options.log.info(flow, "flow");
       if (missed > 0) this.#options.log.warn({ flows: missed }, "flows_not_logged");
     };
     worker.onExits = this.#options.onExits;
     const startedAt = performance.now();
-    void worker.exited.then(({ reason }) => this.#handleExit(place, reason, performance.now() - startedAt));
+    void worker.exited.then(({ reason }) => this.#handleExit(slot, reason, performance.now() - startedAt));
     const plan = this.#plan;
     const { settings, workers, former, packetLog } = this.#options;
-    const number = this.#places.indexOf(place);
+    const number = this.#slots.indexOf(slot);
     const hasFormerWorkers = former.isServing;
     const packetLogGroup = number === 0 ? packetLog?.group : undefined;
     await worker.listen({
@@ -198,40 +198,40 @@ export class WorkerPool {
       ...settings,
       ...{ worker: number, workers, hasFormerWorkers, packetLogGroup, plan: this.#share() },
     });
-    place.fault = undefined;
+    slot.fault = undefined;
     if (hasFormerWorkers && !former.isServing) worker.tellFormerWorkersEnded();
     if (plan !== this.#plan) await this.#applyTo(worker);
   }
 
-  #handleExit(place: Place, reason: string, livedMs: number): void {
-    place.worker = undefined;
-    place.totals = totalsAfterDeath(place.totals);
+  #handleExit(slot: WorkerSlot, reason: string, livedMs: number): void {
+    slot.worker = undefined;
+    slot.totals = totalsAfterDeath(slot.totals);
     if (this.#state === "stopping") return;
-    place.deaths = livedMs > STEADY_MS ? 1 : place.deaths + 1;
-    this.#options.log.error({ reason, deaths: place.deaths }, "pegasus_worker_died");
-    this.#restartLater(place);
+    slot.deaths = livedMs > STEADY_MS ? 1 : slot.deaths + 1;
+    this.#options.log.error({ reason, deaths: slot.deaths }, "pegasus_worker_died");
+    this.#restartLater(slot);
   }
 
-  #restartLater(place: Place): void {
-    const delayMs = Math.min(LONGEST_RESTART_MS, FIRST_RESTART_MS * 2 ** (place.deaths - 1));
-    clearTimeout(place.restart);
-    place.restart = setTimeout(() => {
-      place.restart = undefined;
-      void this.#restart(place);
+  #restartLater(slot: WorkerSlot): void {
+    const delayMs = Math.min(LONGEST_RESTART_MS, FIRST_RESTART_MS * 2 ** (slot.deaths - 1));
+    clearTimeout(slot.restart);
+    slot.restart = setTimeout(() => {
+      slot.restart = undefined;
+      void this.#restart(slot);
     }, delayMs);
   }
 
-  async #restart(place: Place): Promise<void> {
+  async #restart(slot: WorkerSlot): Promise<void> {
     try {
-      await this.#startWorker(place);
-      this.#options.log.info({ pid: place.worker?.pid }, "pegasus_worker_restarted");
+      await this.#startWorker(slot);
+      this.#options.log.info({ pid: slot.worker?.pid }, "pegasus_worker_restarted");
     } catch (error) {
-      place.fault = messageOf(error);
-      this.#options.log.error({ reason: place.fault }, "pegasus_worker_not_started");
+      slot.fault = messageOf(error);
+      this.#options.log.error({ reason: slot.fault }, "pegasus_worker_not_started");
       // If the worker ran, its exit handler schedules the next start. If it never ran, schedule it here.
-      if (place.worker === undefined && place.restart === undefined && this.#state === "running") {
-        place.deaths += 1;
-        this.#restartLater(place);
+      if (slot.worker === undefined && slot.restart === undefined && this.#state === "running") {
+        slot.deaths += 1;
+        this.#restartLater(slot);
       }
     }
   }
@@ -246,10 +246,10 @@ export class WorkerPool {
 
   async #count(): Promise<void> {
     await Promise.all(
-      this.#places.map(async (place) => {
-        const { worker } = place;
+      this.#slots.map(async (slot) => {
+        const { worker } = slot;
         const counts = await worker?.count();
-        if (counts !== undefined && place.worker === worker) place.totals = { ...place.totals, latest: counts };
+        if (counts !== undefined && slot.worker === worker) slot.totals = { ...slot.totals, latest: counts };
       }),
     );
   }

@@ -239,8 +239,8 @@ export class WorkerProcess {
 
   #exitReason(code: number | null, signal: NodeJS.Signals | null): string {
     const how = signal === null ? `it exited with code ${code}` : `it was ended by ${signal}`;
-    const words = this.#stderr.trim();
-    return words === "" ? how : `${how}: ${words}`;
+    const stderr = this.#stderr.trim();
+    return stderr === "" ? how : `${how}: ${stderr}`;
   }
 }
 

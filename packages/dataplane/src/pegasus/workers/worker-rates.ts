@@ -1,5 +1,5 @@
 import type { LimitedUse, PegasusService } from "../contract.ts";
-import { sharesOf, type WorkerUse } from "./share.ts";
+import { sharesOf, type WorkerUse } from "./rate-shares.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
 const EVERY_MS = 100;

@@ -1,7 +1,7 @@
-import { type ConflictFacts, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
+import { type ConflictInput, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
 
-/** The conflicts on a host with an entry and an exit. `facts` override its defaults, which cause none. */
-export function findingsOn(facts: Pick<ConflictFacts, "chains"> & Partial<ConflictFacts>): string[] {
+/** The conflicts on a host with an entry and an exit. `input` override its defaults, which cause none. */
+export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
   return findingsFrom({
     links: ["lan0", "wan0"],
     bridges: [],
@@ -17,6 +17,6 @@ export function findingsOn(facts: Pick<ConflictFacts, "chains"> & Partial<Confli
     settingIn: () => undefined,
     hasBbr: true,
     tunnelledWays: [],
-    ...facts,
+    ...input,
   }).map(({ part, text }) => `${part}: ${text}`);
 }

@@ -1,6 +1,6 @@
 import type { NetworkPlan, PlanPeer, PlanService } from "../../../src/contract/plan.ts";
 import { allocate, NO_ALLOCATIONS } from "../../../src/planning/allocation.ts";
-import type { HostConfig, HostFacts } from "../../../src/planning/host-facts.ts";
+import type { HostConfig, HostInfo } from "../../../src/planning/host-info.ts";
 import type { HostLink } from "../../../src/planning/host-links.ts";
 
 /** A made-up host with two links, and the plan of one routed service and one with an interface of its own. */
@@ -70,7 +70,7 @@ export const plan = (services: PlanService[], more: Partial<NetworkPlan> = {}): 
 });
 
 /** Nothing forwards by itself, nothing is filtered. */
-export function factsFor(of: NetworkPlan, more: Partial<HostFacts> = {}): HostFacts {
+export function hostInfoFor(of: NetworkPlan, more: Partial<HostInfo> = {}): HostInfo {
   return {
     links: LINKS,
     allocations: allocate(NO_ALLOCATIONS, of),

@@ -6,7 +6,7 @@ const LEAST_BURST_BYTES = 4096;
 const BURST_SECONDS = 1 / 20;
 const SLICES_A_BURST = 10;
 
-export class Bucket {
+export class TokenBucket {
   #bytesPerMs: number;
   #burstBytes: number;
   #tokens: number;

@@ -19,7 +19,7 @@ import type { Splice, SpliceEnd, SpliceEngine, SpliceJob } from "./splice-engine
  * Splices through Node sockets that all read into one buffer of the worker. Each read is copied before the next one. An
  * idle flow therefore needs no buffer, and a busy one is read in large pieces.
  */
-export const onreadEngine: SpliceEngine = {
+export const socketEngine: SpliceEngine = {
   name: "node-onread",
   splice: (job) => new OnreadSplice(job),
 };

@@ -4,7 +4,7 @@ import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 /**
  * A flow whose client does not have a connection yet. It keeps what the server says first, until a splice takes over.
  */
-export class HeldFlow implements FlowHandler {
+export class PendingFlow implements FlowHandler {
   readonly flow: Flow<OpenRequest>;
   readonly #onAccepted: () => void;
   readonly #onReset: (code: ResetCode) => void;

@@ -19,7 +19,7 @@ export interface HostConfig {
 }
 
 /** The state of the host. */
-export interface HostFacts {
+export interface HostInfo {
   readonly links: readonly HostLink[];
   readonly allocations: Allocations;
   /** Installation advice if the host has no WireGuard. */
