@@ -3,12 +3,12 @@ import { atBoth, identities, NOW, serviceBody, serviceId, services } from "./fix
 import { limited, type Row } from "./report.ts";
 
 const RECORDS = 1000;
-/** Longer than the pause between two repairs on one link. */
+/** Longer than the pause between two anti-entropy rounds on one link. */
 const LATER = NOW + 10_000;
 
 /**
  * One of 1,000 records is missing at b, because a push was lost. The next heartbeat of a finds that. Counts all
- * characters on the link from that heartbeat to the end of the repair, without the record itself.
+ * characters on the link from that heartbeat to the end of the round, without the record itself.
  */
 export function oneMissing(): Row[] {
   const owners = identities(10);

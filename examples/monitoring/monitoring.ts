@@ -12,7 +12,7 @@ type Row = (typeof METRICS)[keyof typeof METRICS] & {
   readonly alert?: {
     readonly name: string;
     readonly when: string;
-    readonly lasting: string;
+    readonly pendingFor: string;
     readonly severity: string;
     readonly text: string;
   };
@@ -34,7 +34,7 @@ export function alertRules(): string {
           {
             alert: alert.name,
             expr: expressionOf(alert.when, name),
-            for: alert.lasting,
+            for: alert.pendingFor,
             labels: { severity: alert.severity },
             annotations: { summary: alert.text },
           },

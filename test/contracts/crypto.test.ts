@@ -67,7 +67,7 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it.each(signatureVectors())("judges the vector: $name", ({ public_key, message, signature, valid }) => {
+  it.each(signatureVectors())("checks the vector: $name", ({ public_key, message, signature, valid }) => {
     const verdict = verifySignature(fromHex(public_key), fromHex(message), fromHex(signature), crypto);
     expect(verdict).toBe(valid);
   });

@@ -47,7 +47,7 @@ export interface NewPeer {
 }
 
 /** Verifies the license in a bootstrap request. `isRootLimited`: its root may sign for one customer only. Throws Problem. */
-export function judgeLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown, now: Millis) {
+export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown, now: Millis) {
   if (roots.length === 0) {
     throw new Problem("LICENSE_INVALID", "this agent has no license root: set ARCTIC_LICENSE_ROOTS and restart it");
   }

@@ -15,7 +15,7 @@ import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
 import { createApi } from "./api/pipeline/app.ts";
 import type { Bootstrap, Bootstrapped, Join } from "./api/schema/index.ts";
-import { type BootstrapParts, bootstrapPeer, joinPeer, judgeLicense } from "./bootstrap.ts";
+import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
 import type { AgentConfig } from "./config/settings.ts";
 import { dashboardFolder } from "./dashboard-folder.ts";
@@ -138,7 +138,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     if (peer !== undefined) throw alreadyBootstrapped(peer);
     const now = clock.now();
     const roots = rootsWith(request.license_root);
-    const { license, isRootLimited } = judgeLicense(crypto, roots, request.license, now);
+    const { license, isRootLimited } = validateLicense(crypto, roots, request.license, now);
     if (!isTrusted && !isRootLimited) throw notFromThere(license);
     const made = bootstrapPeer(partsWith(roots), license, request, now);
     runNew(made);
@@ -148,7 +148,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     if (peer !== undefined) throw alreadyBootstrapped(peer);
     const now = clock.now();
     const roots = rootsWith(request.license_root);
-    const { license } = judgeLicense(crypto, roots, request.license, now);
+    const { license } = validateLicense(crypto, roots, request.license, now);
     runNew(joinPeer(partsWith(roots), license, request, now));
   };
   const partsWith = (roots: readonly LicenseRoot[]): BootstrapParts => ({

@@ -104,7 +104,7 @@ function kept(): IntakeCase[] {
     of("an unknown kind", note(bob, "n-1")),
     of("a tombstone of an unknown kind", recordOf(bob, "app.note", "n-1", { deleted: true })),
     of("a body with an unknown value", service(serviceIdOf("quic"), {}, { ...body, transport_type: "quic" })),
-    of("an unknown field of the envelope", sealedAnew({ hint: [1, 2] })),
+    of("an unknown field of the envelope", resealed({ hint: [1, 2] })),
     of("10 minutes ahead", service(web, { at: NOW + 10 * MINUTE_MS })),
     of("30 days old", note(bob, "n-1", { at: NOW - 30 * DAY_MS })),
     of("a decision of 300 days", admissionOf(FOUNDER, stranger.peerId, NOW - 300 * DAY_MS)),
@@ -309,7 +309,7 @@ function guests(): { name: string; records: readonly unknown[] }[] {
   ];
 }
 
-function sealedAnew(more: JsonObject): SignedRecord {
+function resealed(more: JsonObject): SignedRecord {
   const { signature: _, ...unsigned } = note(bob, "n-1");
   const crypto = createTestCrypto("seal");
   const object = { ...unsigned, ...more } as unknown as JsonObject;

@@ -18,7 +18,7 @@ interface Metric {
     readonly name: string;
     readonly when: string;
     /** How long that has to last. */
-    readonly lasting: string;
+    readonly pendingFor: string;
     readonly severity: "critical" | "warning";
     /** The alert's meaning and remedy, with Prometheus' templates. */
     readonly text: string;
@@ -70,7 +70,7 @@ export const METRICS = {
     alert: {
       name: "ArcticEquivocation",
       when: "increase(METRIC[1h]) > 0",
-      lasting: "0m",
+      pendingFor: "0m",
       severity: "warning",
       text: `An owner signed two different contents with the same version (seen by ${AT}): was a host cloned, or an old disk started?`,
     },
@@ -82,7 +82,7 @@ export const METRICS = {
     alert: {
       name: "ArcticLicenseExpires",
       when: "min(METRIC) < 30",
-      lasting: "1h",
+      pendingFor: "1h",
       severity: "warning",
       text: "The license expires in {{ $value | humanize }} days: arctic license renew",
     },
@@ -94,7 +94,7 @@ export const METRICS = {
     alert: {
       name: "ArcticStorageRefusesWrites",
       when: "METRIC == 0",
-      lasting: "1m",
+      pendingFor: "1m",
       severity: "critical",
       text: `The disk of ${AT} takes no writes, so nothing can be changed there: free some space.`,
     },
@@ -105,7 +105,7 @@ export const METRICS = {
     alert: {
       name: "ArcticDataplaneAbsent",
       when: "METRIC == 0",
-      lasting: "5m",
+      pendingFor: "5m",
       severity: "critical",
       text: `The agent of ${AT} does not reach its data plane: systemctl status arctic-dataplane`,
     },
@@ -117,7 +117,7 @@ export const METRICS = {
       alert: {
         name: "ArcticDuplicateIdentity",
         when: "time() - METRIC < 3600",
-        lasting: "0m",
+        pendingFor: "0m",
         severity: "critical",
         text: `Another running host uses the key of ${AT}: stop one of them. If it is not yours, the key was stolen.`,
       },
@@ -139,7 +139,7 @@ export const METRICS = {
     alert: {
       name: "ArcticPeerUnreachable",
       when: 'min by (peer_id) (METRIC{state="unreachable"}) == 1',
-      lasting: "5m",
+      pendingFor: "5m",
       severity: "critical",
       text: "No peer reaches {{ $labels.peer_id }}: arctic doctor says more.",
     },
@@ -165,7 +165,7 @@ export const METRICS = {
     alert: {
       name: "ArcticPathLosesPackets",
       when: "rate(METRIC[10m]) / rate(arctic_peer_segments_sent_total[10m]) > 0.05",
-      lasting: "10m",
+      pendingFor: "10m",
       severity: "warning",
       text: `{{ $value | humanizePercentage }} of the segments from ${AT} to {{ $labels.peer_id }} are lost: check the line.`,
     },
@@ -176,7 +176,7 @@ export const METRICS = {
     alert: {
       name: "ArcticClockWrong",
       when: "abs(METRIC) > 60",
-      lasting: "10m",
+      pendingFor: "10m",
       severity: "warning",
       text: `The clocks of ${AT} and {{ $labels.peer_id }} differ by {{ $value | humanizeDuration }}: set them, and use NTP.`,
     },
@@ -185,7 +185,7 @@ export const METRICS = {
     alert: {
       name: "ArcticPeersDisagree",
       when: "METRIC > 300",
-      lasting: "5m",
+      pendingFor: "5m",
       severity: "warning",
       text: `${AT} and {{ $labels.peer_id }} have had different records for {{ $value | humanizeDuration }}: arctic cluster status`,
     },
@@ -197,7 +197,7 @@ export const METRICS = {
     alert: {
       name: "ArcticServiceNotActive",
       when: "METRIC == 0",
-      lasting: "5m",
+      pendingFor: "5m",
       severity: "critical",
       text: `The {{ $labels.role }} of {{ $labels.service_id }} at ${AT} does not work: arctic services get {{ $labels.service_id }}`,
     },

@@ -15,7 +15,7 @@ import {
 import { dirname } from "node:path";
 
 /** Files with secrets belong to one owner, have the mode 0600, and are never opened through a symlink. */
-const CREATE_ANEW = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+const CREATE_EXCLUSIVE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
 
 /** Creates the directory (0700) if it is missing. Throws if other users can write to it. */
 export function prepareStateDir(path: string): void {
@@ -58,7 +58,7 @@ function withSecretFile<T>(path: string, use: (descriptor: number) => T): T | un
 
 /** Creates a new file. Throws if it exists. */
 export function createSecretFile(path: string, text: string): void {
-  const descriptor = openSync(path, CREATE_ANEW, 0o600);
+  const descriptor = openSync(path, CREATE_EXCLUSIVE, 0o600);
   try {
     writeSync(descriptor, `${text}\n`);
     fsyncSync(descriptor);
@@ -70,7 +70,7 @@ export function createSecretFile(path: string, text: string): void {
 
 /** Creates an empty file for another writer. Throws if it exists. */
 export function createEmptySecretFile(path: string): void {
-  closeSync(openSync(path, CREATE_ANEW, 0o600));
+  closeSync(openSync(path, CREATE_EXCLUSIVE, 0o600));
 }
 
 /** Syncs the file to disk. */

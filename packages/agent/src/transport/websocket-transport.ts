@@ -12,7 +12,7 @@ import { Traffic } from "./traffic.ts";
 import type { Transport } from "./transport.ts";
 import { headersFromVoucher, voucherFromHeaders } from "./voucher-header.ts";
 
-/** If more bytes than this wait for a slow receiver, its link is dropped. Gossip repairs the loss. */
+/** If more bytes than this wait for a slow receiver, its link is dropped. Anti-entropy repairs the loss. */
 const SEND_BUFFER_BYTES = 4 * 1024 * 1024;
 const GOSSIP_PATH = "/v1/gossip";
 const SUBPROTOCOL = "arctic.gossip.v1";
@@ -50,10 +50,10 @@ export interface WebSocketTransport extends Transport {
 }
 
 export function createWebSocketTransport(options: WebSocketTransportOptions): WebSocketTransport {
-  return new Links(options);
+  return new WebSocketLinks(options);
 }
 
-class Links implements WebSocketTransport {
+class WebSocketLinks implements WebSocketTransport {
   readonly traffic = new Traffic();
   readonly #options: WebSocketTransportOptions;
   readonly #socketByLink = new Map<LinkId, WebSocket>();

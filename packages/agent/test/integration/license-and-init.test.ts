@@ -123,17 +123,21 @@ describe("cluster init", () => {
     const client = clientOf(agent, made);
     expect(await client.initCluster()).toEqual({ cluster_id: made.cluster_id, client_id: made.client_id });
     const other = await client.createCredential();
-    const anew = await client.initCluster({ force: true });
-    expect(anew.cluster_id).not.toBe(made.cluster_id);
-    expect(anew.client_id.slice(4)).toBe(anew.cluster_id.slice(4));
+    const recreated = await client.initCluster({ force: true });
+    expect(recreated.cluster_id).not.toBe(made.cluster_id);
+    expect(recreated.client_id.slice(4)).toBe(recreated.cluster_id.slice(4));
     await expect(client.allPeers()).rejects.toMatchObject({ status: 401 });
     await expect(clientOf(agent, other).allPeers()).rejects.toMatchObject({ status: 401 });
 
-    const fresh = clientOf(agent, { ...made, client_id: anew.client_id, client_secret: anew.client_secret ?? "" });
-    expect(await fresh.getIdentity()).toMatchObject({ cluster_id: anew.cluster_id, peer_id: made.peer_id });
-    expect((await fresh.allCredentials()).map(({ client_id }) => client_id)).toEqual([anew.client_id]);
+    const fresh = clientOf(agent, {
+      ...made,
+      client_id: recreated.client_id,
+      client_secret: recreated.client_secret ?? "",
+    });
+    expect(await fresh.getIdentity()).toMatchObject({ cluster_id: recreated.cluster_id, peer_id: made.peer_id });
+    expect((await fresh.allCredentials()).map(({ client_id }) => client_id)).toEqual([recreated.client_id]);
     await agent.restart();
-    expect(await fresh.getStatus()).toMatchObject({ cluster_id: anew.cluster_id, standing: "member" });
+    expect(await fresh.getStatus()).toMatchObject({ cluster_id: recreated.cluster_id, standing: "member" });
     for (const one of [client, fresh]) one.close();
   });
 

@@ -121,8 +121,8 @@ it("sends nothing that could not be stored, and reports the error to the caller"
   happened();
   expect(await diskEnds(new StoreError("failed", "the disk is gone"))).toEqual(["failed: failed"]);
   executor.clear();
-  executor.executeInTurn([send("anew")]);
-  expect(happened()).toEqual(["sent anew"]);
+  executor.executeInTurn([send("again")]);
+  expect(happened()).toEqual(["sent again"]);
 });
 
 it("syncs in the foreground if too many effects wait for the disk", () => {

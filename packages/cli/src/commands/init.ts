@@ -56,7 +56,7 @@ export default class Init extends BaseCommand {
       const cluster =
         identity === undefined
           ? await found(local, keyAt(flags["license-key"]), name)
-          : await foundAnew(local, identity, name);
+          : await foundNewCluster(local, identity, name);
       save(configPath, cluster);
       const invited = await inviteTo(cluster, local);
       const { cluster_id, default_peer: peer_id } = cluster;
@@ -117,7 +117,11 @@ async function found(local: LocalAgent, key: RootKey, name: string): Promise<Kno
 }
 
 /** The license and the peer stay. No client of the old cluster counts. */
-async function foundAnew({ client, url }: LocalAgent, identity: ClusterIdentity, name: string): Promise<KnownCluster> {
+async function foundNewCluster(
+  { client, url }: LocalAgent,
+  identity: ClusterIdentity,
+  name: string,
+): Promise<KnownCluster> {
   const { cluster_id, client_id, client_secret } = await client.initCluster({ force: true });
   if (client_secret === undefined) throw new Error("the agent founded a cluster without a secret");
   const { license } = await client.getLicense();

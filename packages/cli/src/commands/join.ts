@@ -7,7 +7,7 @@ import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
 import { BaseCommand } from "../oclif/base-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { type LocalAgent, openLocalAgent, requireStanding, START_ANEW } from "../session/local-agent.ts";
+import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireStanding } from "../session/local-agent.ts";
 import { isEnded } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
@@ -77,7 +77,7 @@ function memberElsewhere(clusterId: string): Failure {
     "ALREADY_BOOTSTRAPPED",
     `this host is a member of another cluster already: ${clusterId}. Nothing was changed, and the ticket is unused.`,
     {
-      next: `To leave that cluster and join this one, delete this host's keys and records, then run the same command again: ${START_ANEW}`,
+      next: `To leave that cluster and join this one, delete this host's keys and records, then run the same command again: ${RESET_COMMAND}`,
     },
   );
 }

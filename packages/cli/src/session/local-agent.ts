@@ -82,12 +82,12 @@ export async function requireStanding({ client }: Pick<LocalAgent, "client">): P
   if (standing !== "left" && standing !== "revoked") return;
   const how = standing === "left" ? "left" : "was removed from";
   throw new Failure(EXIT.general, "PEER_ENDED", `this host ${how} the cluster ${cluster_id}. Nothing was changed.`, {
-    next: `To begin anew as another peer, delete the old one's keys and records, then run the same command again: ${START_ANEW}`,
+    next: `To start over as another peer, delete the old one's keys and records, then run the same command again: ${RESET_COMMAND}`,
   });
 }
 
 /** Commands that delete this host's peer. */
-export const START_ANEW =
+export const RESET_COMMAND =
   "systemctl stop arctic-agent arctic-dataplane; arctic-dataplane --cleanup; rm -r /var/lib/arctic/agent /var/lib/arctic/dataplane; systemctl start arctic-dataplane arctic-agent";
 
 /** Reads a file of the agent's state directory, which only the agent and root may open. */

@@ -150,7 +150,7 @@ test("after a lost answer, only the same host can use the ticket again", async (
   expect((await joinBy(ticket, "site-d")).stdout).toContain("site-d joined");
 });
 
-test("a host that was removed from its cluster is told how to begin anew, and the ticket stays unused", async () => {
+test("a host that was removed from its cluster is told how to start over, and the ticket stays unused", async () => {
   await ok("peers", "delete", "site-d", "--yes", "--reason", "sold");
   const ticket = await invite();
   const refused = await joinBy(ticket, "site-d");
@@ -202,8 +202,8 @@ test("a copy of the license key recovers the cluster if the first host is lost",
 test("--force replaces the cluster of a standalone host only", async () => {
   await start("site-f");
   const { cluster_id } = JSON.parse((await init("site-f", "--json", "--config", at("lost.yaml"))).stdout);
-  const anew = await init("site-f", "--force", "--json", "--config", at("new.yaml"));
-  expect(JSON.parse(anew.stdout).cluster_id).not.toBe(cluster_id);
+  const recreated = await init("site-f", "--force", "--json", "--config", at("new.yaml"));
+  expect(JSON.parse(recreated.stdout).cluster_id).not.toBe(cluster_id);
   expect(await ok("peers", "list", "--config", at("new.yaml"))).toContain("site-f");
   const refused = await init("site-a", "--force", "--config", at("new.yaml"));
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("not standalone")]);

@@ -180,7 +180,7 @@ operators can switch. If it may be stolen, or somebody leaves who had your \`con
 peers and clients that you do not know: \`arctic peers list\` and \`arctic credentials list\` show them.`);
   await record.run(["arctic credentials rotate --update-config --yes", "arctic peers list"]);
   record.say(`If somebody leaves who could read \`license.key\`, you need a new cluster: that key stands above all operators, and a cluster cannot
-replace it. Delete the key, [begin anew on every host](#remove-hosts), and run \`arctic init\`.`);
+replace it. Delete the key, [start over on every host](#remove-hosts), and run \`arctic init\`.`);
 }
 
 async function renewal(record: Recorder): Promise<void> {

@@ -27,8 +27,8 @@ export const ownSignaturesKept = 4096;
 export const maintainedEveryMs = 10 * SECOND_MS;
 /** How long a peer that knows other members waits for them before its first write. */
 export const initialSyncMs = 10 * SECOND_MS;
-/** The longest time for a repair after a heartbeat, on a link that works. */
-export const repairMs = 2 * SECOND_MS;
+/** The longest time for anti-entropy after a heartbeat, on a link that works. */
+export const antiEntropyMs = 2 * SECOND_MS;
 
 // Connections.
 export const handshakeMs = 30 * SECOND_MS;
@@ -85,7 +85,7 @@ export const pingTries = 4;
 /** A slow peer gets four times as long as its last answer took. Longer answers count as this. */
 export const slowestAnswerMs = 1.5 * SECOND_MS;
 /** How many members must suspect a peer before it counts as dead. */
-export const suspectorsUntilDead = 3;
+export const suspicionThreshold = 3;
 export const connectivityPeers = 64;
 export const connectivityEveryMs = 250;
 /** The shortest time between reports of one peer's loss, and the longest delay of a report. */

@@ -60,7 +60,7 @@ export const REJECTIONS = {
     fault: "us",
     text: "this peer has just started and does not yet know which of its records others hold",
   },
-  peer_left: { fault: "us", text: "this peer has left its cluster for good" },
+  peer_left: { fault: "us", text: "this peer has left its cluster permanently" },
   peer_revoked: { fault: "us", text: "this peer was revoked" },
   peer_unreachable: { fault: "us", text: "there is no link to the peer" },
 } as const satisfies Record<string, { fault: "sender" | "nobody" | "us"; text: string }>;

@@ -5,10 +5,10 @@ export type Result<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly rejection: Rejection };
 
-export function accept<T>(value: T): Result<T> {
+export function ok<T>(value: T): Result<T> {
   return { ok: true, value };
 }
 
-export function refuse(code: RejectionCode, detail?: string): { readonly ok: false; readonly rejection: Rejection } {
+export function err(code: RejectionCode, detail?: string): { readonly ok: false; readonly rejection: Rejection } {
   return { ok: false, rejection: rejectionOf(code, detail) };
 }

@@ -20,7 +20,7 @@ export function parseJson(input: string | Uint8Array): JsonValue {
   return value;
 }
 
-/** Walks the text once before the parser sees it: counts members, looks for keys with escapes, bounds the nesting, judges the numbers. */
+/** Walks the text once before the parser sees it: counts members, looks for keys with escapes, bounds the nesting, checks the numbers. */
 function scan(text: string): { members: number; hasEscapedKey: boolean } {
   let depth = 0;
   let members = 0;

@@ -1,5 +1,5 @@
 import * as LIMITS from "../base/limits.ts";
-import { accept, type Result, refuse } from "../base/result.ts";
+import { err, ok, type Result } from "../base/result.ts";
 import type { JsonValue } from "../encoding/json.ts";
 import { parseJson } from "../encoding/parse-json.ts";
 import {
@@ -119,14 +119,14 @@ export function encodeWithRecords(head: RecordsHead, texts: readonly string[]): 
 export function decodeMessage(frame: string): Result<Message> {
   // A code unit takes at most three bytes, so a short frame need not be measured.
   if (frame.length > LIMITS.frameBytes / 3 && utf8Length(frame) > LIMITS.frameBytes)
-    return refuse("frame_too_large", `over ${LIMITS.frameBytes} bytes`);
+    return err("frame_too_large", `over ${LIMITS.frameBytes} bytes`);
   let value: JsonValue;
   try {
     value = parseJson(frame);
   } catch (error) {
-    return refuse("frame_malformed", error instanceof SyntaxError ? error.message.slice(0, 120) : "unreadable");
+    return err("frame_malformed", error instanceof SyntaxError ? error.message.slice(0, 120) : "unreadable");
   }
   const complaint = messageShape(value);
-  if (complaint === undefined) return accept(value as Message);
-  return refuse("frame_malformed", `${complaint.path || "type"} is invalid`);
+  if (complaint === undefined) return ok(value as Message);
+  return err("frame_malformed", `${complaint.path || "type"} is invalid`);
 }

@@ -4,7 +4,7 @@ import { idOf, instant } from "../identity/fields.ts";
 import { kindOf } from "./define.ts";
 
 /**
- * How a peer sees those that it keeps links with. Soft: neither stored nor hashed, only the newest of an owner counts,
+ * How a peer sees those that it keeps links with. Ephemeral: neither stored nor hashed, only the newest of an owner counts,
  * and only while its owner is a member.
  */
 export const connectivityShape = object({

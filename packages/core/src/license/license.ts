@@ -1,4 +1,4 @@
-import { accept, type Result, refuse } from "../base/result.ts";
+import { err, ok, type Result } from "../base/result.ts";
 import { msFromRfc3339 } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { isSealedBy, seal, signedBytes } from "../crypto/signed.ts";
@@ -111,21 +111,20 @@ export function issueLicense(
 /** Checks that a configured root signed the license, and may sign for its customer. Does not check the dates. */
 export function checkLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown): Result<License> {
   const complaint = complaintOfLicense(document);
-  if (complaint !== undefined) return refuse("license_malformed", complaint);
+  if (complaint !== undefined) return err("license_malformed", complaint);
   const license = document as License;
   const named = roots.filter((candidate) => candidate.key_id === license.key_id);
   const root =
     named.find((candidate) => candidate.customer_id === license.customer_id) ??
     named.find((candidate) => candidate.customer_id === undefined) ??
     named[0];
-  if (root === undefined) return refuse("license_root_unknown", license.key_id);
+  if (root === undefined) return err("license_root_unknown", license.key_id);
   if (root.customer_id !== undefined && root.customer_id !== license.customer_id) {
-    return refuse("license_customer_mismatch", `the root ${root.key_id} signs for ${root.customer_id} only`);
+    return err("license_customer_mismatch", `the root ${root.key_id} signs for ${root.customer_id} only`);
   }
   const publicKey = bytesFromBase64url(root.public_key);
-  if (publicKey === undefined || !isSealedSafely(crypto, publicKey, license))
-    return refuse("license_signature_invalid");
-  return accept(license);
+  if (publicKey === undefined || !isSealedSafely(crypto, publicKey, license)) return err("license_signature_invalid");
+  return ok(license);
 }
 
 /** SHA-256 of the license's signed bytes and signature, base64url. Identifies one document. */

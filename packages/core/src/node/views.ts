@@ -1,4 +1,4 @@
-import { accept } from "../base/result.ts";
+import { ok } from "../base/result.ts";
 import { isId, type PeerId } from "../identity/id.ts";
 import { recordKey, type SignedRecord } from "../registry/record.ts";
 import type { ClusterView, PeersView, PeerView, RegistryView } from "./contract/view.ts";
@@ -85,7 +85,7 @@ export function clusterView(state: NodeState, own: OwnRecords, apply: Apply): Cl
     ownerOf: (peer) => state.authority.ownerOf(peer),
     recordsFor: (decision) => {
       const rejection = decision.kind === "admission" ? checkAdmission(state, decision) : undefined;
-      return rejection === undefined ? accept(recordsFor(state, decision)) : { ok: false, rejection };
+      return rejection === undefined ? ok(recordsFor(state, decision)) : { ok: false, rejection };
     },
   };
 }

@@ -1,5 +1,5 @@
 import * as LIMITS from "../base/limits.ts";
-import { accept, type Result, refuse } from "../base/result.ts";
+import { err, ok, type Result } from "../base/result.ts";
 import type { Millis } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { isSealedBy, seal, signedBytes } from "../crypto/signed.ts";
@@ -86,20 +86,20 @@ const SIGNATURE = /^[A-Za-z0-9_-]{86}$/;
 
 /** The value as a record, if it has the shape of one. Does not check the signature. */
 export function checkRecordShape(value: unknown): Result<SignedRecord> {
-  if (!isJsonObject(value)) return refuse("record_malformed", "not an object");
+  if (!isJsonObject(value)) return err("record_malformed", "not an object");
   const { kind, id, owner, key, version, customer_id, signature } = value;
-  if (typeof kind !== "string" || !KIND.test(kind)) return refuse("record_malformed", "kind");
-  if (typeof id !== "string" || !ID.test(id)) return refuse("record_malformed", "id");
-  if (!isId("peer", owner) && !isOperatorKeyId(owner)) return refuse("record_malformed", "owner");
-  if (typeof key !== "string" || !KEY.test(key)) return refuse("record_malformed", "key");
+  if (typeof kind !== "string" || !KIND.test(kind)) return err("record_malformed", "kind");
+  if (typeof id !== "string" || !ID.test(id)) return err("record_malformed", "id");
+  if (!isId("peer", owner) && !isOperatorKeyId(owner)) return err("record_malformed", "owner");
+  if (typeof key !== "string" || !KEY.test(key)) return err("record_malformed", "key");
   if (typeof version !== "number" || !Number.isSafeInteger(version) || version < 1)
-    return refuse("record_malformed", "version");
-  if (!isId("cust", customer_id)) return refuse("record_malformed", "customer_id");
-  if (typeof signature !== "string" || !SIGNATURE.test(signature)) return refuse("record_malformed", "signature");
+    return err("record_malformed", "version");
+  if (!isId("cust", customer_id)) return err("record_malformed", "customer_id");
+  if (typeof signature !== "string" || !SIGNATURE.test(signature)) return err("record_malformed", "signature");
   const isLive = isJsonObject(value.body) && value.deleted === undefined;
   const isDead = value.deleted === true && value.body === undefined;
-  if (!isLive && !isDead) return refuse("record_malformed", "body or deleted");
-  return accept(value as unknown as SignedRecord);
+  if (!isLive && !isDead) return err("record_malformed", "body or deleted");
+  return ok(value as unknown as SignedRecord);
 }
 
 /** The signed bytes of a record, if it has canonical JSON and at most `limit` of them. */
@@ -109,9 +109,9 @@ export function checkSignedBytes(record: SignedRecord, limit: number = LIMITS.re
     bytes = signedBytes("record", record as unknown as JsonObject);
   } catch (error) {
     // A value without a canonical JSON form cannot have been signed.
-    return refuse("record_malformed", error instanceof Error ? error.message : undefined);
+    return err("record_malformed", error instanceof Error ? error.message : undefined);
   }
-  return bytes.length > limit ? refuse("record_too_large", `${bytes.length} of ${limit} bytes`) : accept(bytes);
+  return bytes.length > limit ? err("record_too_large", `${bytes.length} of ${limit} bytes`) : ok(bytes);
 }
 
 /**
@@ -128,15 +128,15 @@ export function contentHash(crypto: Pick<Crypto, "sha256">, record: SignedRecord
  */
 export function checkRecordProof(crypto: Crypto, record: SignedRecord, bytes?: Uint8Array): Result<SignedRecord> {
   const publicKey = bytesFromBase64url(record.key);
-  if (publicKey === undefined) return refuse("record_key_mismatch", "the key is not base64url");
-  if (!doesIdCommitToKey(crypto, record.owner, publicKey)) return refuse("record_key_mismatch");
+  if (publicKey === undefined) return err("record_key_mismatch", "the key is not base64url");
+  if (!doesIdCommitToKey(crypto, record.owner, publicKey)) return err("record_key_mismatch");
   let isSealed: boolean;
   try {
     isSealed = isSealedBy(crypto, "record", publicKey, record as unknown as JsonObject, bytes);
   } catch (error) {
     // A value without a canonical JSON form cannot have been signed.
-    return refuse("record_malformed", error instanceof TypeError ? error.message : undefined);
+    return err("record_malformed", error instanceof TypeError ? error.message : undefined);
   }
-  if (!isSealed) return refuse("record_signature_invalid");
-  return accept(record);
+  if (!isSealed) return err("record_signature_invalid");
+  return ok(record);
 }

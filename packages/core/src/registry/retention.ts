@@ -23,7 +23,7 @@ export function isAhead({ version }: Pick<SignedRecord, "version">, now: Millis)
 }
 
 /**
- * When an owner signs its live record anew: at 8 to 14 days of age. `spread` (0 to 1, from a hash of the id) picks the
+ * When an owner signs its live record again: at 8 to 14 days of age. `spread` (0 to 1, from a hash of the id) picks the
  * day, so that the records of one owner do not come all at once.
  */
 export function renewAt(record: SignedRecord, spread: number): Millis {

@@ -1,4 +1,4 @@
-import { accept, type Result, refuse } from "../base/result.ts";
+import { err, ok, type Result } from "../base/result.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { domain } from "../crypto/signed.ts";
 import { isAcceptableKey, verifySignature } from "../crypto/strict-ed25519.ts";
@@ -76,17 +76,17 @@ export function checkGreeting(
   theirs: Greeting,
   isKeyKnown: boolean,
 ): Result<{ readonly publicKey: Uint8Array }> {
-  if (theirs.protocol !== own.protocol) return refuse("handshake_version", `${theirs.protocol}`);
+  if (theirs.protocol !== own.protocol) return err("handshake_version", `${theirs.protocol}`);
   if (theirs.peer_id === own.peer_id || theirs.public_key === own.public_key || theirs.challenge === own.challenge) {
-    return refuse("handshake_self");
+    return err("handshake_self");
   }
   const publicKey = bytesFromBase64url(theirs.public_key);
   if (publicKey?.length !== 32 || bytesFromBase64url(theirs.challenge)?.length !== 32)
-    return refuse("frame_malformed", "a key or challenge is not 32 bytes");
-  if (!doesIdCommitToKey(crypto, theirs.peer_id, publicKey)) return refuse("handshake_key_mismatch");
+    return err("frame_malformed", "a key or challenge is not 32 bytes");
+  if (!doesIdCommitToKey(crypto, theirs.peer_id, publicKey)) return err("handshake_key_mismatch");
   if (!isKeyKnown && !isAcceptableKey(publicKey, crypto))
-    return refuse("handshake_key_mismatch", "the key is not a point of the prime-order group");
-  return accept({ publicKey });
+    return err("handshake_key_mismatch", "the key is not a point of the prime-order group");
+  return ok({ publicKey });
 }
 
 function roleBytes(role: Role, transcript: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 import * as LIMITS from "../base/limits.ts";
-import { accept, type Result, refuse } from "../base/result.ts";
+import { err, ok, type Result } from "../base/result.ts";
 import { type Millis, msFromRfc3339, rfc3339FromMs } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { isSealedBy, seal } from "../crypto/signed.ts";
@@ -74,19 +74,19 @@ export function checkVoucher(
   now: Millis,
 ): Result<Voucher> {
   const complaint = complaintOfVoucher(value);
-  if (complaint !== undefined) return refuse("voucher_invalid", complaint);
+  if (complaint !== undefined) return err("voucher_invalid", complaint);
   const voucher = value as Voucher;
   const issuedAt = msFromRfc3339(voucher.issued_at) ?? 0;
   const expiresAt = msFromRfc3339(voucher.expires_at) ?? 0;
   const publicKey = bytesFromBase64url(voucher.public_key);
-  if (voucher.customer_id !== customerId) return refuse("voucher_invalid", "another customer");
+  if (voucher.customer_id !== customerId) return err("voucher_invalid", "another customer");
   if (publicKey === undefined || !doesIdCommitToKey(crypto, voucher.peer_id, publicKey))
-    return refuse("voucher_invalid", "id and key");
-  if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return refuse("voucher_invalid", "it lives longer than 24 hours");
-  if (issuedAt > now + LIMITS.clockToleranceMs) return refuse("voucher_invalid", "issued in the future");
-  if (expiresAt < now - LIMITS.clockToleranceMs) return refuse("voucher_invalid", "expired");
-  if (!isSealedSafely(crypto, signerKey, voucher)) return refuse("voucher_invalid", "signature");
-  return accept(voucher);
+    return err("voucher_invalid", "id and key");
+  if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it lives longer than 24 hours");
+  if (issuedAt > now + LIMITS.clockToleranceMs) return err("voucher_invalid", "issued in the future");
+  if (expiresAt < now - LIMITS.clockToleranceMs) return err("voucher_invalid", "expired");
+  if (!isSealedSafely(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
+  return ok(voucher);
 }
 
 function isSealedSafely(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {

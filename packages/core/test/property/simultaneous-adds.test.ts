@@ -70,7 +70,7 @@ describe("two lone peers that add each other at once", () => {
         network.run();
         network.cut(one, other);
         network.tap = ({ text }) => text;
-        network.mend(one, other);
+        network.heal(one, other);
         network.advance(5 * MINUTE_MS);
         const areMembers = [one.node.peers.isMember(other.id), other.node.peers.isMember(one.id)];
         if (!areMembers.includes(true)) return;

@@ -9,7 +9,7 @@ const publicKeyByRaw = new Map<string, KeyObject>();
 const secretKeyByRaw = new Map<string, KeyObject>();
 const torsionByRaw = new Map<string, boolean>();
 
-/** node:crypto (OpenSSL) as a provider, the second one beside noble. Its random bytes are a stream drawn from the label. */
+/** node:crypto (OpenSSL) as a provider, the second one besides noble. Its random bytes are a stream drawn from the label. */
 export function createTestCrypto(label: string): Crypto {
   let drawn = 0;
   let pool = Buffer.alloc(0);

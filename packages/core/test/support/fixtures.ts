@@ -107,7 +107,7 @@ export function licenseOf(changes: Partial<LicenseTerms> = {}): License {
 
 export const versionOf = (at: Millis) => at * VERSION_PER_MS;
 
-/** A record as its owner signs it. Nothing of it is judged. */
+/** A record as its owner signs it. It is not validated. */
 export function recordOf(
   owner: Identity | OperatorKey,
   kind: string,

@@ -55,7 +55,7 @@ export class Network {
     this.run();
   }
 
-  mend(a: TestPeer, b: TestPeer): void {
+  heal(a: TestPeer, b: TestPeer): void {
     this.#cuts.delete(pairOf(a, b));
   }
 
@@ -66,7 +66,7 @@ export class Network {
     return step;
   }
 
-  /** Puts an input beside whatever is under way; `run` delivers it. */
+  /** Adds an input to the queue; `run` delivers it. */
   enqueue(peer: TestPeer, input: Input): void {
     this.#queue.push({ to: peer, input });
   }

@@ -17,7 +17,7 @@ export interface TestPeerOptions {
   readonly crypto?: Crypto;
   readonly license?: License;
   readonly roots?: readonly LicenseRoot[];
-  /** Beside those that found the peer's own cluster. */
+  /** In addition to those that found the peer's own cluster. */
   readonly records?: readonly SignedRecord[];
   /** The founder of the peer's first cluster; an operator of its own if left out. */
   readonly operator?: OperatorKey;

@@ -121,7 +121,7 @@ describe("a rotation", () => {
   it.each([
     ["at one instant, without grace", 0, 0],
     ["a minute apart, with grace", MINUTE_MS, DAY_MS],
-  ])("beside another one, %s: both new keys work", (_, apartMs, graceMs) => {
+  ])("concurrent with another one, %s: both new keys work", (_, apartMs, graceMs) => {
     const records = [
       credential,
       rotateKey(by(ann, at), second, [ann.keyId], graceMs),
@@ -153,7 +153,7 @@ describe("a revocation of a client", () => {
   const isEndedBy = (decider: typeof ann, revoked: typeof ann) =>
     clientsOf([...tree, revoke(by(decider, at), revoked.clientId, "lost")]).get(revoked.clientId)?.ended !== undefined;
 
-  it("counts only from above: not from beside or below, nor by the client itself", () => {
+  it("counts only from above: not from a sibling or from below, nor by the client itself", () => {
     expect([isEndedBy(founder, ben), isEndedBy(ann, ben)]).toEqual([true, true]);
     expect([isEndedBy(cem, ben), isEndedBy(cem, ann), isEndedBy(ben, ann), isEndedBy(ben, ben)]).toEqual([
       false,

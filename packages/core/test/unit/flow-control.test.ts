@@ -87,7 +87,7 @@ describe("many records for one link", () => {
     expect(heartbeats).toHaveLength(1);
   });
 
-  it("all arrive, at a first contact and after a repair, and no peer is reported as gone meanwhile", () => {
+  it("all arrive, at a first contact and after anti-entropy, and no peer is reported as gone meanwhile", () => {
     const { network, alice, bob } = worldOf({ alice: { license }, bob: { license } });
     const write = (peer: typeof alice, tag: string) => {
       for (let index = 0; index < 350; index += 1)

@@ -99,7 +99,7 @@ describe("gossip", () => {
       [bob, carol],
       [bob, dave],
     ] as const)
-      network.mend(a, b);
+      network.heal(a, b);
     network.feed(alice, { type: "sync" });
     network.advance(10 * MINUTE_MS);
     expect(hashesOf(alice, bob, carol, dave).size).toBe(1);
@@ -258,7 +258,7 @@ describe("links", () => {
     network.advance(HOUR_MS);
     expect(dials()).toBeGreaterThan(4);
     expect(dials()).toBeLessThan(14);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.feed(alice, { type: "sync" });
     network.advance(2 * SECOND_MS);
     expect(alice.node.peers.get(bob.id)?.reachability).toBe("connected");
@@ -268,7 +268,7 @@ describe("links", () => {
     const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });
     network.cut(alice, bob);
     network.advance(5 * MINUTE_MS);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.advance(2 * HOUR_MS);
     expect(alice.node.peers.get(bob.id)?.reachability).toBe("connected");
   });
@@ -301,7 +301,7 @@ describe("links", () => {
     const { network, alice, bob } = clusterOf({ bob: {}, alice: {} });
     network.cut(alice, bob);
     network.advance(3 * SECOND_MS);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.transcript.length = 0;
     network.enqueue(alice, { type: "call", peer: bob.id, call: "a", body: "{}" });
     network.enqueue(bob, { type: "call", peer: alice.id, call: "b", body: "{}" });
@@ -338,7 +338,7 @@ describe("a node", () => {
       network.feed(alice, write("one"));
       network.cut(alice, bob);
       network.advance(MINUTE_MS);
-      network.mend(alice, bob);
+      network.heal(alice, bob);
       network.feed(carol, { type: "leave" });
       network.advance(HOUR_MS);
       return JSON.stringify([alice, bob, carol].map(({ steps }) => steps));

@@ -51,7 +51,7 @@ describe("a member whose admission has not arrived yet", () => {
     const dave = identityOf("dave");
     decide(network, alice, admissionOf(ben, dave.peerId, network.now));
     expect(bob.node.peers.isMember(dave.peerId)).toBe(false);
-    network.mend(carol, bob);
+    network.heal(carol, bob);
     network.advance(10 * SECOND_MS);
     expect(bob.node.peers.isMember(dave.peerId)).toBe(true);
     expect(bob.node.cluster.clients.get(ben.clientId)?.madeBy).toBe(ann.clientId);
@@ -65,8 +65,8 @@ describe("a peer that was revoked while it was away", () => {
     network.cut(alice, carol);
     network.cut(bob, carol);
     const back = () => {
-      network.mend(alice, carol);
-      network.mend(bob, carol);
+      network.heal(alice, carol);
+      network.heal(bob, carol);
       network.feed(carol, { type: "sync" });
       network.advance(10 * SECOND_MS);
     };

@@ -65,7 +65,7 @@ describe("the handshake under attack", () => {
     const { network, alice, bob, carol } = clusterOf({ alice: {}, bob: {}, carol: {} });
     network.frames.length = 0;
     network.cut(alice, bob);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.advance(4 * SECOND_MS);
     const hello = network.frames.find(({ text }) => text.includes('"type":"hello"'));
     const proof = network.frames.find(({ text }) => text.includes('"type":"proof"'));
@@ -81,7 +81,7 @@ describe("the handshake under attack", () => {
     network.join(alice, bob);
     const welcome = network.frames.find(({ from }) => from === bob)?.text ?? "";
     network.cut(alice, bob);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.transcript.length = 0;
     network.tap = ({ text }) => (text.includes('"type":"welcome"') ? welcome : text);
     network.advance(3 * SECOND_MS);

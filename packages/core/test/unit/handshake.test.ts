@@ -44,7 +44,7 @@ describe("the handshake, message by message", () => {
   it("a member reconnects: four messages, then a heartbeat each, and nothing more if the hashes agree", () => {
     const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });
     network.cut(alice, bob);
-    network.mend(alice, bob);
+    network.heal(alice, bob);
     network.advance(4 * SECOND_MS);
     const lines = happened(network);
     const [dialler, other] = lines[0]?.startsWith("alice") === true ? ["alice", "bob"] : ["bob", "alice"];

@@ -110,7 +110,7 @@ describe("an embedder's kinds", () => {
     checkBody: ({ text }) => (typeof text === "string" ? undefined : "text: not a text"),
     ...changes,
   });
-  it("are accepted beside Arctic's own, and checked by their own rule", () => {
+  it("are accepted alongside Arctic's own, and checked by their own rule", () => {
     const table = kindTable([note()]);
     expect(table.get("app.note")?.checkBody({ text: "x" }, owner)).toBeUndefined();
     expect(table.get("app.note")?.checkBody({ text: 1 }, owner)).toBe("text: not a text");

@@ -31,7 +31,7 @@ it.each([29, 31, 100])(
     expect(alice.node.registry.get("service", carol.id, own) === undefined).toBe(days > 30);
 
     carol.restart(network.now);
-    for (const peer of [alice, bob]) network.mend(peer, carol);
+    for (const peer of [alice, bob]) network.heal(peer, carol);
     network.feed(carol, { type: "sync" });
     network.feed(alice, { type: "sync" });
     network.advance(10 * MINUTE_MS);
@@ -63,7 +63,7 @@ it.each(["alice", "bob"] as const)(
       network.feed(on, { type: "wake" });
     }
     off.restart(network.now);
-    network.mend(off, on);
+    network.heal(off, on);
     network.advance(10 * SECOND_MS);
     expect(on.node.peers.get(off.id)?.reachability).toBe("connected");
     network.advance(MINUTE_MS);

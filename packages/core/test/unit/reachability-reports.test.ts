@@ -142,7 +142,7 @@ describe("a member's connectivity report", () => {
     expect(effects.filter(({ type }) => type === "send")).toEqual([]);
     expect(peer.node.peers.list()).toHaveLength(5);
   });
-  it("is passed on if it is news: the first three losses, and the answer of a suspected peer", () => {
+  it("is passed on if it has new information: the first three losses, and the answer of a suspected peer", () => {
     const grace = identityOf("grace");
     const world = memberLink({ others: [...others, grace] });
     const hearer = new RawLink(world.bob);

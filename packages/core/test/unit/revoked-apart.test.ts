@@ -18,7 +18,7 @@ describe("two members that were revoked while they were disconnected", () => {
     network.advance(HOUR_MS);
     network.feed(carol, { type: "decide", records: [revoke(by(other, network.now), alice.id, "stolen")] });
     for (const peer of first === "alice" ? [alice, carol] : [carol, alice]) {
-      network.mend(peer, bob);
+      network.heal(peer, bob);
       network.feed(peer, { type: "sync" });
       network.advance(MINUTE_MS);
     }
@@ -40,7 +40,7 @@ describe("a newcomer whose only contact was revoked before it told others", () =
     network.cut(carol, dave);
     network.feed(alice, { type: "decide", records: [revoke(by(alice.operator, network.now), carol.id, "broken")] });
     expect(alice.node.peers.isMember(dave.id)).toBe(false);
-    for (const far of [alice, bob]) network.mend(far, dave);
+    for (const far of [alice, bob]) network.heal(far, dave);
     network.feed(dave, { type: "sync" });
     network.advance(MINUTE_MS);
     for (const { node, name } of [alice, bob]) expect(node.peers.get(dave.id)?.standing, name).toBe("member");

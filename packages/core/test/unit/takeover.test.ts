@@ -155,12 +155,12 @@ describe("an operator's add", () => {
       [one, carol],
       [other, dave],
     ] as const) {
-      network.mend(adder, added);
+      network.heal(adder, added);
       network.join(adder, added);
       network.cut(adder, added);
     }
     expect([carol.node.peers.isMember(dave.id), dave.node.peers.isMember(carol.id)]).toEqual([false, false]);
-    network.mend(carol, dave);
+    network.heal(carol, dave);
     network.join(carol, dave);
     network.advance(5 * SECOND_MS);
     expect([carol.node.peers.isMember(dave.id), dave.node.peers.isMember(carol.id)]).toEqual([true, true]);
@@ -180,7 +180,7 @@ describe("an operator's add", () => {
     expect(bob.node.cluster.id).toBe(adder.node.cluster.id);
     expect(adder.node.peers.isMember(bob.id)).toBe(false);
     network.cut(adder, bob);
-    network.mend(adder, bob);
+    network.heal(adder, bob);
     network.tap = ({ text }) => text;
     network.advance(5 * SECOND_MS);
     expect(adder.node.peers.isMember(bob.id)).toBe(true);

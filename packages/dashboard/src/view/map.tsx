@@ -19,12 +19,12 @@ interface Place {
 /** The peers on a circle, and the paths between them: thicker with more traffic, colored if something is wrong. */
 export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; readonly paths: readonly Path[] }) {
   const [frame, width] = useWidth();
-  const isCrowded = peers.length > FEW;
-  const height = Math.min(isCrowded ? 640 : 420, Math.max(280, width * (isCrowded ? 0.9 : 0.55)));
-  const places = placesOf(peers, width, height, isCrowded);
+  const isDense = peers.length > FEW;
+  const height = Math.min(isDense ? 640 : 420, Math.max(280, width * (isDense ? 0.9 : 0.55)));
+  const places = placesOf(peers, width, height, isDense);
   const placeById = new Map(places.map((place) => [place.peer.id as string, place]));
   const shown = paths.filter(
-    ({ flowsOpen, bitsPerSecond, loss }) => !isCrowded || flowsOpen > 0 || bitsPerSecond > 0 || (loss ?? 0) > MUCH_LOSS,
+    ({ flowsOpen, bitsPerSecond, loss }) => !isDense || flowsOpen > 0 || bitsPerSecond > 0 || (loss ?? 0) > MUCH_LOSS,
   );
   return (
     <figure class="map" ref={frame} aria-label="Map of the sites">
@@ -33,11 +33,11 @@ export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; 
         {shown.map((path) => {
           const [from, to] = [placeById.get(path.a), placeById.get(path.b)];
           return from === undefined || to === undefined ? null : (
-            <Line key={`${path.a} ${path.b}`} from={from} to={to} path={path} hasText={!isCrowded && width > 560} />
+            <Line key={`${path.a} ${path.b}`} from={from} to={to} path={path} hasText={!isDense && width > 560} />
           );
         })}
         {places.map((place) => (
-          <Site key={place.peer.id} place={place} isCrowded={isCrowded} />
+          <Site key={place.peer.id} place={place} isDense={isDense} />
         ))}
       </svg>
       <ul class="unseen" aria-label="Paths between the sites">
@@ -71,19 +71,19 @@ function Line({ from, to, path, hasText }: { from: Place; to: Place; path: Path;
   );
 }
 
-function Site({ place: { peer, x, y, angle }, isCrowded }: { place: Place; isCrowded: boolean }) {
+function Site({ place: { peer, x, y, angle }, isDense }: { place: Place; isDense: boolean }) {
   const isRight = angle < 180;
-  const turned = isCrowded
+  const turned = isDense
     ? { transform: `rotate(${isRight ? angle - 90 : angle + 90} ${x} ${y})`, x: x + (isRight ? 12 : -12), y: y + 4 }
     : { x, y: y + (angle > 90 && angle < 270 ? 30 : -18) };
-  const anchor = isCrowded ? (isRight ? "start" : "end") : "middle";
+  const anchor = isDense ? (isRight ? "start" : "end") : "middle";
   return (
     <a
       class={`site ${peer.state}`}
       href={`#/peers/${peer.id}`}
       aria-label={`${peer.name}, ${peer.is_local ? "this peer" : peer.state}`}
     >
-      <circle cx={x} cy={y} r={isCrowded ? 5 : 9} />
+      <circle cx={x} cy={y} r={isDense ? 5 : 9} />
       <text {...turned} text-anchor={anchor}>
         {peer.name}
       </text>
@@ -91,9 +91,9 @@ function Site({ place: { peer, x, y, angle }, isCrowded }: { place: Place; isCro
   );
 }
 
-function placesOf(peers: readonly Peer[], width: number, height: number, isCrowded: boolean): Place[] {
-  const room = isCrowded ? ROOM_FOR_NAMES : 60;
-  const [radiusX, radiusY] = [Math.max(60, width / 2 - room), Math.max(60, height / 2 - (isCrowded ? room : 45))];
+function placesOf(peers: readonly Peer[], width: number, height: number, isDense: boolean): Place[] {
+  const room = isDense ? ROOM_FOR_NAMES : 60;
+  const [radiusX, radiusY] = [Math.max(60, width / 2 - room), Math.max(60, height / 2 - (isDense ? room : 45))];
   const round = Math.min(radiusX, radiusY);
   const places = peers.map((peer, index) => {
     // Two sites are beside each other, and not above.
@@ -102,8 +102,8 @@ function placesOf(peers: readonly Peer[], width: number, height: number, isCrowd
     return {
       peer,
       angle,
-      x: width / 2 + Math.cos(radians) * (isCrowded ? round : Math.min(radiusX, round * 1.9)),
-      y: Math.sin(radians) * (isCrowded ? round : radiusY),
+      x: width / 2 + Math.cos(radians) * (isDense ? round : Math.min(radiusX, round * 1.9)),
+      y: Math.sin(radians) * (isDense ? round : radiusY),
     };
   });
   // Three sites reach further up than down.

@@ -38,9 +38,9 @@ export function Card({
 }
 
 /** Names and values. Rows without a value are left out. */
-export function Facts({ rows }: { readonly rows: readonly (readonly [string, ComponentChildren])[] }) {
+export function DescriptionList({ rows }: { readonly rows: readonly (readonly [string, ComponentChildren])[] }) {
   return (
-    <dl class="facts">
+    <dl class="description-list">
       {rows
         .filter(([, value]) => value !== undefined && value !== "" && value !== false)
         .map(([name, value]) => (

@@ -4,7 +4,7 @@ import { RequestError, request } from "../api/request.ts";
 import { nameOf, rateOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 import { lossText, millisText, rateText } from "./format.ts";
-import { Card, Facts, StateBadge, Table } from "./parts.tsx";
+import { Card, DescriptionList, StateBadge, Table } from "./parts.tsx";
 import { ServiceTable } from "./services.tsx";
 
 export function PeerPage({ state, peer }: { readonly state: State; readonly peer: Peer }) {
@@ -18,7 +18,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
       </div>
       <Card title="State" side={<StateBadge state={peer.state} />}>
         {peer.description !== "" && <p>{peer.description}</p>}
-        <Facts
+        <DescriptionList
           rows={[
             ["Addresses", peer.addresses.join(", ")],
             ["Networks", reported?.report.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],

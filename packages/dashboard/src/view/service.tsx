@@ -7,7 +7,7 @@ import { mayWrite } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { type Sample, TrafficChart } from "./chart.tsx";
 import { bytesText } from "./format.ts";
-import { Card, Facts, StateBadge, Table } from "./parts.tsx";
+import { Card, DescriptionList, StateBadge, Table } from "./parts.tsx";
 
 const READ_EVERY_MS = 2_000;
 const KEPT_SAMPLES = 150;
@@ -33,7 +33,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
       </div>
       <Card title="State" side={<StateBadge state={found} />}>
         {reason !== undefined && <p class="reason">{reason}</p>}
-        <Facts
+        <DescriptionList
           rows={[
             ["From", <a href={`#/peers/${source}`}>{nameOf(peers, source)}</a>],
             ["To", <a href={`#/peers/${target}`}>{nameOf(peers, target)}</a>],

@@ -80,7 +80,7 @@ function interfaceOf(
   const first = addresses[0];
   if (capturePort === undefined) return "no loopback port is left for its interface: delete services with interfaces";
   const link = serviceLinkName(service.service_id);
-  if (names.has(link)) return `its interface's name ${link} is also that of another service: create the service anew`;
+  if (names.has(link)) return `its interface's name ${link} is also that of another service: create the service again`;
   if (hostInfo.links.some((found) => found.name === link && !found.isOurs)) {
     return `a link named ${link} is there already and is not ours: remove it or give it another name`;
   }

@@ -138,7 +138,7 @@ function tunnelledPeer(
   const vni = pairVni(ownPeerId, peerId);
   const other = peerIdByVni.get(vni);
   if (other !== undefined)
-    return `its tunnel number ${vni} is also that of ${other}: bootstrap one of the two peers anew`;
+    return `its tunnel number ${vni} is also that of ${other}: bootstrap one of the two peers again`;
   peerIdByVni.set(vni, peerId);
   return {
     peerId,

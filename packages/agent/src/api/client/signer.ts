@@ -52,9 +52,9 @@ export class Signer {
   follow(date: string | undefined): boolean {
     const at = Date.parse(date ?? "");
     const skewMs = Number.isNaN(at) ? this.#skewMs : at - systemClock.now();
-    const isNews = Math.abs(skewMs - this.#skewMs) > 10_000;
-    if (isNews) this.#skewMs = skewMs;
-    return isNews;
+    const hasChanged = Math.abs(skewMs - this.#skewMs) > 10_000;
+    if (hasChanged) this.#skewMs = skewMs;
+    return hasChanged;
   }
 
   #now(): number {

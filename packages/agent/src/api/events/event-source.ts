@@ -39,23 +39,23 @@ export class EventSource {
 
   #watch(peer: LocalPeer): () => void {
     this.#toldById.clear();
-    for (const event of [...peerEvents(peer), ...serviceEvents(peer)]) this.#isNews(event);
+    for (const event of [...peerEvents(peer), ...serviceEvents(peer)]) this.#hasChanged(event);
     return peer.subscribe((notice) => {
       for (const event of eventsFrom(peer, notice)) {
-        if (!this.#isNews(event)) continue;
+        if (!this.#hasChanged(event)) continue;
         for (const subscriber of [...this.#subscribers]) subscriber(event);
       }
     });
   }
 
-  #isNews(event: ClusterEvent): boolean {
+  #hasChanged(event: ClusterEvent): boolean {
     if (event.type === "record" && isTombstone(event.record)) this.#toldById.delete(event.record.id);
     const id = event.type === "peer_state" ? event.peer_id : event.type === "service_state" ? event.service_id : "";
     if (id === "") return true;
     const text = JSON.stringify(event);
-    const isNews = this.#toldById.get(id) !== text;
+    const hasChanged = this.#toldById.get(id) !== text;
     this.#toldById.set(id, text);
-    return isNews;
+    return hasChanged;
   }
 }
 

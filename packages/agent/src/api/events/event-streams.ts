@@ -70,19 +70,19 @@ export class EventStreams {
       end();
       controller.close();
     };
-    const judge = () => {
+    const revalidate = () => {
       refusalOf(listener).then((problem) => {
         if (problem !== undefined) close({ type: "closed", code: problem.code, error: problem.message });
       });
     };
     const cancelHeartbeat = clock.every(HEARTBEAT_EVERY_MS, () => {
       write(HEARTBEAT);
-      judge();
+      revalidate();
     });
     const unsubscribe = this.#source.subscribe(peer, (event) => {
       if (event.type === "closed") return close(event);
       if (isFor(event, scopes)) write(encode(event));
-      if (event.type === "record" && CAN_END_TOKENS.has(event.record.kind)) judge();
+      if (event.type === "record" && CAN_END_TOKENS.has(event.record.kind)) revalidate();
     });
     write(encode(this.#source.opening(peer, clock.now())));
     return end;

@@ -43,7 +43,7 @@ export const credentialOperations = {
     path: "/v1/credentials/{client_id}",
     access: "credentials.write",
     effect: "write",
-    license: "lasting",
+    license: "exempt",
     summary: "Revokes a client that the caller created, directly or through other clients; its tokens end, too",
     params: oneClient,
     query: deleteCredentialQuery,

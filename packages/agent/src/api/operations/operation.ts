@@ -14,8 +14,8 @@ export interface Operation {
   readonly before: "always" | "bootstrapped";
   /** `write`: may change stored state. Writes are logged, and a repeated one is answered but not carried out again. */
   readonly effect: "read" | "write";
-  /** `lasting`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
-  readonly license: "needed" | "lasting";
+  /** `exempt`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
+  readonly license: "needed" | "exempt";
   /** `entry`: a central operation. The entry peer carries it out, if the cluster has one. */
   readonly place: "here" | "entry";
   /** True if the request concerns the answering peer without naming it. The caller's token must name that peer. */

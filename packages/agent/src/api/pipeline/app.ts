@@ -45,7 +45,7 @@ export function createApi(context: ApiContext): Api {
     outcomes: new Outcomes(context.clock, context.outcomes),
     streams: new EventStreams(),
   };
-  const pages = pagesBesideTheTable(state);
+  const pages = extraPages(state);
 
   const reply = async (incoming: IncomingRequest): Promise<Reply> => {
     const { path } = incoming;
@@ -113,7 +113,7 @@ function dashboardFile(context: ApiContext, path: string): StaticFile | undefine
 
 type Page = (incoming: IncomingRequest) => Promise<Answer>;
 
-function pagesBesideTheTable(state: ApiState): ReadonlyMap<string, Page> {
+function extraPages(state: ApiState): ReadonlyMap<string, Page> {
   const { context } = state;
   let openApiText: string | undefined;
   const session: Page = (incoming) => {

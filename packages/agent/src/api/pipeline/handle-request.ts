@@ -99,7 +99,7 @@ export function requirePeer(context: ApiContext): LocalPeer {
 
 /** Throws Problem if the license's present state does not allow the operation. */
 function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], caller: Caller | undefined): void {
-  if (license === "lasting" || caller?.type === "recovery") return;
+  if (license === "exempt" || caller?.type === "recovery") return;
   const state = peer.licenseState;
   if (state !== "suspended" && !(effect === "write" && state === "read_only")) return;
   const { expires_at } = peer.node.cluster.license;

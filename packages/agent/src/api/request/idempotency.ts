@@ -35,7 +35,7 @@ export interface OutcomeMemory {
   readonly keep: (change: Pick<Change, "outcomes" | "forget">) => void;
 }
 
-interface Held {
+interface CachedOutcome {
   /** Of method, path and body. */
   readonly digest: string;
   readonly outcome: Promise<Answer>;
@@ -55,12 +55,12 @@ const STORED_CHARS = 8192;
 export class Outcomes {
   readonly #clock: Clock;
   readonly #memory: OutcomeMemory;
-  readonly #heldByName = new Map<string, Held>();
+  readonly #cachedByName = new Map<string, CachedOutcome>();
 
   constructor(clock: Clock, memory: OutcomeMemory) {
     this.#clock = clock;
     this.#memory = memory;
-    for (const stored of memory.stored) this.#heldByName.set(stored.key, heldFrom(stored));
+    for (const stored of memory.stored) this.#cachedByName.set(stored.key, cachedFrom(stored));
   }
 
   /** Does the work at most once for each name. Throws Problem if the id belongs to another request. */
@@ -69,13 +69,13 @@ export class Outcomes {
     const digest = requestDigest(name.method, name.path, name.body);
     const at = this.#clock.now();
     this.#forgetOld(at);
-    const held = this.#heldByName.get(key);
+    const held = this.#cachedByName.get(key);
     if (held !== undefined && held.digest !== digest)
       throw new Problem("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
     if (held !== undefined) return { answer: await held.outcome, isRepeat: true };
     const entry: JournalEntry = { outcome: { key, digest, at }, isStored: false };
     const outcome = this.#memory.journaled(entry, work);
-    this.#heldByName.set(key, { digest, outcome, at });
+    this.#cachedByName.set(key, { digest, outcome, at });
     try {
       const answer = await outcome;
       if (answer.status >= 400) this.#forget(entry);
@@ -95,7 +95,7 @@ export class Outcomes {
   }
 
   #forget({ outcome, isStored }: JournalEntry): void {
-    this.#heldByName.delete(outcome.key);
+    this.#cachedByName.delete(outcome.key);
     if (isStored) this.#tryToKeep({ forget: [outcome.key] });
   }
 
@@ -110,17 +110,17 @@ export class Outcomes {
 
   #forgetOld(now: Millis): void {
     const forget: string[] = [];
-    for (const [key, { at }] of this.#heldByName) {
+    for (const [key, { at }] of this.#cachedByName) {
       // The oldest come first. If the clock was set back, nothing expires early.
-      if (at >= now - REMEMBERED_MS && this.#heldByName.size < REMEMBERED) break;
-      this.#heldByName.delete(key);
+      if (at >= now - REMEMBERED_MS && this.#cachedByName.size < REMEMBERED) break;
+      this.#cachedByName.delete(key);
       forget.push(key);
     }
     if (forget.length > 0) this.#tryToKeep({ forget });
   }
 }
 
-function heldFrom({ digest, at, answer }: StoredOutcome): Held {
+function cachedFrom({ digest, at, answer }: StoredOutcome): CachedOutcome {
   const outcome = answer === undefined ? Promise.reject(answerLost()) : Promise.resolve(JSON.parse(answer) as Answer);
   // Without a handler, an outcome that is never requested would be an unhandled rejection.
   outcome.catch(() => undefined);

@@ -62,7 +62,7 @@ const DUPLICATE_TOLD_MS = 3_600_000;
 function identity({ node, duplicateSeenAt }: LocalPeer, now: Millis): Check {
   const name = "identity";
   const { standing, ending } = node.cluster;
-  if (standing === "left") return { name, status: "failing", reason: "this peer has left its cluster for good" };
+  if (standing === "left") return { name, status: "failing", reason: "this peer has left its cluster permanently" };
   if (standing === "revoked")
     return { name, status: "failing", reason: `this peer was revoked by ${ending?.by}: ${ending?.reason}` };
   if (standing === "unknown")
@@ -171,7 +171,7 @@ function records({ node }: LocalPeer): Check {
     ...(equivocations.count === 0
       ? []
       : [
-          `an owner signed two different contents with the same version, ${equivocations.count} times: was a host cloned, or an old disk started beside the new one?`,
+          `an owner signed two different contents with the same version, ${equivocations.count} times: was a host cloned, or an old disk started while the new one ran?`,
         ]),
     ...(otherLicenseHashes.length === 0
       ? []

@@ -39,7 +39,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
     requireAlone(peer);
     const { id } = peer.node.cluster;
     if (call.body.force !== true) return reply({ cluster_id: id, client_id: founderOf(id) });
-    const made = foundAnew(call, peer);
+    const made = foundNewCluster(call, peer);
     return reply(made, { cluster_id: made.cluster_id, client_id: made.client_id });
   },
 };
@@ -56,7 +56,7 @@ function requireAlone(peer: LocalPeer): void {
 }
 
 /** Founds a new cluster with this peer. The operators of the old cluster have no rights in it. */
-function foundAnew({ context }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
+function foundNewCluster({ context }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
   const { crypto, clock } = context;
   const now = clock.now();
   const secret = createSecret(crypto);

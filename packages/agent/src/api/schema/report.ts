@@ -49,7 +49,7 @@ export const traceRequestSchema = z.strictObject({
   destination: address,
   port: z.int().min(1).max(65535).optional(),
   protocol: z.enum(["tcp", "udp", "icmp"]),
-  /** The answering peer judges its end of this service. Default: the service that takes the connection there. */
+  /** The answering peer checks its end of this service. Default: the service that takes the connection there. */
   service_id: serviceId.optional(),
 });
 export type TraceRequest = z.infer<typeof traceRequestSchema>;

@@ -11,7 +11,7 @@ import type { ActiveView } from "./active-view.ts";
 /** The dials of one member that did not lead to a link yet. The timer of the next one is named after the peer. */
 interface Attempts {
   failed: number;
-  /** Which of the peer's addresses is next. News about the peer make `failed` begin anew, and not this. */
+  /** Which of the peer's addresses is next. An update about the peer resets `failed`, but not this index. */
   addressAt: number;
   isDialling: boolean;
   /** The earliest time for the next dial. Monotonic. */

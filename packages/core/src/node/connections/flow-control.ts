@@ -15,7 +15,7 @@ interface SendWindow {
   /** Records that wait for the next window. Each is sent in the version that is current then. */
   readonly waiting: Set<RecordKey>;
   /** When records were sent that the other side seemed to lack. */
-  readonly repairs: WeakMap<RegistryEntry, Attempts>;
+  readonly resends: WeakMap<RegistryEntry, Attempts>;
 }
 
 /**
@@ -27,7 +27,7 @@ export class FlowControl {
   readonly #state: NodeState;
   readonly #onDrained: (link: Link) => void;
   readonly #windows = new PerLink(
-    (): SendWindow => ({ chars: 0, nonce: undefined, waiting: new Set(), repairs: new WeakMap() }),
+    (): SendWindow => ({ chars: 0, nonce: undefined, waiting: new Set(), resends: new WeakMap() }),
   );
 
   /** @param onDrained called when the receiver has read the last of several windows */
@@ -55,10 +55,10 @@ export class FlowControl {
    * refused. It is sent again after longer and longer pauses.
    */
   pushMissing(link: Link, entries: readonly RegistryEntry[]): void {
-    const { repairs } = this.#windows.of(link);
+    const { resends } = this.#windows.of(link);
     const due = entries.filter((entry) => {
-      const attempts = tryAgain(repairs.get(entry), this.#state.now.monotonic);
-      if (attempts !== undefined) repairs.set(entry, attempts);
+      const attempts = tryAgain(resends.get(entry), this.#state.now.monotonic);
+      if (attempts !== undefined) resends.set(entry, attempts);
       return attempts !== undefined;
     });
     this.push(link, due);

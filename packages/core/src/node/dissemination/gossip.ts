@@ -18,7 +18,7 @@ interface Spread {
 
 /**
  * Passes on new records as Plumtree does: whole to a few neighbours (eager push), and a moment later by key and version
- * to the others (lazy push), which ask for what they lack. Unlike Plumtree it draws the few anew each time, so that there
+ * to the others (lazy push), which ask for what they lack. Unlike Plumtree it draws the few again each time, so that there
  * is no tree to repair.
  * Source: Leitão, Pereira, Rodrigues, "Epidemic Broadcast Trees" (SRDS 2007).
  */

@@ -77,12 +77,12 @@ export class Heartbeats {
   takePing(link: Link, { nonce }: MessageOf<"ping">): void {
     const { registry, outbox } = this.#state;
     const sent = this.#sent.of(link);
-    const isNews = this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
-    if (isNews) sent.hashes = registry.hashes;
-    outbox.send(link.id, { type: "pong", nonce, ...(isNews ? { hashes: registry.hashes } : {}) });
+    const hasChanged = this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
+    if (hasChanged) sent.hashes = registry.hashes;
+    outbox.send(link.id, { type: "pong", nonce, ...(hasChanged ? { hashes: registry.hashes } : {}) });
   }
 
-  /** Keeps the hashes of a pong for status only. Records may still be on their way, so they start no repair. */
+  /** Keeps the hashes of a pong for status only. Records may still be on their way, so they do not start anti-entropy. */
   takePong(link: Link, { hashes }: MessageOf<"pong">): void {
     if (hashes !== undefined && link.heartbeat !== undefined) link.heartbeat = { ...link.heartbeat, hashes };
   }

@@ -105,13 +105,13 @@ export class ReachabilityReports {
     const entryByPeer = new Map(record.body.peers.map((entry) => [entry.peer_id as string, entry]));
     const takenAt = this.#state.now.monotonic;
     this.#receivedByOwner.set(owner, { version: record.version, takenAt, entryByPeer });
-    let isNews = false;
+    let isNew = false;
     for (const [peer, entry] of entryByPeer) {
       // Reports about peers that are not members are neither kept nor passed on.
       if (!this.#state.isMember(peer as PeerId)) continue;
-      isNews = this.#takeEntry(peer as PeerId, owner, entry, before?.get(peer)) || isNews;
+      isNew = this.#takeEntry(peer as PeerId, owner, entry, before?.get(peer)) || isNew;
     }
-    if (isNews) this.#relay.add(owner, { text: JSON.stringify(record), from });
+    if (isNew) this.#relay.add(owner, { text: JSON.stringify(record), from });
     return undefined;
   }
 
@@ -130,10 +130,10 @@ export class ReachabilityReports {
     const report = this.#ownReportOf(peer);
     const isReturn = !report.reachable || report.change === "return";
     const change = isReturn ? "return" : this.isSuspected(peer) ? "answer" : report.change;
-    const isNews = change !== report.change;
+    const isNew = change !== report.change;
     Object.assign(report, { reachable: true, lastSeenAt: this.#state.now.wall, change });
     this.#refute(peer);
-    if (!isNews) return;
+    if (!isNew) return;
     report.confirmed += 1;
     this.#publishSoon(0);
   }
@@ -141,7 +141,7 @@ export class ReachabilityReports {
   /** A link to a peer has ended. The reports of others may count now. */
   unlinked(peer: PeerId): void {
     this.#isOutdated = true;
-    this.#judge(peer);
+    this.#updateVerdict(peer);
   }
 
   /** This peer's own record for a heartbeat, unless it was sent on the link before. */
@@ -186,17 +186,17 @@ export class ReachabilityReports {
     if (!entry.reachable) {
       if (before?.reachable === false) return false;
       this.#suspect(peer, owner);
-      return suspicion < LIMITS.suspectorsUntilDead;
+      return suspicion < LIMITS.suspicionThreshold;
     }
     const isBack = before?.reachable === false || (entry.confirmed ?? 0) > (before?.confirmed ?? 0);
     if (!isBack) return false;
-    const isNews = suspicion > 0 || this.#state.book.get(peer)?.reachability === "unreachable";
+    const isNew = suspicion > 0 || this.#state.book.get(peer)?.reachability === "unreachable";
     this.#refute(peer);
     this.#events.onRefuted(peer);
     // Another member reported the answer, so this peer does not have to.
     const own = this.#ownByPeer.get(peer);
     if (own?.change === "answer") Object.assign(own, { change: undefined, confirmed: own.confirmed - 1 });
-    return isNews;
+    return isNew;
   }
 
   #suspicionOf(peer: PeerId): number {
@@ -208,18 +208,18 @@ export class ReachabilityReports {
     if (peer === self) return;
     this.#suspectorsByPeer.set(peer, (this.#suspectorsByPeer.get(peer) ?? new Set()).add(by));
     if (by !== self && links.to(peer) !== undefined) this.#events.onSuspected(peer);
-    this.#judge(peer);
+    this.#updateVerdict(peer);
   }
 
   #refute(peer: PeerId): void {
-    if (this.#suspectorsByPeer.delete(peer)) this.#judge(peer);
+    if (this.#suspectorsByPeer.delete(peer)) this.#updateVerdict(peer);
   }
 
   /** Decides whether a peer is dead. */
-  #judge(peer: PeerId): void {
+  #updateVerdict(peer: PeerId): void {
     const { deadPeers, links } = this.#state;
     const suspicion = this.#suspicionOf(peer);
-    const enough = Math.min(LIMITS.suspectorsUntilDead, Math.max(1, this.#state.members().length - 1));
+    const enough = Math.min(LIMITS.suspicionThreshold, Math.max(1, this.#state.members().length - 1));
     const isDead = suspicion >= enough && links.to(peer) === undefined;
     if (isDead === deadPeers.has(peer)) return;
     if (isDead) deadPeers.add(peer);
@@ -238,7 +238,7 @@ export class ReachabilityReports {
 
   #publish(): void {
     for (const [peer, report] of this.#ownByPeer)
-      if (report.change === "loss" && this.#suspicionOf(peer) > LIMITS.suspectorsUntilDead) report.change = undefined;
+      if (report.change === "loss" && this.#suspicionOf(peer) > LIMITS.suspicionThreshold) report.change = undefined;
     if (![...this.#ownByPeer.values()].some(({ change }) => change !== undefined)) return;
     this.#issue();
     if (this.#own !== undefined) this.#relay.add(this.#state.self, { text: this.#own.text, from: undefined });

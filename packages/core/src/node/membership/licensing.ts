@@ -1,5 +1,5 @@
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
-import { accept, type Result, refuse } from "../../base/result.ts";
+import { err, ok, type Result } from "../../base/result.ts";
 import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
 import type { JsonValue } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
@@ -103,7 +103,7 @@ export class Licensing {
 /** The license, if it verifies and belongs to this peer's customer. */
 export function checkOwnLicense({ crypto, roots, customerId }: NodeState, document: unknown): Result<License> {
   const checked = checkLicense(crypto, roots, document);
-  return checked.ok && checked.value.customer_id !== customerId ? refuse("license_customer_mismatch") : checked;
+  return checked.ok && checked.value.customer_id !== customerId ? err("license_customer_mismatch") : checked;
 }
 
 /** Writes that every license state allows: revocations and the peer's own record. */
@@ -113,8 +113,8 @@ const ALWAYS_ALLOWED: ReadonlySet<string> = new Set(["revocation", "peer"]);
 export function checkLicensed(state: NodeState, kind: string): Result<undefined> {
   const { state: name } = state.licenseProgress;
   const isClosed = name === "read_only" || name === "suspended";
-  if (!isClosed || ALWAYS_ALLOWED.has(kind)) return accept(undefined);
-  return refuse("license_expired", `it expired at ${state.license.expires_at}: install its successor`);
+  if (!isClosed || ALWAYS_ALLOWED.has(kind)) return ok(undefined);
+  return err("license_expired", `it expired at ${state.license.expires_at}: install its successor`);
 }
 
 /** Refuses another service if the cluster already has as many as the license allows. */
@@ -123,6 +123,6 @@ export function checkServiceLimit(state: NodeState): Result<undefined> {
   for (const { record } of state.registry.ofKind("service")) if (!isTombstone(record)) count += 1;
   const { max_services } = state.license;
   return count < max_services
-    ? accept(undefined)
-    : refuse("service_limit_exceeded", `${count} of ${max_services}: delete one, or put in a larger license`);
+    ? ok(undefined)
+    : err("service_limit_exceeded", `${count} of ${max_services}: delete one, or put in a larger license`);
 }

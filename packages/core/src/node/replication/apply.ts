@@ -1,6 +1,6 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
-import { accept, type Result, refuse } from "../../base/result.ts";
+import { err, ok, type Result } from "../../base/result.ts";
 import { isSealedBy } from "../../crypto/signed.ts";
 import { isAcceptableKey } from "../../crypto/strict-ed25519.ts";
 import { bytesFromBase64url } from "../../encoding/base64url.ts";
@@ -24,7 +24,7 @@ import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
 import { keepLatest } from "../state/keep-latest.ts";
 import type { NodeState } from "../state/state.ts";
-import { type Room, roomFor } from "./quota.ts";
+import { checkQuota, type QuotaResult } from "./quota.ts";
 
 interface ApplyEvents {
   /** A record became current. `from`: the link that it came by; none for a local write. */
@@ -100,22 +100,23 @@ export class Apply {
   }
 
   #takeOne(record: SignedRecord, from: LinkId | undefined): Rejection | undefined {
-    const judged = this.#judge(record, from);
-    if (!judged.ok) {
-      if (judged.rejection.code === "record_held" && from !== undefined) this.#events.onHeld(recordKey(record), from);
-      return judged.rejection;
+    const validated = this.#validate(record, from);
+    if (!validated.ok) {
+      if (validated.rejection.code === "record_held" && from !== undefined)
+        this.#events.onHeld(recordKey(record), from);
+      return validated.rejection;
     }
-    const { held, hash, room } = judged.value;
+    const { held, hash, quota } = validated.value;
     if (held !== undefined && isEquivocation(held, { record, hash }) && !this.#isNewerOfTwo(record, hash, held))
       return rejectionOf("record_superseded");
     const isOwn = record.owner === this.#state.self && from !== undefined;
     const rejection = isOwn ? this.#events.onOwnReceived(record) : undefined;
     if (rejection !== undefined) return rejection;
-    if (room.type === "evict") this.#state.registry.drop(room.entry.key);
-    if (room.type === "full") {
+    if (quota.type === "evict") this.#state.registry.drop(quota.entry.key);
+    if (quota.type === "full") {
       // There is no room for the tombstone, but it still ends the live record.
       this.#state.registry.drop(recordKey(record));
-      return rejectionOf("record_quota", `${record.kind}: ${room.limit}`);
+      return rejectionOf("record_quota", `${record.kind}: ${quota.limit}`);
     }
     this.apply(record, hash, from);
     return undefined;
@@ -133,73 +134,73 @@ export class Apply {
     return isNewer;
   }
 
-  #judge(
+  #validate(
     record: SignedRecord,
     from: LinkId | undefined,
-  ): Result<{ held: RegistryEntry | undefined; hash: Uint8Array; room: Room }> {
+  ): Result<{ held: RegistryEntry | undefined; hash: Uint8Array; quota: QuotaResult }> {
     const { registry, crypto, customerId, kinds, self, now } = this.#state;
-    if (record.customer_id !== customerId) return refuse("record_foreign", record.customer_id);
+    if (record.customer_id !== customerId) return err("record_foreign", record.customer_id);
     const held = registry.entry(recordKey(record));
     if (held !== undefined) {
       if (held.record.version === record.version && held.record.signature === record.signature)
-        return refuse("record_held");
+        return err("record_held");
       const isBeatenWithoutHash =
         isTombstone(held.record) !== isTombstone(record)
           ? isTombstone(held.record)
           : compareVersions(held.record, record) > 0;
-      if (isBeatenWithoutHash) return refuse("record_superseded");
+      if (isBeatenWithoutHash) return err("record_superseded");
     }
     const publicKey = bytesFromBase64url(record.key);
     const isKnownKey = this.#state.isKeyOf(record.owner, record.key);
     if (publicKey === undefined || !(isKnownKey || doesIdCommitToKey(crypto, record.owner, publicKey)))
-      return refuse("record_key_mismatch");
+      return err("record_key_mismatch");
     const kind = kinds.get(record.kind);
     const isDurableRecord = isDurable(kind, record);
-    if (isAhead(record, now.wall)) return refuse("record_ahead");
+    if (isAhead(record, now.wall)) return err("record_ahead");
     const isOwnLive = record.owner === self && !isTombstone(record);
-    if (!isDurableRecord && !isOwnLive && isExpired(record, now.wall)) return refuse("record_too_old");
-    const owner = this.#judgeOwner(record, isDurableRecord, from);
+    if (!isDurableRecord && !isOwnLive && isExpired(record, now.wall)) return err("record_too_old");
+    const owner = this.#validateOwner(record, isDurableRecord, from);
     if (!owner.ok) return owner;
-    const head = kind === undefined ? accept(record) : checkHead(kind, record);
+    const head = kind === undefined ? ok(record) : checkHead(kind, record);
     if (!head.ok) return head;
     const signed = checkSignedBytes(record, kind?.recordBytes);
     if (!signed.ok) return signed;
     const hash = crypto.sha256(signed.value);
-    if (held !== undefined && compareRecords({ record, hash }, held) === 0) return refuse("record_held");
+    if (held !== undefined && compareRecords({ record, hash }, held) === 0) return err("record_held");
     const isFirstOfItsState = held === undefined || (isTombstone(record) && !isTombstone(held.record));
-    const room: Room = isFirstOfItsState ? roomFor(registry, record, kind) : { type: "free" };
-    if (room.type === "full" && held === undefined) return refuse("record_quota", `${record.kind}: ${room.limit}`);
+    const quota: QuotaResult = isFirstOfItsState ? checkQuota(registry, record, kind) : { type: "free" };
+    if (quota.type === "full" && held === undefined) return err("record_quota", `${record.kind}: ${quota.limit}`);
     if (!isSealedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value))
-      return refuse("record_signature_invalid");
+      return err("record_signature_invalid");
     if (!isKnownKey && !isAcceptableKey(publicKey, crypto))
-      return refuse("record_key_mismatch", "the key is not acceptable");
-    return accept({ held, hash, room });
+      return err("record_key_mismatch", "the key is not acceptable");
+    return ok({ held, hash, quota });
   }
 
-  #judgeOwner(record: SignedRecord, isDurableRecord: boolean, from: LinkId | undefined): Result<SignedRecord> {
+  #validateOwner(record: SignedRecord, isDurableRecord: boolean, from: LinkId | undefined): Result<SignedRecord> {
     const { self, links, now } = this.#state;
     const { owner } = record;
-    if (owner === self) return accept(record);
+    if (owner === self) return ok(record);
     const sender = from === undefined ? self : links.get(from)?.peer;
-    const judgedBy = (authority: Authority): Result<SignedRecord> => {
+    const validateWith = (authority: Authority): Result<SignedRecord> => {
       const isHeld = authority.isHeld(record, isDurableRecord);
-      if (isHeld === undefined) return refuse("record_owner_unknown", owner);
+      if (isHeld === undefined) return err("record_owner_unknown", owner);
       // The holder of a replaced key, or of a revoked peer's, could backdate records. Members may bring old ones, guests may not.
       const isGuest = sender !== undefined && sender !== self && authority.standingOf(sender) !== "member";
       const isReplaced = isOperatorKeyId(owner)
         ? (authority.clients.key(owner)?.opensUntil ?? Number.POSITIVE_INFINITY) <= now.wall
         : authority.standingOf(owner) === "revoked";
-      return isHeld && !(isGuest && isReplaced) ? accept(record) : refuse("record_owner_ended", owner);
+      return isHeld && !(isGuest && isReplaced) ? ok(record) : err("record_owner_ended", owner);
     };
-    const judged = judgedBy(this.#state.latestAuthority);
-    return judged.ok ? judged : judgedBy(this.#state.authority);
+    const validated = validateWith(this.#state.latestAuthority);
+    return validated.ok ? validated : validateWith(this.#state.authority);
   }
 }
 
 function checkHead(kind: KindDefinition, record: SignedRecord): Result<SignedRecord> {
   if ((kind.writer === "operator") !== isOperatorKeyId(record.owner))
-    return refuse("record_malformed", `${record.owner} may not write ${kind.name} records`);
+    return err("record_malformed", `${record.owner} may not write ${kind.name} records`);
   const idComplaint = kind.checkId(record.id, record.owner);
-  if (idComplaint !== undefined) return refuse("record_id_refused", idComplaint);
-  return isTombstone(record) && !kind.isDeletable ? refuse("record_not_deletable", kind.name) : accept(record);
+  if (idComplaint !== undefined) return err("record_id_refused", idComplaint);
+  return isTombstone(record) && !kind.isDeletable ? err("record_not_deletable", kind.name) : ok(record);
 }

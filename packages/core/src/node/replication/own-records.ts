@@ -1,7 +1,7 @@
 import * as LIMITS from "../../base/limits.ts";
 import { median } from "../../base/median.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
-import { accept, type Result, refuse } from "../../base/result.ts";
+import { err, ok, type Result } from "../../base/result.ts";
 import { type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { signedBytes } from "../../crypto/signed.ts";
 import type { JsonObject } from "../../encoding/json.ts";
@@ -53,23 +53,23 @@ export class OwnRecords {
   write(kind: string, id: string, body: JsonObject): Result<SignedRecord> {
     const { kinds, registry, self, cluster } = this.#state;
     const definition = kinds.get(kind);
-    if (definition === undefined) return refuse("write_refused", `${kind} is not a known kind of record`);
+    if (definition === undefined) return err("write_refused", `${kind} is not a known kind of record`);
     if (definition.writer === "operator")
-      return refuse("write_refused", `${kind} records are decisions: an operator signs them`);
+      return err("write_refused", `${kind} records are decisions: an operator signs them`);
     if (definition.retention === "ephemeral")
-      return refuse("write_refused", `${kind} records are written by the node itself`);
+      return err("write_refused", `${kind} records are written by the node itself`);
     const content = kind === "peer" ? { ...body, cluster_id: cluster } : body;
     const complaint = definition.checkId(id, self) ?? definition.checkBody(content, self);
-    if (complaint !== undefined) return refuse("write_refused", `${kind} ${id}: ${complaint}`);
+    if (complaint !== undefined) return err("write_refused", `${kind} ${id}: ${complaint}`);
     const open = this.#checkOpen(kind);
     if (!open.ok) return open;
     const held = registry.get(kind, self, id);
     if (held !== undefined && isTombstone(held))
-      return refuse("write_refused", `${kind} ${id} was deleted, and a deleted id cannot be used again`);
+      return err("write_refused", `${kind} ${id} was deleted, and a deleted id cannot be used again`);
     if (held === undefined && registry.countOf(kind, self, false) >= definition.limitPerOwner)
-      return refuse("record_quota", `${kind}: ${definition.limitPerOwner}`);
-    const room = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : accept(undefined);
-    if (!room.ok) return room;
+      return err("record_quota", `${kind}: ${definition.limitPerOwner}`);
+    const quota = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : ok(undefined);
+    if (!quota.ok) return quota;
     return this.#issue(kind, id, { body: content });
   }
 
@@ -79,11 +79,11 @@ export class OwnRecords {
     if (!open.ok) return open;
     const held = registry.get(kind, self, id);
     if (held === undefined || isTombstone(held))
-      return refuse("write_refused", `${kind} ${id} is not a live record of this peer`);
-    if (kinds.get(kind)?.isDeletable === false) return refuse("record_not_deletable", kind);
+      return err("write_refused", `${kind} ${id} is not a live record of this peer`);
+    if (kinds.get(kind)?.isDeletable === false) return err("record_not_deletable", kind);
     const limit = limitOf(kinds.get(kind), true);
     if (registry.countOf(kind, self, true) >= limit)
-      return refuse("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
+      return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
     return this.#issue(kind, id, { deleted: true });
   }
 
@@ -127,7 +127,7 @@ export class OwnRecords {
    * round trips.
    */
   compared(areEqual: boolean): void {
-    const soon = this.#state.now.monotonic + LIMITS.repairMs;
+    const soon = this.#state.now.monotonic + LIMITS.antiEntropyMs;
     this.#writesFrom = areEqual ? 0 : Math.min(this.#writesFrom, soon);
   }
 
@@ -178,22 +178,22 @@ export class OwnRecords {
   /** Refuses a write that the license forbids, or that comes before this peer has recovered its own records. */
   #checkOpen(kind: string): Result<undefined> {
     if (this.#state.now.monotonic >= this.#writesFrom) this.#writesFrom = 0;
-    else if (kind !== "peer") return refuse("not_merged_yet", `try again after ${rfc3339FromMs(this.writesFrom)}`);
+    else if (kind !== "peer") return err("not_merged_yet", `try again after ${rfc3339FromMs(this.writesFrom)}`);
     return checkLicensed(this.#state, kind);
   }
 
   /** Signs a record and makes it current. `above`: the version that it must exceed, if not the held one's. */
   #issue(kind: string, id: string, content: RecordContent, above?: number): Result<SignedRecord> {
     const { crypto, identity, registry, kinds, customerId, self, now } = this.#state;
-    if (!this.#state.isTakingPart()) return refuse("peer_left");
+    if (!this.#state.isTakingPart()) return err("peer_left");
     const { by, reason } = this.#state.authority.endingOf(self) ?? {};
-    if (by !== undefined) return refuse("peer_revoked", `by ${by}${reason === "" ? "" : `: ${reason}`}`);
+    if (by !== undefined) return err("peer_revoked", `by ${by}${reason === "" ? "" : `: ${reason}`}`);
     const version = nextVersion(above ?? registry.get(kind, self, id)?.version, now.wall);
     let record: SignedRecord;
     try {
       record = issueRecord(crypto, identity, { kind, id, version, customerId }, content);
     } catch (error) {
-      return refuse(
+      return err(
         "write_refused",
         `${kind} ${id}: ${error instanceof Error ? error.message : "it is not canonical JSON"}`,
       );
@@ -201,10 +201,10 @@ export class OwnRecords {
     const bytes = signedBytes("record", record as unknown as JsonObject);
     const limit = kinds.get(kind)?.recordBytes ?? LIMITS.recordBytes;
     // Other peers would refuse a larger record, and only its owner would hold it.
-    if (bytes.length > limit) return refuse("record_too_large", `${kind} ${id}: ${bytes.length} of ${limit} bytes`);
+    if (bytes.length > limit) return err("record_too_large", `${kind} ${id}: ${bytes.length} of ${limit} bytes`);
     this.#signatures.add(record.signature);
     keepLatest(this.#signatures, LIMITS.ownSignaturesKept);
     this.#apply.apply(record, crypto.sha256(bytes), undefined);
-    return accept(record);
+    return ok(record);
   }
 }

@@ -5,7 +5,7 @@ import type { Registry, RegistryEntry } from "../../registry/registry.ts";
 import { isDurable } from "../../registry/retention.ts";
 
 /** Whether an owner may have another record of a kind, and which record it evicts. */
-export type Room =
+export type QuotaResult =
   | { readonly type: "free" }
   | { readonly type: "evict"; readonly entry: RegistryEntry }
   | { readonly type: "full"; readonly limit: number };
@@ -15,7 +15,7 @@ export type Room =
  * same ones, whatever the order of arrival. Tombstones have a limit of their own. All unknown kinds share one, and
  * there equal ids are ordered by kind.
  */
-export function roomFor(registry: Registry, record: SignedRecord, kind: KindDefinition | undefined): Room {
+export function checkQuota(registry: Registry, record: SignedRecord, kind: KindDefinition | undefined): QuotaResult {
   const isDead = isTombstone(record);
   const limit = limitOf(kind, isDead);
   if (registry.countOf(record.kind, record.owner, isDead) < limit) return { type: "free" };
