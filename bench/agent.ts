@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { AgentCrowd } from "./agent/crowd.ts";
+import { AgentCluster } from "./agent/cluster.ts";
 import { runMemberlist } from "./agent/memberlist.ts";
 import { merging } from "./agent/merging.ts";
 import { asProcess } from "./agent/process.ts";
@@ -31,15 +31,15 @@ const [agents, threads, updates, bursts, seconds] = [
 const minutes = Number(values.minutes);
 
 /** The time from storing a record at its owner until 99 % of all agents have stored it. */
-async function spreadOf(crowd: AgentCrowd, update: number): Promise<number> {
-  const target = (await crowd.client.allPeers()).find((peer) => !peer.is_local);
+async function spreadOf(cluster: AgentCluster, update: number): Promise<number> {
+  const target = (await cluster.client.allPeers()).find((peer) => !peer.is_local);
   if (target === undefined) throw new Error("there are peers");
   const service = {
     name: `update ${update}`,
     target_peer_id: target.id,
     routes: [{ priority: 0, dest_cidr: "192.0.2.0/24" }],
   };
-  const ms = await crowd.spreadOf(() => crowd.client.createService(service), Math.ceil(0.99 * crowd.size));
+  const ms = await cluster.spreadOf(() => cluster.client.createService(service), Math.ceil(0.99 * cluster.size));
   await new Promise((resolve) => setTimeout(resolve, 500));
   return ms;
 }
@@ -50,27 +50,27 @@ interface Burst {
   readonly cpuMs: number;
 }
 
-async function burstOf(crowd: AgentCrowd): Promise<Burst> {
+async function burstOf(cluster: AgentCluster): Promise<Burst> {
   const before = process.cpuUsage();
-  const ms = await crowd.joinAll(6, 240_000);
+  const ms = await cluster.joinAll(6, 240_000);
   const { user, system } = process.cpuUsage(before);
-  return { ms, cpuMs: (user + system) / 1000 / crowd.size };
+  return { ms, cpuMs: (user + system) / 1000 / cluster.size };
 }
 
 async function gossip(): Promise<Row[]> {
   const rival = runMemberlist(agents, updates);
-  const crowd = await AgentCrowd.start(agents, threads);
+  const cluster = await AgentCluster.start(agents, threads);
   try {
     // The first burst also compiles the code. memberlist was compiled before.
-    const first = await burstOf(crowd);
+    const first = await burstOf(cluster);
     const others: Burst[] = [];
     while (others.length < bursts) {
-      await crowd.renew();
-      others.push(await burstOf(crowd));
+      await cluster.renew();
+      others.push(await burstOf(cluster));
     }
     await new Promise((resolve) => setTimeout(resolve, 3000));
     const spread: number[] = [];
-    for (let update = 0; update < updates; update += 1) spread.push(await spreadOf(crowd, update));
+    for (let update = 0; update < updates; update += 1) spread.push(await spreadOf(cluster, update));
     const name = `${agents} agents in one process`;
     const [mostMs, mostCpuMs] = [
       Math.max(...others.map(({ ms }) => ms)),
@@ -90,7 +90,7 @@ async function gossip(): Promise<Row[]> {
       limited("the same: processor time of each agent, all threads, most", "ms", mostCpuMs, cpuGoalMs),
     ];
   } finally {
-    await crowd.stop();
+    await cluster.stop();
   }
 }
 

@@ -1,18 +1,18 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { falseAlarms, idleBytes, settledCrowd, spreadRow, worstDeath, worstSpread } from "./spread/measures.ts";
+import { falseAlarms, idleBytes, settledCluster, spreadRow, worstDeath, worstSpread } from "./spread/measures.ts";
 import { limited, type Row, report } from "./support/report.ts";
 
 /** The measurements. Each runs in its own process with its own hosts. */
 const PARTS: Readonly<Record<string, (peerHours: number) => Row[]>> = {
-  hundred: () => crowdOf(100, { updates: 10, idle: 400, deaths: 8 }),
-  thousand: () => crowdOf(1000, { updates: 10, idle: 400, deaths: 5 }),
+  hundred: () => clusterOf(100, { updates: 10, idle: 400, deaths: 8 }),
+  thousand: () => clusterOf(1000, { updates: 10, idle: 400, deaths: 5 }),
   alarms: (peerHours) => [
     limited(
       `false alarms in ${peerHours.toLocaleString("en-US")} peer-hours at 5 % loss`,
       "alarms, plus one",
-      1 + falseAlarms(settledCrowd(100, 5), peerHours, 0.05),
+      1 + falseAlarms(settledCluster(100, 5), peerHours, 0.05),
       1,
     ),
   ],
@@ -48,20 +48,25 @@ function measure(part: string): Promise<Row[]> {
   });
 }
 
-function crowdOf(
+function clusterOf(
   size: number,
   asks: { readonly updates: number; readonly idle: number; readonly deaths: number },
 ): Row[] {
-  const crowd = settledCrowd(size, 1);
+  const cluster = settledCluster(size, 1);
   const name = size.toLocaleString("en-US");
-  const calm = spreadRow(size, 0, worstSpread(crowd, asks.updates, 0), 0.5);
-  const lossy = spreadRow(size, 0.1, worstSpread(crowd, asks.updates, 0.1), 1);
-  crowd.runFor(300_000);
-  const { mean } = idleBytes(crowd, 600_000);
+  const calm = spreadRow(size, 0, worstSpread(cluster, asks.updates, 0), 0.5);
+  const lossy = spreadRow(size, 0.1, worstSpread(cluster, asks.updates, 0.1), 1);
+  cluster.runFor(300_000);
+  const { mean } = idleBytes(cluster, 600_000);
   return [
     calm,
     lossy,
     limited(`idle bytes that each of ${name} peers sends, all headers counted`, "B/s", mean, asks.idle),
-    limited(`a dead host of ${name} is known to all, worst of ${asks.deaths}`, "s", worstDeath(crowd, asks.deaths), 10),
+    limited(
+      `a dead host of ${name} is known to all, worst of ${asks.deaths}`,
+      "s",
+      worstDeath(cluster, asks.deaths),
+      10,
+    ),
   ];
 }

@@ -28,7 +28,7 @@ interface Measured {
   readonly echoMs: number;
 }
 
-async function beside(open: <C extends Course>(course: Promise<C>) => Promise<C>): Promise<Row[]> {
+async function compare(open: <C extends Course>(course: Promise<C>) => Promise<C>): Promise<Row[]> {
   const tempest = await open(tempestCourse());
   const raw = await open(rawTunnelCourse());
   const rounds = await interleave([tempest, raw].map(contender), {
@@ -106,4 +106,4 @@ async function manyPeers(open: <C extends Course>(course: Promise<C>) => Promise
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const randomId = (length: number): string => [...randomBytes(length)].map((byte) => CROCKFORD[byte % 32]).join("");
 
-report([...(await withCourses(beside)), ...(await withCourses(manyPeers))]);
+report([...(await withCourses(compare)), ...(await withCourses(manyPeers))]);

@@ -11,11 +11,11 @@ import { setup } from "./setup.mjs";
 await main(async () => {
   await setup();
   const failures = await inParallel(checks(), 2);
-  for (const { words, output } of failures) process.stderr.write(`\n── ${words}\n${output.trimEnd()}\n`);
+  for (const { message, output } of failures) process.stderr.write(`\n── ${message}\n${output.trimEnd()}\n`);
   process.stdout.write(
     failures.length === 0
       ? "clean\n"
-      : `\n${failures.length} failed: ${failures.map(({ words }) => words).join("; ")}\n`,
+      : `\n${failures.length} failed: ${failures.map(({ message }) => message).join("; ")}\n`,
   );
   return failures.length === 0 ? 0 : 1;
 });
@@ -23,35 +23,35 @@ await main(async () => {
 /** The slow ones come first. Each resolves to undefined, or to the text of its failure. */
 function checks() {
   return [
-    { words: "types of everything (tsc)", find: tool("typescript/bin/tsc", "-p", ".") },
-    { words: "types of core alone (tsc)", find: tool("typescript/bin/tsc", "-p", "packages/core") },
+    { message: "types of everything (tsc)", find: tool("typescript/bin/tsc", "-p", ".") },
+    { message: "types of core alone (tsc)", find: tool("typescript/bin/tsc", "-p", "packages/core") },
     {
-      words: "imports between folders (dependency-cruiser)",
+      message: "imports between folders (dependency-cruiser)",
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
     },
-    { words: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },
+    { message: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },
     ...packageNames.flatMap((name) => [
       {
-        words: `${name} as others install it (publint)`,
+        message: `${name} as others install it (publint)`,
         find: tool("publint/src/cli.js", "run", "--strict", `packages/${name}`),
       },
       ...(exportsCode(name)
         ? [
             {
-              words: `${name}'s types as others see them (attw)`,
+              message: `${name}'s types as others see them (attw)`,
               find: tool("@arethetypeswrong/cli/dist/index.js", "--pack", `packages/${name}`, "--profile", "esm-only"),
             },
           ]
         : []),
     ]),
     {
-      words: "core's reference from its comments (typedoc)",
+      message: "core's reference from its comments (typedoc)",
       find: tool("typedoc/bin/typedoc", "--emit", "none", "--logLevel", "Warn"),
     },
-    { words: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
-    { words: "no path of this machine in a tracked file", find: pathsOfThisMachine },
-    { words: "no address in the lock file", find: resolvedAddresses },
-    { words: "no source file over 400 lines", find: oversizedSources },
+    { message: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
+    { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
+    { message: "no address in the lock file", find: resolvedAddresses },
+    { message: "no source file over 400 lines", find: oversizedSources },
   ];
 }
 
@@ -75,15 +75,15 @@ async function inParallel(all, lanes) {
   const failures = [];
   const lane = async () => {
     for (let next = queue.shift(); next; next = queue.shift()) {
-      const { words, find } = next;
+      const { message, find } = next;
       const run = async () => {
         const output = await find();
         if (output !== undefined) {
-          failures.push({ words, output });
-          throw new Error(words);
+          failures.push({ message, output });
+          throw new Error(message);
         }
       };
-      await step(words, run).catch(() => {});
+      await step(message, run).catch(() => {});
     }
   };
   await Promise.all(Array.from({ length: lanes }, lane));

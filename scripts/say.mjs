@@ -4,13 +4,13 @@ const coloured = terminal && !process.env.NO_COLOR;
 const paint = (code, text) => (coloured ? `\u001b[${code}m${text}\u001b[0m` : text);
 
 /** Runs `work`, prints one line at its end, and returns its result. A terminal also shows the line while it runs. */
-export async function step(words, work) {
+export async function step(message, work) {
   const startedAt = performance.now();
   const seconds = () => `${((performance.now() - startedAt) / 1000).toFixed(1)} s`;
-  const redraw = () => process.stderr.write(`\r\u001b[K… ${words} ${paint(2, seconds())}`);
+  const redraw = () => process.stderr.write(`\r\u001b[K… ${message} ${paint(2, seconds())}`);
   const timer = terminal ? setInterval(redraw, 200) : undefined;
   const line = (mark) =>
-    process.stderr.write(`${terminal ? "\r\u001b[K" : ""}${mark} ${words} ${paint(2, seconds())}\n`);
+    process.stderr.write(`${terminal ? "\r\u001b[K" : ""}${mark} ${message} ${paint(2, seconds())}\n`);
   try {
     const result = await work();
     line(paint(32, "✓"));
@@ -23,8 +23,8 @@ export async function step(words, work) {
   }
 }
 
-export function note(words) {
-  process.stderr.write(`${paint(33, "!")} ${words}\n`);
+export function note(message) {
+  process.stderr.write(`${paint(33, "!")} ${message}\n`);
 }
 
 /** A failure with a message for the user. Any other error is a bug and is shown with its stack. */

@@ -48,7 +48,7 @@ function start(
   env: Record<string, string>,
 ): Running {
   const where = namespace === undefined ? {} : { namespace };
-  const running = startProcess(run.ledger, { name, argv, env, logPath: logPath(run, name), ...where });
+  const running = startProcess(run.inventory, { name, argv, env, logPath: logPath(run, name), ...where });
   run.processes.push(running);
   return running;
 }

@@ -15,14 +15,16 @@ import { addresses, type World } from "./world.ts";
  * that signs one browser in.
  */
 export async function openDashboard(run: Run, arctic: Arctic, world: World): Promise<string> {
-  const door = join(run.directory, "door.sock");
-  const program = join(checkout, "examples/quickstart/programs/door.ts");
-  const argv = [process.execPath, program, door, addresses.alpha, "8080"];
+  const socketPath = join(run.directory, "port-forward.sock");
+  const program = join(checkout, "examples/quickstart/programs/port-forward.ts");
+  const argv = [process.execPath, program, socketPath, addresses.alpha, "8080"];
   const namespace = world.namespaceByPlace.alpha;
-  run.processes.push(startProcess(run.ledger, { name: "door", namespace, argv, logPath: logPath(run, "door") }));
-  await poll(10_000, async () => (existsSync(door) ? undefined : "the way to the dashboard has not opened"));
+  run.processes.push(
+    startProcess(run.inventory, { name: "port-forward", namespace, argv, logPath: logPath(run, "port-forward") }),
+  );
+  await poll(10_000, async () => (existsSync(socketPath) ? undefined : "the way to the dashboard has not opened"));
   const server = createServer({ allowHalfOpen: true }, (near) => {
-    const far = connect({ path: door, allowHalfOpen: true });
+    const far = connect({ path: socketPath, allowHalfOpen: true });
     near.on("error", () => far.destroy()).pipe(far);
     far.on("error", () => near.destroy()).pipe(near);
   });

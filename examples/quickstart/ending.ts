@@ -51,14 +51,8 @@ export async function stayUp(run: Run, checks: Checks, arctic?: Arctic, world?: 
   if (!checks.ok) screen.line(`The logs are in ${run.directory}/logs`);
   if (arctic !== undefined) {
     screen.heading("Try next");
-    for (const words of [
-      "cluster status",
-      "peers list",
-      "services list",
-      "services get server-lan",
-      "compose export",
-    ]) {
-      screen.line(`  ${arctic.scriptPath} ${words}`);
+    for (const args of ["cluster status", "peers list", "services list", "services get server-lan", "compose export"]) {
+      screen.line(`  ${arctic.scriptPath} ${args}`);
     }
   }
   if (arctic !== undefined && world !== undefined && checks.ok) {

@@ -48,7 +48,7 @@ async function moveApart(run: Run, { namespaceByPlace }: World): Promise<() => P
     "link set near up master br0",
   );
   const argv = ["chrt", "--rr", "10", process.execPath, join(programs, "distance.ts"), "far", "gamma"];
-  const way = startProcess(run.ledger, {
+  const way = startProcess(run.inventory, {
     name: "distance",
     namespace: backbone,
     argv: [...argv, String(oneWayMs), String(lossPercent), String(rateMbit)],
@@ -75,7 +75,7 @@ export async function copyFarApart(run: Run, world: World): Promise<{ bytes: num
   const start = (name: string, host: string): (() => Copied) => {
     const path = logPath(run, name);
     const argv = [process.execPath, join(programs, "copy.ts"), host, "9000", seedOf(run), String(fileBytes)];
-    copies.push(startProcess(run.ledger, { name, namespace: world.namespaceByPlace.client, argv, logPath: path }));
+    copies.push(startProcess(run.inventory, { name, namespace: world.namespaceByPlace.client, argv, logPath: path }));
     return () => lastOf(path);
   };
   try {
@@ -89,8 +89,8 @@ export async function copyFarApart(run: Run, world: World): Promise<{ bytes: num
 
 async function watch(run: Run, world: World, arctic: () => Copied, plain: () => Copied) {
   const startedAt = performance.now();
-  const uplink = (words: string) =>
-    runCommand(["ip", "-n", world.namespaceByPlace.backbone, "link", "set", "near", ...words.split(" ")]);
+  const uplink = (args: string) =>
+    runCommand(["ip", "-n", world.namespaceByPlace.backbone, "link", "set", "near", ...args.split(" ")]);
   let cut: number | undefined;
   let isBack = false;
   for (;;) {

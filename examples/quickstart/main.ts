@@ -81,8 +81,8 @@ function endOfRun(screen: Screen, lock: Lock): AbortSignal {
 
 function missingForTraffic({ controlPlane }: Options): string[] {
   if (controlPlane) return ["--control-plane was given"];
-  const words = missingCapabilities().map(({ capability, reason }) => `${nounOf[capability]}: ${reason}`);
-  return process.getuid?.() === 0 ? words : [...new Set(words.map(() => nounOf.root))];
+  const problems = missingCapabilities().map(({ capability, reason }) => `${nounOf[capability]}: ${reason}`);
+  return process.getuid?.() === 0 ? problems : [...new Set(problems.map(() => nounOf.root))];
 }
 
 const nounOf: Record<Capability, string> = {
@@ -99,7 +99,7 @@ const nounOf: Record<Capability, string> = {
 
 async function withoutTraffic(run: Run, missing: readonly string[]) {
   run.screen.line("This run shows no traffic, for these reasons:");
-  for (const words of missing) run.screen.line(`  - ${words}`);
+  for (const problem of missing) run.screen.line(`  - ${problem}`);
   run.screen.line("It runs only the control plane: three agents on loopback, without data planes.\n");
   return tellControlPlaneStory(run);
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Ledger } from "./ledger.ts";
+import type { Inventory } from "./inventory.ts";
 import { startTicksOf } from "./remove.ts";
 
 export type ProcessSpec = {
@@ -26,17 +26,17 @@ export type Running = {
 
 const wireguardSockets = "/var/run/wireguard";
 
-/** The shell waits for a line on its standard input, so that the program starts after its pid is in the ledger. */
+/** The shell waits for a line on its standard input, so that the program starts after its pid is in the inventory. */
 const gate = 'read -r go && exec "$@" </dev/null';
 
 /** Each host gets its own directory for the sockets of wireguard-go, in a private mount namespace. */
 const gateWithOwnSockets = `read -r go && mount -t tmpfs tmpfs ${wireguardSockets} && exec "$@" </dev/null`;
 
 /** Starts a process in its own session: Ctrl-C then reaches only the quickstart, which stops its processes in order. */
-export function startProcess(ledger: Ledger, spec: ProcessSpec): Running {
+export function startProcess(inventory: Inventory, spec: ProcessSpec): Running {
   mkdirSync(dirname(spec.logPath), { recursive: true, mode: 0o700 });
   const log = openSync(spec.logPath, "a", 0o600);
-  const [command, ...args] = entered(ledger, spec);
+  const [command, ...args] = entered(inventory, spec);
   const child = spawn(command, args, {
     env: { ...process.env, ...spec.env },
     stdio: ["pipe", log, log],
@@ -47,7 +47,7 @@ export function startProcess(ledger: Ledger, spec: ProcessSpec): Running {
     child.on("exit", () => resolve());
     child.on("error", () => resolve());
   });
-  release(ledger, spec, child);
+  release(inventory, spec, child);
   return {
     name: spec.name,
     logPath: spec.logPath,
@@ -61,19 +61,19 @@ export function startProcess(ledger: Ledger, spec: ProcessSpec): Running {
   };
 }
 
-function entered(ledger: Ledger, { namespace, argv }: ProcessSpec): [string, ...string[]] {
+function entered(inventory: Inventory, { namespace, argv }: ProcessSpec): [string, ...string[]] {
   if (namespace === undefined) return ["sh", "-c", gate, "sh", ...argv];
   if (!existsSync(wireguardSockets)) {
-    ledger.addDirectory(wireguardSockets);
+    inventory.addDirectory(wireguardSockets);
     mkdirSync(wireguardSockets, { mode: 0o700 });
   }
   return ["ip", "netns", "exec", namespace, "unshare", "--mount", "sh", "-c", gateWithOwnSockets, "sh", ...argv];
 }
 
-function release(ledger: Ledger, { name }: ProcessSpec, child: ChildProcess): void {
+function release(inventory: Inventory, { name }: ProcessSpec, child: ChildProcess): void {
   child.stdin?.on("error", () => {});
   const startTicks = child.pid === undefined ? undefined : startTicksOf(child.pid);
   if (child.pid === undefined || startTicks === undefined) throw new Error(`${name} could not be started`);
-  ledger.addProcess({ name, pid: child.pid, start_ticks: startTicks });
+  inventory.addProcess({ name, pid: child.pid, start_ticks: startTicks });
   child.stdin?.end("go\n");
 }

@@ -1,20 +1,20 @@
 import { existsSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { finish, run } from "./command.ts";
-import type { LedgerState, ProcessEntry } from "./ledger.ts";
+import type { InventoryState, ProcessEntry } from "./inventory.ts";
 
 /**
- * Removes everything that a ledger lists: processes, namespaces, directories, and the run directory. Skips what is
+ * Removes everything that an inventory lists: processes, namespaces, directories, and the run directory. Skips what is
  * already gone, so that it can be repeated after an interruption.
  */
-export async function removeAll(state: LedgerState, runDirectory: string): Promise<void> {
+export async function removeAll(state: InventoryState, runDirectory: string): Promise<void> {
   await killAll(async () => [
     ...state.processes.filter(isAlive).map(({ pid }) => pid),
     ...(await pidsWithin(state.namespaces)),
   ]);
   for (const name of state.namespaces) if (exists(name)) await run(["ip", "netns", "del", name]);
   for (const path of state.directories) removeEmpty(path);
-  // Remove the ledger last, since it lists what is still to be removed.
+  // Remove the inventory last, since it lists what is still to be removed.
   rmSync(runDirectory, { recursive: true, force: true });
 }
 

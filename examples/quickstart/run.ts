@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Ledger, readLedger } from "./ledger.ts";
+import { Inventory, readInventory } from "./inventory.ts";
 import type { Running } from "./processes.ts";
 import { removeAll } from "./remove.ts";
 import type { Screen } from "./screen.ts";
@@ -13,7 +13,7 @@ export const checkout = dirname(dirname(dirname(fileURLToPath(import.meta.url)))
 export type Run = {
   id: string;
   directory: string;
-  ledger: Ledger;
+  inventory: Inventory;
   screen: Screen;
   /** Aborts when the run must end. */
   signal: AbortSignal;
@@ -36,13 +36,13 @@ export async function openRun(directory: string, screen: Screen, signal: AbortSi
   }
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const id = randomBytes(3).toString("hex");
-  return { id, directory, ledger: new Ledger(directory, id), screen, signal, processes: [] };
+  return { id, directory, inventory: new Inventory(directory, id), screen, signal, processes: [] };
 }
 
 /** Stops the run's processes, then removes everything that the run created. */
 export async function closeRun(run: Run): Promise<void> {
   await Promise.all(run.processes.map((running) => running.stop(5_000)));
-  await removeAll(run.ledger.state, run.directory);
+  await removeAll(run.inventory.state, run.directory);
 }
 
 export function logPath(run: Run, name: string): string {
@@ -54,7 +54,7 @@ function readOwned(directory: string) {
   if (found === undefined) return undefined;
   const own = found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
   if (!own) return "foreign";
-  const ledger = readLedger(directory);
-  if (ledger !== undefined) return ledger;
+  const inventory = readInventory(directory);
+  if (inventory !== undefined) return inventory;
   return readdirSync(directory).every((name) => name === "state.json.new") ? undefined : "foreign";
 }

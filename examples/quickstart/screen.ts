@@ -15,15 +15,15 @@ export class Screen {
     out.on("error", () => {});
   }
 
-  /** Runs `work`, then prints ✓ or ✗, `words` and the text that `work` returned. Rethrows the error of `work`. */
-  async step(words: string, work: () => Promise<string | undefined>): Promise<void> {
+  /** Runs `work`, then prints ✓ or ✗, `message` and the text that `work` returned. Rethrows the error of `work`. */
+  async step(message: string, work: () => Promise<string | undefined>): Promise<void> {
     const startedAt = performance.now();
     const took = () => this.#paint("2", ` ${((performance.now() - startedAt) / 1000).toFixed(1)} s`);
     try {
       const said = await work();
-      this.line(`${this.#paint("32", "✓")} ${words}${said === undefined ? "" : `: ${said}`}${took()}`);
+      this.line(`${this.#paint("32", "✓")} ${message}${said === undefined ? "" : `: ${said}`}${took()}`);
     } catch (error) {
-      this.line(`${this.#paint("31", "✗")} ${words}${took()}`);
+      this.line(`${this.#paint("31", "✗")} ${message}${took()}`);
       throw error;
     }
   }
@@ -41,20 +41,20 @@ export class Screen {
     this.#toldAt = now;
   }
 
-  heading(words: string): void {
-    this.line(`\n${this.#paint("1", words)}`);
+  heading(message: string): void {
+    this.line(`\n${this.#paint("1", message)}`);
   }
 
-  line(words = ""): void {
+  line(message = ""): void {
     this.#progressLines = 0;
-    this.#out.write(`${words}\n`);
+    this.#out.write(`${message}\n`);
   }
 
   mark(ok: boolean): string {
     return ok ? this.#paint("32", "✓") : this.#paint("31", "✗");
   }
 
-  #paint(code: string, words: string): string {
-    return this.#coloured ? `\u001b[${code}m${words}\u001b[0m` : words;
+  #paint(code: string, message: string): string {
+    return this.#coloured ? `\u001b[${code}m${message}\u001b[0m` : message;
   }
 }

@@ -27,9 +27,9 @@ export type Service = {
 export async function waitUntilConverged(arctic: Arctic, hosts: readonly string[], withinMs: number): Promise<void> {
   await poll(withinMs, async () => {
     for (const host of hosts) await arctic.json("cluster", "sync", "--peer", host);
-    const words: string[] = [];
-    for (const host of hosts) words.push(...(await differencesAt(arctic, host, hosts.length)));
-    return words.length === 0 ? undefined : words.join("; ");
+    const problems: string[] = [];
+    for (const host of hosts) problems.push(...(await differencesAt(arctic, host, hosts.length)));
+    return problems.length === 0 ? undefined : problems.join("; ");
   });
 }
 
@@ -55,13 +55,13 @@ export async function waitUntilActive(
       const services = await servicesAt(arctic, host);
       const waiting = names.filter((name) => services.find((one) => one.name === name)?.state !== "active");
       if (waiting.length === 0) return undefined;
-      const words = waiting.map((name) => {
+      const problems = waiting.map((name) => {
         const service = services.find((one) => one.name === name);
         return service === undefined
           ? `${name} is unknown`
           : `${name} is ${service.state}: ${service.reason ?? "no reason given"}`;
       });
-      return `${host} says ${words.join("; ")}`;
+      return `${host} says ${problems.join("; ")}`;
     });
   }
 }

@@ -8,13 +8,13 @@ import { Checks, type Claim, Stopped } from "./result.ts";
 import { checkout, type Run } from "./run.ts";
 import { waitUntilActive, waitUntilConverged } from "./state.ts";
 import {
-  type Carried,
   download,
   downloadAsOneself,
   echo,
   exchangeDatagrams,
   expectNoWay,
   startServer,
+  type Transfer,
 } from "./traffic.ts";
 import { addresses, buildWorld, hosts, type World } from "./world.ts";
 
@@ -58,7 +58,7 @@ export async function tellStory(run: Run, { quick }: Pick<Options, "quick">): Pr
 async function prepare(run: Run, checks: Checks): Promise<World> {
   let world: World | undefined;
   await checks.need("six network namespaces", [], async () => {
-    world = await buildWorld(run.ledger, run.id);
+    world = await buildWorld(run.inventory, run.id);
     await startServer(run, world);
     return "client - alpha, beta, gamma - server";
   });
@@ -105,7 +105,7 @@ async function makeCluster(run: Run, checks: Checks, world: World, arctic: Arcti
 
 async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
   const { server, serverV6, serverSecond } = addresses;
-  const carry = (name: string, claim: Claim, work: () => Promise<Carried>) =>
+  const carry = (name: string, claim: Claim, work: () => Promise<Transfer>) =>
     checks.make(name, pathLogs, async () => {
       const { amount, rate, proof } = await work();
       return { claim, amount, rate, detail: proof };

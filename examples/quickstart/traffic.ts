@@ -8,7 +8,7 @@ import { poll } from "./state.ts";
 import { addresses, type World } from "./world.ts";
 
 /** The result of a successful transfer. */
-export type Carried = { amount: string; rate: string; proof: string };
+export type Transfer = { amount: string; rate: string; proof: string };
 
 const programs = join(checkout, "examples/quickstart/programs");
 const tcpPort = "9000";
@@ -18,7 +18,7 @@ export async function startServer(run: Run, world: World): Promise<void> {
   const path = logPath(run, "server");
   const argv = [process.execPath, join(programs, "server.ts")];
   const namespace = world.namespaceByPlace.server;
-  run.processes.push(startProcess(run.ledger, { name: "server", namespace, argv, logPath: path }));
+  run.processes.push(startProcess(run.inventory, { name: "server", namespace, argv, logPath: path }));
   await poll(10_000, async () =>
     eventsOf(path).some(({ event }) => event === "ready") ? undefined : "the server has not started",
   );
@@ -39,7 +39,7 @@ export async function download(
   world: World,
   host: string,
   bytes: number,
-): Promise<Carried & { seen: string; own: string }> {
+): Promise<Transfer & { seen: string; own: string }> {
   const seed = `${run.id}-${host}-${bytes}`;
   const got = reportOf(await inClient(run, world, downloadArgv(host, seed, bytes, 120), 130_000)) as {
     bytes: number;
@@ -65,14 +65,14 @@ export async function download(
 }
 
 /** Downloads through the transparent service. Throws if the server did not see the client's own address. */
-export async function downloadAsOneself(run: Run, world: World, host: string, bytes: number): Promise<Carried> {
+export async function downloadAsOneself(run: Run, world: World, host: string, bytes: number): Promise<Transfer> {
   const { seen, own, ...carried } = await download(run, world, host, bytes);
   if (own !== addresses.client || seen !== own) throw new Error(`the client is ${own}, but the server saw ${seen}`);
   return { ...carried, proof: `the server saw ${seen}, the client's own address` };
 }
 
 /** Sends `count` datagrams. Throws if not all come back unchanged. */
-export async function exchangeDatagrams(run: Run, world: World, host: string, count: number): Promise<Carried> {
+export async function exchangeDatagrams(run: Run, world: World, host: string, count: number): Promise<Transfer> {
   const argv = [process.execPath, join(programs, "datagrams.ts"), host, udpPort, String(count)];
   const { answered, sent, elapsed_ms } = reportOf(await inClient(run, world, argv)) as {
     answered: number;
@@ -89,7 +89,7 @@ export async function exchangeDatagrams(run: Run, world: World, host: string, co
 }
 
 /** Sends ICMP echo requests. Throws if fewer than `count` are answered within 15 s. */
-export async function echo(run: Run, world: World, host: string, count: number): Promise<Carried> {
+export async function echo(run: Run, world: World, host: string, count: number): Promise<Transfer> {
   const { code, stdout, stderr } = await inClient(run, world, [
     "ping",
     "-n",

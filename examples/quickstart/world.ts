@@ -1,5 +1,5 @@
 import { run } from "./command.ts";
-import type { Ledger } from "./ledger.ts";
+import type { Inventory } from "./inventory.ts";
 
 /**
  * The quickstart's network: a client's LAN, three hosts on a backbone, and a server's LAN behind the third.
@@ -81,10 +81,10 @@ function interfaceUp(name: string, cidrs: readonly string[]): string[] {
 export type World = { namespaceByPlace: Record<Place, string> };
 
 /** Creates the network in namespaces that are named after the run. Does not change the host's own network. */
-export async function buildWorld(ledger: Ledger, runId: string): Promise<World> {
+export async function buildWorld(inventory: Inventory, runId: string): Promise<World> {
   const named = (place: Place) => `arctic-${runId}-${place}`;
   for (const place of places) {
-    ledger.addNamespace(named(place));
+    inventory.addNamespace(named(place));
     await run(["ip", "netns", "add", named(place)]);
   }
   for (const [from, fromName, to, toName] of cables) {

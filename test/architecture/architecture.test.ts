@@ -108,9 +108,9 @@ describe("restricted APIs", () => {
   });
 
   it("core reads no clock, sets no timer, draws no randomness and sees no process", () => {
-    const powers =
+    const impure =
       /\bDate\.now\b|new Date\(\)|Math\.random|setTimeout|setInterval|\bprocess\.|\bglobalThis\b|crypto\.getRandomValues/;
-    expect(filesUsing("core", powers)).toEqual([]);
+    expect(filesUsing("core", impure)).toEqual([]);
   });
 
   it("the agent's clock and timers are in host/clock.ts", () => {

@@ -63,7 +63,7 @@ export function search(protocol: Protocol, mostStates: number): Found {
         const isNew = step.send !== undefined && !state.known.some((known) => isEqual(known, step.send as Message));
         const known = isNew && step.send !== undefined ? [...state.known, step.send] : state.known;
         const next = { sessions, known, trace: [...state.trace, `${message.type} → ${session.id}`] };
-        const goal = step.session.belief === undefined ? undefined : judge(step.session, sessions);
+        const goal = step.session.belief === undefined ? undefined : evaluate(step.session, sessions);
         if (goal === "right") rightEndings += 1;
         else if (goal !== undefined) {
           if (!attacks.has(goal)) attacks.set(goal, { goal, trace: next.trace });
@@ -95,8 +95,8 @@ function candidates(protocol: Protocol, session: Session, known: readonly Messag
   return [...new Map(all.map((message) => [JSON.stringify(message), message])).values()];
 }
 
-/** Judges a session that was just completed: `right`, or the goal that was broken. Undefined if its peer is mallory. */
-function judge(done: Session, sessions: readonly Session[]): Attack["goal"] | "right" | undefined {
+/** Evaluates a session that was just completed: `right`, or the goal that was broken. Undefined if its peer is mallory. */
+function evaluate(done: Session, sessions: readonly Session[]): Attack["goal"] | "right" | undefined {
   const { belief } = done;
   const peer = nameOf(belief?.peer ?? "");
   if (belief === undefined) return undefined;

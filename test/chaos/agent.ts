@@ -146,8 +146,8 @@ async function differenceAt(cluster: LivingCluster, host: "alpha" | "gamma"): Pr
   const lacking = services.filter(({ id, state }) => !held.has(id) || state !== "active");
   const surplus = [...held].filter((id) => !services.some((service) => service.id === id));
   if (lacking.length === 0 && surplus.length === 0) return undefined;
-  const words = lacking.map(({ name, state, reason }) => `${name} is ${state}${reason ? `: ${reason}` : ""}`);
-  return [...words, ...surplus.map((id) => `the kernel holds ${id}, which is gone`)].join("; ");
+  const problems = lacking.map(({ name, state, reason }) => `${name} is ${state}${reason ? `: ${reason}` : ""}`);
+  return [...problems, ...surplus.map((id) => `the kernel holds ${id}, which is gone`)].join("; ");
 }
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Pair, startCarryingPair } from "../../packages/dataplane/test/system/support/pair.ts";
 import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
-import type { Tally } from "./steady-flows.ts";
+import type { Totals } from "./steady-flows.ts";
 
 /** Something that happens to two hosts while TCP flows between them are busy. No flow may end or lose a byte. */
 export interface Outage {
@@ -65,9 +65,9 @@ export async function outlast(
       await happen(pair);
       await sleep(STEADY_MS);
       holder.process.stdin?.write("\n");
-      const text = await holder.waitFor(/tally .*\n/, 120_000);
-      const tally: Tally = JSON.parse(/tally (.*)\n/.exec(text)?.[1] ?? "");
-      for (const [what, count] of Object.entries(tally))
+      const text = await holder.waitFor(/totals .*\n/, 120_000);
+      const totals: Totals = JSON.parse(/totals (.*)\n/.exec(text)?.[1] ?? "");
+      for (const [what, count] of Object.entries(totals))
         if (count > 0) findings.push(`${name}: ${count} of ${flows} flows ${what}`);
     }
   } finally {

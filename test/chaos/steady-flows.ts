@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /**
  * `serve PORT` returns what it receives. `hold HOST PORT COUNT` keeps that many connections busy and checks every byte
- * that returns. After a line on standard input it sends nothing more, waits for the rest, and prints a {@link Tally}.
+ * that returns. After a line on standard input it sends nothing more, waits for the rest, and prints a {@link Totals}.
  */
 
-export interface Tally {
+export interface Totals {
   readonly ended: number;
   readonly wrong: number;
   /** Connections whose last bytes did not return in time. */
@@ -23,7 +23,7 @@ const LAST_BYTES_MS = 60_000;
 const PERIOD = Buffer.from(Array.from({ length: 65_521 }, (_, at) => (at * 31 + (at >> 8)) % 256));
 const PERIODS = Buffer.concat([PERIOD, PERIOD, PERIOD]);
 
-interface Held {
+interface SteadyFlow {
   readonly socket: Socket;
   sent: number;
   returned: number;
@@ -48,39 +48,39 @@ async function hold(host: string, port: number, count: number): Promise<void> {
     isOver = true;
   });
   while (!isOver) {
-    for (const held of all) speak(held);
+    for (const flow of all) speak(flow);
     await sleep(Math.max(PAUSE_MS, count * PIECE_EVERY_MS));
   }
-  const isComplete = ({ sent, returned }: Held) => returned === sent;
+  const isComplete = ({ sent, returned }: SteadyFlow) => returned === sent;
   for (let waited = 0; waited < LAST_BYTES_MS && !all.every(isComplete); waited += PAUSE_MS) await sleep(PAUSE_MS);
-  const tally: Tally = {
+  const totals: Totals = {
     ended: all.filter(({ isEnded }) => isEnded).length,
     wrong: all.filter(({ isWrong }) => isWrong).length,
-    incomplete: all.filter((held) => !isComplete(held)).length,
+    incomplete: all.filter((flow) => !isComplete(flow)).length,
   };
-  process.stdout.write(`tally ${JSON.stringify(tally)}\n`, () => process.exit(0));
+  process.stdout.write(`totals ${JSON.stringify(totals)}\n`, () => process.exit(0));
 }
 
-async function open(host: string, port: number): Promise<Held> {
+async function open(host: string, port: number): Promise<SteadyFlow> {
   const socket = connect({ host, port, noDelay: true });
-  const held: Held = { socket, sent: 0, returned: 0, isWrong: false, isEnded: false };
+  const flow: SteadyFlow = { socket, sent: 0, returned: 0, isWrong: false, isEnded: false };
   socket.on("error", () => {});
   socket.on("close", () => {
-    held.isEnded = true;
+    flow.isEnded = true;
   });
   socket.on("data", (bytes: Buffer) => {
-    if (!bytes.equals(pattern(held.returned, bytes.length))) held.isWrong = true;
-    held.returned += bytes.length;
+    if (!bytes.equals(pattern(flow.returned, bytes.length))) flow.isWrong = true;
+    flow.returned += bytes.length;
   });
   await once(socket, "connect");
-  return held;
+  return flow;
 }
 
 /** Sends a piece, unless the last one still waits in this process. */
-function speak(held: Held): void {
-  if (held.isEnded || held.socket.writableLength > 0) return;
-  held.socket.write(pattern(held.sent, PIECE_BYTES));
-  held.sent += PIECE_BYTES;
+function speak(flow: SteadyFlow): void {
+  if (flow.isEnded || flow.socket.writableLength > 0) return;
+  flow.socket.write(pattern(flow.sent, PIECE_BYTES));
+  flow.sent += PIECE_BYTES;
 }
 
 /** The bytes of a stream from `offset` on. */

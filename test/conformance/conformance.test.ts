@@ -48,16 +48,16 @@ describe("signatures.json", () => {
   const { cases } = readVectors("signatures.json");
   for (const [provider, { verify, isTorsionFree }] of Object.entries(providers)) {
     it.each(cases)(`${provider} over core's rule: $name → $valid`, ({ public_key, message, signature, valid }) => {
-      const judged = verifySignature(bytesFromHex(public_key), bytesFromHex(message), bytesFromHex(signature), {
+      const result = verifySignature(bytesFromHex(public_key), bytesFromHex(message), bytesFromHex(signature), {
         verify,
       });
-      expect(judged).toBe(valid);
+      expect(result).toBe(valid);
     });
     it.each(cases)(
-      `${provider}: $name, the key may be taken up → $key_acceptable`,
+      `${provider}: $name, the key may be accepted → $key_acceptable`,
       ({ public_key, key_acceptable }) => {
-        const judged = isAcceptableKey(bytesFromHex(public_key), isTorsionFree === undefined ? {} : { isTorsionFree });
-        expect(judged).toBe(key_acceptable);
+        const result = isAcceptableKey(bytesFromHex(public_key), isTorsionFree === undefined ? {} : { isTorsionFree });
+        expect(result).toBe(key_acceptable);
       },
     );
   }
@@ -157,8 +157,8 @@ describe("records.json", () => {
     });
     it.each(refused)(`${provider}: $name → $code`, ({ record, code }) => {
       const shaped = checkRecordShape(record);
-      const judged = shaped.ok ? checkRecordProof(crypto, shaped.value) : shaped;
-      expect(judged).toMatchObject({ ok: false, rejection: { code } });
+      const result = shaped.ok ? checkRecordProof(crypto, shaped.value) : shaped;
+      expect(result).toMatchObject({ ok: false, rejection: { code } });
     });
   }
   it.each(order)("$name is kept", ({ kept, beaten }) => {
@@ -173,12 +173,12 @@ describe("records.json", () => {
 
 describe("vouchers.json", () => {
   const { now_ms, customer_id, signer_key, valid, refused } = readVectors("vouchers.json");
-  const judge = (voucher: unknown) => checkVoucher(crypto, voucher, bytesOf64(signer_key), customer_id, now_ms);
+  const validate = (voucher: unknown) => checkVoucher(crypto, voucher, bytesOf64(signer_key), customer_id, now_ms);
   it.each(valid)("$name is accepted", ({ voucher }) => {
-    expect(judge(voucher)).toEqual({ ok: true, value: voucher });
+    expect(validate(voucher)).toEqual({ ok: true, value: voucher });
   });
   it.each(refused)("$name is refused", ({ voucher }) => {
-    expect(judge(voucher)).toMatchObject({ ok: false, rejection: { code: "voucher_invalid" } });
+    expect(validate(voucher)).toMatchObject({ ok: false, rejection: { code: "voucher_invalid" } });
   });
 });
 

@@ -8,7 +8,7 @@ import { isAhead, isExpired } from "../../packages/core/src/registry/retention.t
 import { crypto, hashed } from "../../packages/core/test/support/fixtures.ts";
 import { readVectors } from "./support/files.ts";
 import { longFrame } from "./support/message-cases.ts";
-import { judge } from "./support/receiver.ts";
+import { validate } from "./support/receiver.ts";
 
 const kinds = kindTable();
 
@@ -44,13 +44,13 @@ describe("merge.json", () => {
 describe("intake.json", () => {
   const { held, single, frames, guests } = readVectors("intake.json");
   it.each(single)("$name → $code", ({ record, code }) => {
-    expect(judge(held, [record]).codes).toEqual(code === null ? [] : [code]);
+    expect(validate(held, [record]).codes).toEqual(code === null ? [] : [code]);
   });
   it.each(frames)("a frame: $name", ({ records, codes, current }) => {
-    expect(judge(held, records)).toEqual({ codes, current });
+    expect(validate(held, records)).toEqual({ codes, current });
   });
   it.each(guests)("a guest's frame: $name", ({ records, codes, current }) => {
-    expect(judge(held, records, "guest")).toEqual({ codes, current });
+    expect(validate(held, records, "guest")).toEqual({ codes, current });
   });
 });
 

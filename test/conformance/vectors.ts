@@ -6,7 +6,6 @@ import { base64urlVectors, canonicalJsonVectors } from "./support/encoding-cases
 import { faultVectors } from "./support/fault-cases.ts";
 import { handshakeVectors } from "./support/handshake-cases.ts";
 import { idVectors } from "./support/identity-cases.ts";
-import { intakeVectors } from "./support/intake-cases.ts";
 import { kindVectors } from "./support/kind-cases.ts";
 import { licenseVectors } from "./support/license-cases.ts";
 import { licenseStateVectors } from "./support/license-state-cases.ts";
@@ -19,6 +18,7 @@ import { signatureCases } from "./support/signature-cases.ts";
 import { signedBytesVectors } from "./support/signed-bytes-cases.ts";
 import { withReasons } from "./support/strict-rule.ts";
 import { takeoverVectors } from "./support/takeover-cases.ts";
+import { validationVectors } from "./support/validation-cases.ts";
 import { timeVectors, versionVectors } from "./support/version-cases.ts";
 import { voucherVectors } from "./support/voucher-cases.ts";
 
@@ -34,7 +34,7 @@ export function makeVectors() {
     "faults.json": faultVectors(),
     "handshakes.json": handshakeVectors(),
     "ids.json": idVectors(),
-    "intake.json": intakeVectors(),
+    "intake.json": validationVectors(),
     "kinds.json": kindVectors(),
     "license-states.json": licenseStateVectors(),
     "licenses.json": licenseVectors(),

@@ -7,7 +7,7 @@ import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";
 import type { Answer, Order } from "./worker.ts";
 
 /** Totals of a batch. */
-interface Tally {
+interface Totals {
   done: number;
   failed: number;
   slowestMs: number;
@@ -34,15 +34,15 @@ function tell({ from, seeds, isHostile }: Batch): number {
 }
 
 async function run(asked: Batch): Promise<number> {
-  const tally: Tally = { done: 0, failed: 0, slowestMs: 0, counts: noFaults() };
+  const totals: Totals = { done: 0, failed: 0, slowestMs: 0, counts: noFaults() };
   let next = asked.from;
   const seedsLeft = () => (next < asked.from + asked.seeds ? next++ : undefined);
   const workers = Math.min(availableParallelism(), asked.seeds);
   await Promise.all(
-    Array.from({ length: workers }, () => work(asked, seedsLeft, (answer) => count(asked, tally, answer))),
+    Array.from({ length: workers }, () => work(asked, seedsLeft, (answer) => count(asked, totals, answer))),
   );
   if (process.stderr.isTTY) process.stderr.write("\n");
-  return conclude(asked, tally);
+  return conclude(asked, totals);
 }
 
 /** Runs seeds in a child process until none are left. */
@@ -67,18 +67,18 @@ function work(asked: Batch, seedsLeft: () => number | undefined, onAnswer: (answ
   });
 }
 
-function count(asked: Batch, tally: Tally, answer: Answer): void {
-  tally.done += 1;
+function count(asked: Batch, totals: Totals, answer: Answer): void {
+  totals.done += 1;
   const complaint = complaintIn(answer);
   if (complaint !== undefined) {
-    tally.failed += 1;
+    totals.failed += 1;
     process.stdout.write(`FAILED ${replayOf(asked, answer.seed)}   # ${complaint}\n`);
   }
   if ("result" in answer) {
-    for (const fault of Object.keys(tally.counts) as Fault[]) tally.counts[fault] += answer.result.counts[fault];
-    tally.slowestMs = Math.max(tally.slowestMs, answer.result.convergedAfterMs ?? 0);
+    for (const fault of Object.keys(totals.counts) as Fault[]) totals.counts[fault] += answer.result.counts[fault];
+    totals.slowestMs = Math.max(totals.slowestMs, answer.result.convergedAfterMs ?? 0);
   }
-  if (process.stderr.isTTY) process.stderr.write(`\r${tally.done} of ${asked.seeds} seeds, ${tally.failed} failed`);
+  if (process.stderr.isTTY) process.stderr.write(`\r${totals.done} of ${asked.seeds} seeds, ${totals.failed} failed`);
 }
 
 function complaintIn(answer: Answer): string | undefined {
@@ -97,19 +97,19 @@ function replayOf({ scenario, peers, isHostile }: Batch, seed: number): string {
  * Prints the totals and returns the exit code. In a batch of 10 seeds or more, every fault that the scenario lists must
  * have occurred.
  */
-function conclude(asked: Batch, tally: Tally): number {
+function conclude(asked: Batch, totals: Totals): number {
   const listed = scenarioNamed(asked.scenario)?.mustHit ?? [];
-  const missed = asked.seeds < 10 ? [] : listed.filter((fault) => tally.counts[fault] === 0);
+  const missed = asked.seeds < 10 ? [] : listed.filter((fault) => totals.counts[fault] === 0);
   for (const fault of missed)
     process.stdout.write(`FAILED the fault ${fault}, which the scenario lists, never occurred\n`);
   if (asked.scenario === "membership") {
     const kind = asked.isHostile ? "hostile" : "honest";
-    process.stdout.write(`membership: ${tally.done} ${kind} histories, ${tally.failed} disagreements\n`);
-    return tally.failed === 0 ? 0 : 1;
+    process.stdout.write(`membership: ${totals.done} ${kind} histories, ${totals.failed} disagreements\n`);
+    return totals.failed === 0 ? 0 : 1;
   }
-  const faults = Object.entries(tally.counts).flatMap(([fault, times]) => (times === 0 ? [] : [`${fault} ${times}`]));
+  const faults = Object.entries(totals.counts).flatMap(([fault, times]) => (times === 0 ? [] : [`${fault} ${times}`]));
   process.stdout.write(
-    `${asked.scenario}: ${tally.done} seeds of ${asked.peers} peers, ${tally.failed} failed; slowest convergence ${(tally.slowestMs / 1000).toFixed(1)} s; faults: ${faults.join(", ") || "none"}\n`,
+    `${asked.scenario}: ${totals.done} seeds of ${asked.peers} peers, ${totals.failed} failed; slowest convergence ${(totals.slowestMs / 1000).toFixed(1)} s; faults: ${faults.join(", ") || "none"}\n`,
   );
-  return tally.failed + missed.length === 0 ? 0 : 1;
+  return totals.failed + missed.length === 0 ? 0 : 1;
 }

@@ -11,7 +11,7 @@ import {
 import { until } from "../../packages/agent/test/helpers/agents.ts";
 import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
 import { pause } from "./clock.ts";
-import { type Complaint, Ledger } from "./ledger.ts";
+import { type Complaint, History } from "./history.ts";
 import { Random } from "./random.ts";
 import { servicesAt, Writer } from "./writer.ts";
 
@@ -39,7 +39,7 @@ const START_MS = { least: 50, most: 1200 } as const;
 export async function runKills(kills: number, seed: number, tell: (line: string) => void): Promise<KillsReport> {
   const world = await createWorld();
   const random = new Random(seed);
-  const ledger = new Ledger();
+  const history = new History();
   const versions = new VersionBook();
   const complaints: Complaint[] = [];
   const restartsMs: number[] = [];
@@ -49,7 +49,7 @@ export async function runKills(kills: number, seed: number, tell: (line: string)
     const desk = () => ({ client: world.client(), peerId: world.made.peer_id });
     return new Writer({
       name: `k${at}`,
-      ledger,
+      history,
       random,
       desk,
       source: () => world.made.peer_id,
@@ -63,8 +63,8 @@ export async function runKills(kills: number, seed: number, tell: (line: string)
         while (isLoaded) if (!(await writer.write())) await pause(5);
       });
       // Most kills meet an agent that has begun to write again, the others one that still hears its neighbour first.
-      const before = ledger.acknowledged;
-      if (kill % 4 !== 0) await until("a write is acknowledged", () => ledger.acknowledged > before);
+      const before = history.acknowledged;
+      if (kill % 4 !== 0) await until("a write is acknowledged", () => history.acknowledged > before);
       await pause(random.between(LOAD_MS.least, LOAD_MS.most));
       await world.kill();
       isLoaded = false;
@@ -78,22 +78,22 @@ export async function runKills(kills: number, seed: number, tell: (line: string)
       await world.restart();
       restartsMs.push(performance.now() - startedAt);
       const held = await servicesAt(world.client());
-      complaints.push(...ledger.check(`after kill ${kill}`, held));
+      complaints.push(...history.check(`after kill ${kill}`, held));
       versions.read(world.victimState);
       versions.read(world.witnessState);
-      tell(`kill ${kill} of ${kills}: ${ledger.acknowledged} writes acknowledged, ${complaints.length} complaints`);
+      tell(`kill ${kill} of ${kills}: ${history.acknowledged} writes acknowledged, ${complaints.length} complaints`);
     }
     await until("the neighbour holds the same", async () => {
       const [one, other] = [await servicesAt(world.client()), await servicesAt(world.witnessClient)];
       return one.size === other.size && [...one].every(([name, value]) => other.get(name) === value);
     });
-    complaints.push(...ledger.check("the neighbour", await servicesAt(world.witnessClient)));
+    complaints.push(...history.check("the neighbour", await servicesAt(world.witnessClient)));
     versions.read(world.witnessState);
   } finally {
     isLoaded = false;
     await world.remove();
   }
-  const { acknowledged, unanswered, refused } = ledger;
+  const { acknowledged, unanswered, refused } = history;
   return {
     kills,
     duringStart,

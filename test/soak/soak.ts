@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import { Chaos, type FaultCounts } from "./chaos.ts";
 import { pause } from "./clock.ts";
 import { type Fleet, startFleet } from "./fleet.ts";
-import { type Complaint, Ledger } from "./ledger.ts";
+import { type Complaint, History } from "./history.ts";
 import { Random } from "./random.ts";
 import { servicesAt, Writer } from "./writer.ts";
 
@@ -39,16 +39,16 @@ export async function runSoak(plan: SoakPlan, tell: (line: string) => void): Pro
   const fleet = await startFleet(agents, tell);
   let keeps: "logs" | "nothing" = "logs";
   try {
-    const ledger = new Ledger();
+    const history = new History();
     const latenciesMs: number[] = [];
     const chaos = new Chaos(fleet, random, tell);
-    const load = new Load(fleet, random, ledger, latenciesMs);
+    const load = new Load(fleet, random, history, latenciesMs);
     load.start();
     chaos.start();
     const endAt = Date.now() + minutes * 60_000;
     for (let at = Date.now(); at < endAt; at = Date.now()) {
       await pause(Math.min(15_000, endAt - at));
-      tell(`${ledger.acknowledged} writes acknowledged, ${ledger.refused} refused, ${ledger.unanswered} unanswered`);
+      tell(`${history.acknowledged} writes acknowledged, ${history.refused} refused, ${history.unanswered} unanswered`);
     }
     await chaos.stop();
     await load.stop();
@@ -61,9 +61,9 @@ export async function runSoak(plan: SoakPlan, tell: (line: string) => void): Pro
     for (const { index, client } of fleet.members) {
       const found = await servicesAt(client);
       things = found.size;
-      complaints.push(...ledger.check(`agent ${index}`, found));
+      complaints.push(...history.check(`agent ${index}`, found));
     }
-    const { acknowledged, refused, unanswered } = ledger;
+    const { acknowledged, refused, unanswered } = history;
     const alarms = Object.fromEntries(
       ALARMS.map((event) => [event, fleet.members.reduce((sum, member) => sum + member.count(event), 0)]),
     );
@@ -82,13 +82,13 @@ class Load {
   #isStopped = false;
   #running: Promise<void>[] = [];
 
-  constructor(fleet: Fleet, random: Random, ledger: Ledger, latenciesMs: number[]) {
+  constructor(fleet: Fleet, random: Random, history: History, latenciesMs: number[]) {
     const { members } = fleet;
     const up = () => members.filter((member) => member.isUp());
     this.#writers = Array.from({ length: Math.max(4, 3 * availableParallelism()) }, (_, at) => {
       return new Writer({
         name: `w${at}`,
-        ledger,
+        history,
         random,
         desk: () => (up().length === 0 ? undefined : random.pick(up())),
         source: (desk) => (random.next() < 0.7 ? desk.peerId : random.pick(members).peerId),

@@ -1,5 +1,5 @@
+import type { Complaint } from "./history.ts";
 import type { KillsReport } from "./kills.ts";
-import type { Complaint } from "./ledger.ts";
 import type { SoakReport } from "./soak.ts";
 
 /** One line for each defect that a run of kills found. */

@@ -1,6 +1,6 @@
 import { ApiError, type Client, ConnectionError } from "@arctic/agent/client";
 import type { PeerId, ServiceId } from "@arctic/core";
-import type { Ledger } from "./ledger.ts";
+import type { History } from "./history.ts";
 import type { Random } from "./random.ts";
 
 /** A running agent that takes a write. */
@@ -12,7 +12,7 @@ export interface Desk {
 export interface WriterOptions {
   /** The prefix of its services' names. */
   readonly name: string;
-  readonly ledger: Ledger;
+  readonly history: History;
   readonly random: Random;
   /** The agent that takes the next write; `source` and `target` choose a new service's peers. */
   readonly desk: () => Desk | undefined;
@@ -34,7 +34,7 @@ const MOST_THINGS = 6;
 /** Statuses which say that nothing has changed. */
 const NOTHING_CHANGED = new Set([400, 401, 403, 404, 409, 413, 422, 429, 503, 507]);
 
-/** A client that creates, changes and deletes services, one at a time, and writes each outcome to the ledger. */
+/** A client that creates, changes and deletes services, one at a time, and writes each outcome to the history. */
 export class Writer {
   readonly #options: WriterOptions;
   readonly #things: Thing[] = [];
@@ -92,19 +92,19 @@ export class Writer {
   }
 
   async #perform(name: string, value: number | "absent", send: () => Promise<void>): Promise<boolean> {
-    const { ledger, onLatency } = this.#options;
-    ledger.begun(name, value);
+    const { history, onLatency } = this.#options;
+    history.begun(name, value);
     const startedAt = performance.now();
     try {
       await send();
-      ledger.acknowledge(name);
+      history.acknowledge(name);
       onLatency?.(performance.now() - startedAt);
       return true;
     } catch (error) {
       this.lastRefusal = error instanceof Error ? error.message : String(error);
-      if (hasChangedNothing(error)) ledger.refuse(name);
+      if (hasChangedNothing(error)) history.refuse(name);
       else {
-        ledger.leaveOpen();
+        history.leaveOpen();
         this.#forget(name);
       }
       return false;

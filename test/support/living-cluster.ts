@@ -63,7 +63,7 @@ class Living implements LivingCluster {
   }
 
   async killAgent(host: HostName): Promise<void> {
-    const found = this.run.ledger.state.processes.findLast(({ name }) => name === `${host}-agent`);
+    const found = this.run.inventory.state.processes.findLast(({ name }) => name === `${host}-agent`);
     if (found === undefined || startTicksOf(found.pid) !== found.start_ticks)
       throw new Error(`the agent of ${host} is not running`);
     process.kill(found.pid, "SIGKILL");

@@ -72,7 +72,7 @@ describeSystem("a running cluster", allCapabilities, () => {
 
 /** The WireGuard peers of a host, with keys in base64url as in the plan. */
 async function wireguardPeersOf(host: HostName): Promise<{ key: string; allowedIps: string }[]> {
-  const pid = cluster.run.ledger.state.processes.find(({ name }) => name === `${host}-dataplane`)?.pid;
+  const pid = cluster.run.inventory.state.processes.find(({ name }) => name === `${host}-dataplane`)?.pid;
   // The socket of wireguard-go is in the data plane's own mount namespace.
   const dump = await run(["nsenter", "-t", String(pid), "-m", "-n", "wg", "show", "tempest0", "dump"]);
   const lines = dump.trim().split("\n").slice(1);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/capabilities.ts";
-import { readLedger } from "../../examples/quickstart/ledger.ts";
+import { readInventory } from "../../examples/quickstart/inventory.ts";
 import { removeAll } from "../../examples/quickstart/remove.ts";
 import type { Result } from "../../examples/quickstart/result.ts";
 import { describeSystem } from "../support/system.ts";
@@ -26,7 +26,7 @@ afterAll(async () => {
     child.kill("SIGKILL");
   }
   // A test that failed may have left a killed run.
-  const left = readLedger(join(folder, "run"));
+  const left = readInventory(join(folder, "run"));
   if (left !== undefined) await removeAll(left, join(folder, "run"));
   rmSync(folder, { recursive: true, force: true });
 });
@@ -170,7 +170,7 @@ function namespacesOf(runId: string): string[] {
 
 /** The id of the run in the test's run directory. */
 function currentRunId(): string {
-  return readLedger(join(folder, "run"))?.run_id ?? "none";
+  return readInventory(join(folder, "run"))?.run_id ?? "none";
 }
 
 function expectNothingLeftOf(runId: string): void {
@@ -209,11 +209,11 @@ function start(args: string[]) {
     told: () => `${out}${err}`,
     result: () => out,
     ended,
-    tells: async (words: string) => {
+    tells: async (expected: string) => {
       const deadlineAt = Date.now() + 120_000;
-      while (!`${out}${err}`.includes(words)) {
+      while (!`${out}${err}`.includes(expected)) {
         if (child.exitCode !== null || Date.now() > deadlineAt)
-          throw new Error(`the quickstart did not print "${words}":\n${out}${err}`);
+          throw new Error(`the quickstart did not print "${expected}":\n${out}${err}`);
         await sleep(20);
       }
     },

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Ledger, readLedger } from "../../examples/quickstart/ledger.ts";
+import { Inventory, readInventory } from "../../examples/quickstart/inventory.ts";
 import { takeLock } from "../../examples/quickstart/lock.ts";
 import { startProcess } from "../../examples/quickstart/processes.ts";
 import { removeAll, startTicksOf } from "../../examples/quickstart/remove.ts";
@@ -25,11 +25,11 @@ afterEach(() => {
 });
 
 describe("cleaning up after a killed run", () => {
-  test("kills a process that has the pid and start time of the ledger", async () => {
+  test("kills a process that has the pid and start time of the inventory", async () => {
     const { child, pid, ended } = sleeper();
-    const ledger = new Ledger(directory, "000000");
-    ledger.addProcess({ name: "sleeper", pid, start_ticks: startTicksOf(pid) ?? "" });
-    await removeAll(readLedger(directory) ?? ledger.state, directory);
+    const inventory = new Inventory(directory, "000000");
+    inventory.addProcess({ name: "sleeper", pid, start_ticks: startTicksOf(pid) ?? "" });
+    await removeAll(readInventory(directory) ?? inventory.state, directory);
     await ended;
     expect(child.signalCode).toBe("SIGKILL");
     expect(existsSync(directory)).toBe(false);
@@ -37,42 +37,42 @@ describe("cleaning up after a killed run", () => {
 
   test("spares a process that only has the same pid", async () => {
     const { child, pid } = sleeper();
-    const ledger = new Ledger(directory, "000000");
-    ledger.addProcess({ name: "another's by now", pid, start_ticks: "1" });
-    await removeAll(ledger.state, directory);
+    const inventory = new Inventory(directory, "000000");
+    inventory.addProcess({ name: "another's by now", pid, start_ticks: "1" });
+    await removeAll(inventory.state, directory);
     expect(startTicksOf(pid)).toBeDefined();
     expect(child.signalCode).toBe(null);
   });
 
   test("removes a directory that the run made, unless it has other files", async () => {
     const [empty, used] = [join(folder, "empty"), join(folder, "used")];
-    const ledger = new Ledger(directory, "000000");
-    for (const path of [empty, used, join(folder, "never made")]) ledger.addDirectory(path);
+    const inventory = new Inventory(directory, "000000");
+    for (const path of [empty, used, join(folder, "never made")]) inventory.addDirectory(path);
     mkdirSync(empty);
     mkdirSync(used);
     writeFileSync(join(used, "another's"), "");
-    await removeAll(ledger.state, directory);
+    await removeAll(inventory.state, directory);
     expect([existsSync(empty), existsSync(used)]).toEqual([false, true]);
   });
 
   test("can be repeated", async () => {
-    const ledger = new Ledger(directory, "000000");
-    ledger.addNamespace("arctic-000000-never-made");
-    await removeAll(ledger.state, directory);
-    await removeAll(ledger.state, directory);
+    const inventory = new Inventory(directory, "000000");
+    inventory.addNamespace("arctic-000000-never-made");
+    await removeAll(inventory.state, directory);
+    await removeAll(inventory.state, directory);
     expect(existsSync(directory)).toBe(false);
   });
 });
 
 describe("starting a process", () => {
-  test("the ledger lists a process before its program runs", async () => {
+  test("the inventory lists a process before its program runs", async () => {
     const proof = join(folder, "ran");
-    const ledger = new Ledger(directory, "000000");
+    const inventory = new Inventory(directory, "000000");
     const argv = ["sh", "-c", `cp "$1" "$2"`, "sh", join(directory, "state.json"), proof];
-    const running = startProcess(ledger, { name: "copier", argv, logPath: join(folder, "logs", "copier.log") });
+    const running = startProcess(inventory, { name: "copier", argv, logPath: join(folder, "logs", "copier.log") });
     await running.ended;
     expect(existsSync(proof)).toBe(true);
-    expect(readLedger(directory)?.processes.map(({ name }) => name)).toEqual(["copier"]);
+    expect(readInventory(directory)?.processes.map(({ name }) => name)).toEqual(["copier"]);
   });
 });
 

@@ -17,7 +17,7 @@ class CrossedFlow implements Flow {
   other: CrossedFlow | undefined;
   handler: FlowHandler | undefined;
   /** Written data that was not passed on yet, in order. */
-  readonly #lent: { left: number; readonly giveBack: () => void }[] = [];
+  readonly #pooled: { left: number; readonly giveBack: () => void }[] = [];
   #onTheWay = 0;
   #isWaiting = false;
 
@@ -35,7 +35,7 @@ class CrossedFlow implements Flow {
 
   write(bytes: Buffer, giveBack: () => void = () => {}): boolean {
     this.#onTheWay += bytes.length;
-    this.#lent.push({ left: bytes.length, giveBack });
+    this.#pooled.push({ left: bytes.length, giveBack });
     this.other?.handler?.data(bytes);
     this.#isWaiting = this.#onTheWay >= MOST_BYTES;
     return !this.#isWaiting;
@@ -56,13 +56,13 @@ class CrossedFlow implements Flow {
   passed(bytes: number): void {
     this.#onTheWay -= bytes;
     let passed = bytes;
-    for (let first = this.#lent[0]; first !== undefined && passed > 0; first = this.#lent[0]) {
+    for (let first = this.#pooled[0]; first !== undefined && passed > 0; first = this.#pooled[0]) {
       const part = Math.min(first.left, passed);
       first.left -= part;
       passed -= part;
       if (first.left > 0) break;
       first.giveBack();
-      this.#lent.shift();
+      this.#pooled.shift();
     }
     if (!this.#isWaiting || this.#onTheWay >= MOST_BYTES / 2) return;
     this.#isWaiting = false;

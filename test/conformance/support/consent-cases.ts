@@ -51,26 +51,26 @@ export function consentVectors() {
       { record: rotated, bytes: bytesFor(annsNext.keyId, ann.clientId, founder.keyId) },
     ],
     cases: [
-      judged("a new client", made, true),
-      judged("a founder's own", createClient(by(founder), founder, ["admin"]), true),
-      judged("a rotation", rotated, true),
-      judged("a peer that belongs to its client", admitPeer(by(ann), identityOf("a phone")), true),
-      judged(
+      consentCase("a new client", made, true),
+      consentCase("a founder's own", createClient(by(founder), founder, ["admin"]), true),
+      consentCase("a rotation", rotated, true),
+      consentCase("a peer that belongs to its client", admitPeer(by(ann), identityOf("a phone")), true),
+      consentCase(
         "a peer, admitted by another key",
         signed(admitPeer(by(ann), identityOf("a phone")), { owner: ben }),
         false,
       ),
-      judged("decided by another key", signed(made, { owner: ben }), false),
-      judged("of another client", signed(rotated, { body: { client_id: ben.clientId } }), false),
-      judged("the id of another key", signed(made, { id: ben.clientId }), false),
-      judged("another key", signed(made, { body: { public_key: base64urlFromBytes(ben.publicKey) } }), false),
-      judged("the consent of another", signed(made, { body: { consent: bodyOf(rotated).consent } }), false),
-      judged(
+      consentCase("decided by another key", signed(made, { owner: ben }), false),
+      consentCase("of another client", signed(rotated, { body: { client_id: ben.clientId } }), false),
+      consentCase("the id of another key", signed(made, { id: ben.clientId }), false),
+      consentCase("another key", signed(made, { body: { public_key: base64urlFromBytes(ben.publicKey) } }), false),
+      consentCase("the consent of another", signed(made, { body: { consent: bodyOf(rotated).consent } }), false),
+      consentCase(
         "the consent in its second spelling",
         signed(made, { body: { consent: twin(bodyOf(made).consent) } }),
         false,
       ),
-      judged("other scopes: the consent does not cover them", signed(made, { body: { scopes: [] } }), true),
+      consentCase("other scopes: the consent does not cover them", signed(made, { body: { scopes: [] } }), true),
     ],
   };
 }
@@ -87,7 +87,7 @@ function signed(record: SignedRecord, { owner = founder, id = record.id, body = 
   return recordOf(owner, record.kind, id, { body: { ...bodyOf(record), ...body } });
 }
 
-function judged(name: string, record: SignedRecord, consents: boolean) {
+function consentCase(name: string, record: SignedRecord, consents: boolean) {
   if (isConsented(crypto, record as never) !== consents) throw new Error(`${name}: core does not return ${consents}`);
   return { name, record, consents };
 }

@@ -35,7 +35,7 @@ export function handshakeVectors() {
     transcript_bytes: hexFromBytes(transcriptBytes(transcript)),
     transcript: hexFromBytes(transcript),
     signatures,
-    greetings: greetingsJudged(),
+    greetings: greetingCases(),
     refused: [
       ...changedGreetings(),
       place("the responder's signature as the initiator's (reflection)", {
@@ -106,7 +106,7 @@ function transcriptBytes(hash: Uint8Array): Uint8Array {
 }
 
 /** `own` is the responder's side. */
-function greetingsJudged() {
+function greetingCases() {
   const twinOf = (text: string) => text.replace(/.$/, (last) => String.fromCharCode(last.charCodeAt(0) + 1));
   const stranger = greetingOf(identityOf("other"), "x");
   const torsioned = recordOfMixedOrderKey("mixed");

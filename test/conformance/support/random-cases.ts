@@ -15,7 +15,7 @@ import { createTestCrypto } from "../../../packages/core/test/support/crypto.ts"
 import { by, crypto, hexFromBytes, identityOf, NOW, operatorOf } from "../../../packages/core/test/support/fixtures.ts";
 import { outcomeOf } from "./authority-cases.ts";
 import { readVectors } from "./files.ts";
-import { judge } from "./receiver.ts";
+import { validate } from "./receiver.ts";
 
 const kinds = kindTable();
 
@@ -56,7 +56,7 @@ export function randomVectors(seed: string, count: number) {
     bodies: dice.times(count, () => bodyCase(dice)),
     licenses: dice.times(Math.ceil(count / 2), () => licenseCase(mutated(dice, dice.pick(licenseTexts())))),
     authorities: dice.times(Math.ceil(count / 4), () => authorityCase(dice)),
-    intake: dice.times(Math.ceil(count / 8), () => intakeCase(dice)),
+    intake: dice.times(Math.ceil(count / 8), () => validationCase(dice)),
   };
 }
 
@@ -206,7 +206,7 @@ function authorityCase(dice: Dice) {
 }
 
 /** A frame with records of the vectors. In some of them, one member comes from another record. */
-function intakeCase(dice: Dice) {
+function validationCase(dice: Dice) {
   const { held, single, frames } = readVectors("intake.json");
   const pool = [...held, ...single.map(({ record }) => record), ...frames.flatMap(({ records }) => records)];
   const records = dice.times(1 + dice.below(8), () => {
@@ -216,5 +216,5 @@ function intakeCase(dice: Dice) {
     const field = dice.pick(["kind", "id", "owner", "key", "version", "signature"] as const);
     return { ...(record as SignedRecord), [field]: (other as SignedRecord)[field] };
   });
-  return { records, ...judge(held, records) };
+  return { records, ...validate(held, records) };
 }

@@ -39,7 +39,11 @@ export function receiverOptions(held: readonly SignedRecord[]): NodeOptions {
  * Core's result for the records of one frame from a member or a guest: the codes of the refusals, and the registry keys
  * that became current.
  */
-export function judge(held: readonly SignedRecord[], records: readonly unknown[], from: "member" | "guest" = "member") {
+export function validate(
+  held: readonly SignedRecord[],
+  records: readonly unknown[],
+  from: "member" | "guest" = "member",
+) {
   const state = new NodeState(receiverOptions(held));
   state.enter({ wall: NOW, monotonic: NOW });
   const peer = from === "member" ? RECEIVER.peerId : identityOf("a guest").peerId;

@@ -45,7 +45,7 @@ export function versionVectors() {
       ["30 days old", at(NOW - 30 * DAY_MS)],
       ["a millisecond more than 30 days old", at(NOW - 30 * DAY_MS) - 1],
       ["the first version", 1],
-    ].map(([name, version]) => judged(String(name), Number(version))),
+    ].map(([name, version]) => versionCase(String(name), Number(version))),
     renewals: ["web", "mail", "ssh", "dns", "git"].map((label) => {
       const record = recordOf(alice, "service", serviceIdOf(label), { body: serviceBody(alice.peerId) });
       const bucket = crypto.sha256(new TextEncoder().encode(recordKey(record)))[0] ?? 0;
@@ -125,7 +125,7 @@ export function timeVectors() {
   };
 }
 
-function judged(name: string, version: number) {
+function versionCase(name: string, version: number) {
   const record = recordOf(alice, "app.note", "n-1", { body: {} }, { version });
   const code = isAhead(record, NOW) ? "record_ahead" : isExpired(record, NOW) ? "record_too_old" : null;
   return { name, version, now_ms: NOW, code };

@@ -77,7 +77,7 @@ class Authority:
             key=lambda r: (r["version"], r["id"], r["owner"]),
         )
         self._walk(cluster)
-        self._judge_peers(left)
+        self._validate_peers(left)
 
     def _of(self, kind):
         return [record for record in self.decisions if record["kind"] == kind]
@@ -167,7 +167,7 @@ class Authority:
 
     # ---- peers
 
-    def _judge_peers(self, left):
+    def _validate_peers(self, left):
         self.admitted, self.owners = set(), {}
         for record in self._of("admission"):
             if OWN_ADMISSION(record["body"]):

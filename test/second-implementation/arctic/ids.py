@@ -7,7 +7,7 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 DAY_MS = 24 * HOUR_MS
 AHEAD_MS = 10 * MINUTE_MS
-HORIZON_MS = 30 * DAY_MS
+RETENTION_MS = 30 * DAY_MS
 
 
 def is_id(prefix, text):
@@ -71,7 +71,7 @@ def is_ahead(version, now_ms):
 
 
 def is_expired(version, now_ms):
-    return version_at(version) < now_ms - HORIZON_MS
+    return version_at(version) < now_ms - RETENTION_MS
 
 
 def subject(revocation_id):

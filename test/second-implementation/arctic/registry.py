@@ -68,7 +68,7 @@ class Receiver:
         return sum(1 for code in codes if self.faults[code] == "sender")
 
     def _take_one(self, record):
-        code = self._judge(record)
+        code = self._validate(record)
         if code is not None:
             return code
         key = registry_key(record)
@@ -80,7 +80,7 @@ class Receiver:
         self.current.add(key)
         return None
 
-    def _judge(self, record):
+    def _validate(self, record):
         if record["customer_id"] != self.customer_id:
             return "record_foreign"
         held = self.held.get(registry_key(record))
@@ -112,7 +112,7 @@ class Receiver:
             return "record_id_refused"
         if kind is not None and is_tombstone(record) and not kind.is_deletable:
             return "record_not_deletable"
-        return self._judge_content(record, held, public_key)
+        return self._validate_content(record, held, public_key)
 
     def _owner_code(self, record):
         owner = record["owner"]
@@ -130,7 +130,7 @@ class Receiver:
         is_shown_by_guest = self.is_guest and standing == "revoked"
         return None if is_taken and not is_shown_by_guest else "record_owner_ended"
 
-    def _judge_content(self, record, held, public_key):
+    def _validate_content(self, record, held, public_key):
         try:
             data = signed_bytes("record", record)
         except Refused:

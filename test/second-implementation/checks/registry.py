@@ -1,4 +1,4 @@
-"""Sections 5 to 7 and 12.4: records, kinds, merge, intake, quotas, digests."""
+"""Sections 5 to 7 and 12.4: records, kinds, merge, validation, quotas, digests."""
 
 import copy
 

@@ -75,9 +75,9 @@ function authorityOf(records: Iterable<SignedRecord>, license: AuthorityInput["l
 }
 
 /** The records of a peer, which accepts and drops them as core does. */
-type Held = ReadonlyMap<string, SignedRecord>;
+type RecordsByKey = ReadonlyMap<string, SignedRecord>;
 
-function taken(held: Held, record: SignedRecord): Held {
+function taken(held: RecordsByKey, record: SignedRecord): RecordsByKey {
   const key = recordKey(record);
   const before = held.get(key);
   if (before !== undefined && compareVersions(record, before) <= 0) return held;
@@ -90,7 +90,7 @@ function taken(held: Held, record: SignedRecord): Held {
   return next;
 }
 
-function nameOf(held: Held): string {
+function nameOf(held: RecordsByKey): string {
   return [...held.values()]
     .map(({ signature }) => signature)
     .sort()
@@ -98,7 +98,7 @@ function nameOf(held: Held): string {
 }
 
 /** Exchanges all records between two peers until neither changes. */
-function exchanged(one: Held, other: Held): readonly [Held, Held] {
+function exchanged(one: RecordsByKey, other: RecordsByKey): readonly [RecordsByKey, RecordsByKey] {
   let [a, b] = [one, other];
   for (let round = 0; round < 8; round += 1) {
     const before = `${nameOf(a)} ${nameOf(b)}`;
@@ -119,16 +119,16 @@ function* subsets<T>(items: readonly T[], atMost: number): Generator<readonly T[
 /** All states that the records can lead to, for every order of arrival. */
 function statesAfter(
   records: readonly SignedRecord[],
-  from: Held,
-  states = new Map<string, Held>(),
-): Map<string, Held> {
+  from: RecordsByKey,
+  states = new Map<string, RecordsByKey>(),
+): Map<string, RecordsByKey> {
   if (records.length === 0) states.set(nameOf(from), from);
   for (const [index, record] of records.entries())
     statesAfter(records.toSpliced(index, 1), taken(from, record), states);
   return states;
 }
 
-const base: Held = new Map(BASE.map((record) => [recordKey(record), record]));
+const base: RecordsByKey = new Map(BASE.map((record) => [recordKey(record), record]));
 
 describe("cluster membership, for all small sets of decisions", () => {
   it("converges between two peers, whatever the order in which decisions arrived", () => {

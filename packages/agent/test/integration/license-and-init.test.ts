@@ -44,7 +44,7 @@ describe("a new license", () => {
     expect((await cluster.at(0).client.getStatus()).other_license_hashes).toEqual([]);
   });
 
-  it("is refused if it is no successor, belongs to another customer or root, or was changed", async () => {
+  it("is refused if it is not a successor, belongs to another customer or root, or was changed", async () => {
     const { client } = cluster.at(0);
     const before = await client.getLicense();
     const refused = (license: object) => expect(client.putLicense(license)).rejects;

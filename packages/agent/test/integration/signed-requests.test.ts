@@ -155,7 +155,7 @@ describe("a member that relays a request", () => {
     return { id, method, path, token, ...(text === undefined ? {} : { body: text }) };
   };
 
-  it("can have it done, once, and change nothing of it", async () => {
+  it("can relay it once, and cannot change it", async () => {
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const body = { name: "relayed", source_peer_id: a.made.peer_id, target_peer_id: b.made.peer_id };
     const create = given("POST", "/v1/services", body);

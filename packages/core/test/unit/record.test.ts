@@ -31,8 +31,8 @@ const bob = identityOf("bob");
 const service = recordOf(alice, "service", serviceIdOf("web"), { body: serviceBody(bob.peerId) });
 const codeOf = (record: object) => {
   const shaped = checkRecordShape(record);
-  const judged = shaped.ok ? checkRecordProof(crypto, shaped.value) : shaped;
-  return judged.ok ? "ok" : judged.rejection.code;
+  const result = shaped.ok ? checkRecordProof(crypto, shaped.value) : shaped;
+  return result.ok ? "ok" : result.rejection.code;
 };
 
 describe("a record", () => {
@@ -75,7 +75,7 @@ describe("a record", () => {
     expect(codeOf({ ...service, body: null })).toBe("record_malformed");
     expect(codeOf({ ...service, deleted: false })).toBe("record_malformed");
   });
-  it("with a body is no tombstone, even if `deleted` is present and undefined", () => {
+  it("with a body is not a tombstone, even if `deleted` is present and undefined", () => {
     const shaped = checkRecordShape({ ...service, deleted: undefined });
     expect(shaped.ok && isTombstone(shaped.value)).toBe(false);
   });

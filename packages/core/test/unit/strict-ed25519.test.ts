@@ -30,7 +30,7 @@ describe("strict Ed25519", () => {
       const [key, text, sig] = [bytesFromHex(public_key), bytesFromHex(message), bytesFromHex(signature)];
       expect(verifySignature(key, text, sig, provider)).toBe(valid);
     });
-    it(`${name} takes up exactly the keys that are canonical, not small and free of torsion`, () => {
+    it(`${name} accepts exactly the keys that are canonical, not small and free of torsion`, () => {
       for (const { name: why, public_key, key_acceptable } of cases)
         expect(isAcceptableKey(bytesFromHex(public_key), provider), why).toBe(key_acceptable);
     });

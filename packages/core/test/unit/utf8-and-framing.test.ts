@@ -3,7 +3,7 @@ import { compareBytes, concatBytes, equalBytes, lengthPrefixed } from "../../src
 import { isWellFormed, textFromUtf8, utf8FromText } from "../../src/encoding/utf8.ts";
 
 describe("UTF-8", () => {
-  it("a text goes there and back", () => {
+  it("a text survives a round trip", () => {
     for (const text of ["", "abc", "häl😀lo", "\ufeffx", "\u0000"]) expect(textFromUtf8(utf8FromText(text))).toBe(text);
   });
   it("a lone surrogate has no UTF-8 form", () => {

@@ -205,12 +205,12 @@ describe("two hosts that cannot dial each other", () => {
     expect(flow.resets).toEqual([]);
   });
 
-  test("are not connected by a host whose owner does not let it relay, nor to a host that is no member", async () => {
+  test("are not connected by a host whose owner does not let it relay, nor to a host that is not a member", async () => {
     const relay = await startHost("R");
     const { entry, exit } = await startHidden([relay]);
     relay.apply(planOf({ isRelay: true, peers: [hidden(entry.peer)] }));
     expect(await muxTo(entry, exit, 1500)).toBeUndefined();
-    expect(relay.refusals).toContain("a peer asked this relay for a host that is no member");
+    expect(relay.refusals).toContain("a peer asked this relay for a host that is not a member");
     relay.apply(planOf({ peers: [entry.peer, exit.peer].map(hidden) }));
     expect(await muxTo(entry, exit, 1500)).toBeUndefined();
     expect(relay.refusals).toContain("this host does not relay for other peers");

@@ -149,7 +149,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
   test.each([
     ["10.71.1.2", "10.71.3.2"],
     ["fd71:1::2", "fd71:3::2"],
-  ])("what the service is for is let out of the tunnel: %s to %s", async (source, destination) => {
+  ])("traffic that matches the service leaves the tunnel: %s to %s", async (source, destination) => {
     await datagram(source, destination, PORT, `wanted-${source}`);
     expect(await arrives(`wanted-${source}`)).toBe(true);
   });

@@ -78,11 +78,11 @@ describe("a rule set like Docker's", () => {
     ]);
   });
 
-  test("with the suggested rules is no conflict", () => {
+  test("with the suggested rules is not a conflict", () => {
     expect(find(docker(OUR_LINKS))).toEqual([]);
   });
 
-  test("with an unknown rule is no conflict", () => {
+  test("with an unknown rule is not a conflict", () => {
     expect(find(docker([[{ xt: null }, accept]]))).toEqual([]);
     expect(find(docker([[link("iifname", "@trusted"), accept]]))).toEqual([]);
   });
@@ -101,7 +101,7 @@ describe("a rule set like firewalld's", () => {
     expect(findings[0]).toContain("nft insert rule inet firewalld filter_INPUT meta mark and 0xf == 0x1 accept");
   });
 
-  test("that accepts the services' traffic is no conflict", () => {
+  test("that accepts the services' traffic is not a conflict", () => {
     expect(find(firewalld(OUR_INPUT, OUR_LINKS))).toEqual([]);
   });
 
@@ -126,7 +126,7 @@ describe("reverse-path filtering for all links", () => {
     ]);
   });
 
-  test("suggests a new file if none contains the setting, and is no conflict with a default route", () => {
+  test("suggests a new file if none contains the setting, and is not a conflict with a default route", () => {
     expect(find(undefined, { reversePathFilter: "2" })[0]).toContain("/etc/sysctl.d/60-arctic.conf");
     expect(find(undefined, { reversePathFilter: "1", hasDefaultRoute: true })).toEqual([]);
     expect(find(undefined, { reversePathFilter: "1", tunnels: [] })).toEqual([]);

@@ -48,7 +48,7 @@ describe("rules of iptables-legacy with a policy of DROP", () => {
     expect(find(saved([], []), "ip6")[0]).toContain("ip6tables-legacy -I INPUT");
   });
 
-  test("that accept the services' traffic are no conflict", () => {
+  test("that accept the services' traffic are not a conflict", () => {
     expect(find(saved(OUR_INPUT, OUR_LINKS))).toEqual([]);
   });
 
@@ -57,14 +57,14 @@ describe("rules of iptables-legacy with a policy of DROP", () => {
     expect(find(saved(["! -i lan0 -j DROP", "-i lan0 -j DROP"], OUR_LINKS, "ACCEPT"))).not.toEqual([]);
   });
 
-  test("with an unknown option are no conflict", () => {
+  test("with an unknown option are not a conflict", () => {
     expect(find(saved(["-m set --match-set trusted src -j ACCEPT"], ["-m physdev --physdev-in x -j ACCEPT"]))).toEqual(
       [],
     );
   });
 });
 
-test("rules of iptables-legacy that accept everything are no conflict", () => {
+test("rules of iptables-legacy that accept everything are not a conflict", () => {
   expect(find(saved([], [], "ACCEPT"))).toEqual([]);
 });
 

@@ -10,7 +10,7 @@ describe("a limit over several workers", () => {
     expect(sharesOf(LIMIT, [{ bitsPerSecond: 0, waiting: 0 }])).toEqual([LIMIT]);
   });
 
-  test("goes all but a little to the worker whose flow waits", () => {
+  test("goes almost entirely to the worker whose flow waits", () => {
     const [busy = 0, idle = 0] = sharesOf(LIMIT, [
       { bitsPerSecond: 10e6, waiting: 1 },
       { bitsPerSecond: 0, waiting: 0 },
@@ -27,7 +27,7 @@ describe("a limit over several workers", () => {
     ).toEqual([15e6, 5e6]);
   });
 
-  test("leaves a worker whose flows do not wait what they use, with room to grow", () => {
+  test("gives a worker without waiting flows its current rate plus headroom", () => {
     const [modest = 0, waiting = 0] = sharesOf(LIMIT, [
       { bitsPerSecond: 4e6, waiting: 0 },
       { bitsPerSecond: 10e6, waiting: 2 },

@@ -147,7 +147,7 @@ test("a route that another service hides is named", () => {
   expect(told(cluster(), [{ ...hidden, target_peer_id: service.source_peer_id }, service])).toEqual([]);
 });
 
-test("what the host's findings explain is not told again for each service", () => {
+test("a finding about the host is not repeated for each service", () => {
   const text = "the firewall drops it";
   const reason = `TCP is not carried: ${text}`;
   const faults = [{ service_id: service.id, name: "lan", state: "degraded" as const, reason }];

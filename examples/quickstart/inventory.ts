@@ -4,7 +4,7 @@ import { join } from "node:path";
 /** A process, identified by its pid and its start time in clock ticks since boot. The kernel may reuse a pid. */
 export type ProcessEntry = { name: string; pid: number; start_ticks: string };
 
-export type LedgerState = {
+export type InventoryState = {
   format: 1;
   run_id: string;
   namespaces: string[];
@@ -17,17 +17,17 @@ export type LedgerState = {
  * Lists on disk what a run creates on the host, each entry before its creation. So the next run can remove everything,
  * however this one ended. A reboot removes namespaces and processes anyway.
  */
-export class Ledger {
+export class Inventory {
   readonly #path: string;
-  readonly #state: LedgerState;
+  readonly #state: InventoryState;
 
   constructor(runDirectory: string, runId: string) {
-    this.#path = ledgerPath(runDirectory);
+    this.#path = inventoryPath(runDirectory);
     this.#state = { format: 1, run_id: runId, namespaces: [], processes: [], directories: [] };
     this.#write();
   }
 
-  get state(): LedgerState {
+  get state(): InventoryState {
     return this.#state;
   }
 
@@ -52,20 +52,20 @@ export class Ledger {
   }
 }
 
-/** Reads the ledger in a run directory. Returns undefined if there is none. */
-export function readLedger(runDirectory: string): LedgerState | undefined {
+/** Reads the inventory in a run directory. Returns undefined if there is none. */
+export function readInventory(runDirectory: string): InventoryState | undefined {
   let text: string;
   try {
-    text = readFileSync(ledgerPath(runDirectory), "utf8");
+    text = readFileSync(inventoryPath(runDirectory), "utf8");
   } catch {
     return undefined;
   }
-  const state = JSON.parse(text) as LedgerState;
+  const state = JSON.parse(text) as InventoryState;
   if (state.format !== 1)
-    throw new Error(`${ledgerPath(runDirectory)} was written by another version: remove what it names`);
+    throw new Error(`${inventoryPath(runDirectory)} was written by another version: remove what it names`);
   return state;
 }
 
-function ledgerPath(runDirectory: string): string {
+function inventoryPath(runDirectory: string): string {
   return join(runDirectory, "state.json");
 }

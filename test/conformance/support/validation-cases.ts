@@ -23,7 +23,7 @@ import {
   versionOf,
 } from "../../../packages/core/test/support/fixtures.ts";
 import { recordOfMixedOrderKey, signedOtherwise } from "./odd-signatures.ts";
-import { FOUNDER, judge, RECEIVER, STARTED_AT } from "./receiver.ts";
+import { FOUNDER, RECEIVER, STARTED_AT, validate } from "./receiver.ts";
 
 const self = RECEIVER;
 const alice = identityOf("alice");
@@ -67,14 +67,14 @@ const HELD: readonly SignedRecord[] = [
   recordOf(alice, "service", old, { deleted: true }),
 ];
 
-export interface IntakeCase {
+export interface ValidationCase {
   readonly name: string;
   readonly record: unknown;
   readonly code: string | null;
 }
 
 /** One receiver with its records, and its answers to records from a link. */
-export function intakeVectors() {
+export function validationVectors() {
   return {
     description:
       "A receiver (`self`, started at `started_at_ms`, clock at `now_ms`) that holds `held`. `single`: one record in a frame; `code` is null if it is kept. `frames`: several; the refusals' codes in the order of their text, and the registry keys that became current, sorted. `guests`: the same if the sender is a guest, not a member.",
@@ -85,16 +85,16 @@ export function intakeVectors() {
     customer_id: CUSTOMER,
     held: HELD,
     single: [...kept(), ...refused(), ...firstFaultWins(), ...own()].map(({ name, record, code }) => {
-      const found = judge(HELD, [record]).codes[0] ?? null;
+      const found = validate(HELD, [record]).codes[0] ?? null;
       if (found !== code) throw new Error(`${name}: core says ${found}, the case says ${code}`);
       return { name, record, code };
     }),
-    frames: frames().map(({ name, records }) => ({ name, records, ...judge(HELD, records) })),
-    guests: guests().map(({ name, records }) => ({ name, records, ...judge(HELD, records, "guest") })),
+    frames: frames().map(({ name, records }) => ({ name, records, ...validate(HELD, records) })),
+    guests: guests().map(({ name, records }) => ({ name, records, ...validate(HELD, records, "guest") })),
   };
 }
 
-function kept(): IntakeCase[] {
+function kept(): ValidationCase[] {
   const of = (name: string, record: unknown) => ({ name, record, code: null });
   return [
     of("a member's record", service(serviceIdOf("new"))),
@@ -129,7 +129,7 @@ function kept(): IntakeCase[] {
   ];
 }
 
-function refused(): IntakeCase[] {
+function refused(): ValidationCase[] {
   const of = (code: string, name: string, record: unknown) => ({ name, record, code });
   return [
     of("record_malformed", "not an object", 5),
@@ -193,7 +193,7 @@ function refused(): IntakeCase[] {
 }
 
 /** If a record has two faults, the first check names it. */
-function firstFaultWins(): IntakeCase[] {
+function firstFaultWins(): ValidationCase[] {
   const forged = { signature: "A".repeat(86) };
   const of = (code: string, name: string, record: unknown) => ({ name: `first fault: ${name}`, record, code });
   return [
@@ -230,7 +230,7 @@ function firstFaultWins(): IntakeCase[] {
   ];
 }
 
-function own(): IntakeCase[] {
+function own(): ValidationCase[] {
   const mine = (at: number, content: { body: JsonObject } | { deleted: true } = { body: {} }) =>
     recordOf(self, "app.note", "mine", content, { at });
   return [

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { ApiError, type Client, ConnectionError, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { type Authority, createAuthority } from "../../packages/agent/test/helpers/authority.ts";
-import type { Asked, Part, Started, Told } from "./crowd-thread.ts";
+import type { Asked, Part, Started, Told } from "./cluster-thread.ts";
 
 /** An agent accepts 32 unauthenticated connections from one address, including those of this client. */
 const ADDS_AT_ONCE = 24;
@@ -12,7 +12,7 @@ const LOOK_EVERY_MS = 20;
  * Real agents on several threads of this process, with SQLite, TLS, WebSocket and API on loopback. They are bootstrapped
  * and not yet connected. All others are added at the first agent, so it has its own thread if there are several.
  */
-export class AgentCrowd {
+export class AgentCluster {
   readonly size: number;
   readonly #authority: Authority;
   readonly #threads: readonly Worker[];
@@ -25,16 +25,16 @@ export class AgentCrowd {
     this.#first = firstOf(started);
   }
 
-  static async start(size: number, threads: number): Promise<AgentCrowd> {
+  static async start(size: number, threads: number): Promise<AgentCluster> {
     const authority = createAuthority();
     const { rootsPath } = authority;
     const license = authority.issue({ max_nodes: size + 10, max_services: 10_000 });
     const workers = bounds(size, threads).map(([firstNumber, end]) => {
       const part: Part = { size: end - firstNumber, firstNumber, rootsPath, license };
-      return new Worker(new URL("crowd-thread.ts", import.meta.url), { workerData: part });
+      return new Worker(new URL("cluster-thread.ts", import.meta.url), { workerData: part });
     });
     const started = await Promise.all(workers.map((worker) => answerOf<Started>(worker)));
-    return new AgentCrowd(size, authority, workers, started);
+    return new AgentCluster(size, authority, workers, started);
   }
 
   /** The first agent's client. */
@@ -127,7 +127,7 @@ export class AgentCrowd {
 function firstOf(started: readonly Started[]) {
   const [first, ...others] = inTurn(started.map(({ addresses }) => addresses));
   const made = started[0]?.made;
-  if (first === undefined || made === undefined) throw new Error("the crowd is empty");
+  if (first === undefined || made === undefined) throw new Error("the cluster is empty");
   const client = createClient({
     endpoints: [`https://${first}`],
     trust: { type: "fingerprints", sha256: [made.tls_fingerprint] },

@@ -23,7 +23,7 @@ export interface Complaint {
  * at most one write in progress. After a write with an unknown outcome it gets no other, so that a late effect is not
  * mistaken for a lost write.
  */
-export class Ledger {
+export class History {
   readonly #entryByName = new Map<string, Entry>();
   acknowledged = 0;
   refused = 0;

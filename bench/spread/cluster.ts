@@ -55,7 +55,7 @@ const DELAYED_ACK_MS = 40;
  * Many nodes of core in one process. They are members of one cluster, and each holds the whole registry. Time is virtual,
  * and each frame takes 10 to 50 ms. `loss` is the share of frames that are lost.
  */
-export class Crowd {
+export class SimulatedCluster {
   readonly schedule = new Schedule(START_AT);
   readonly hosts: Host[] = [];
   readonly random: Random;
@@ -233,7 +233,7 @@ function clusterOf(crypto: Crypto, identities: readonly Identity[], license: Lic
   const customerId = license.customer_id;
   const decider = { crypto, operator: operatorKeyFrom(crypto, "the crowd's operator", { now }), customerId, now };
   const [first, ...others] = identities.map(({ peerId }) => peerId);
-  if (first === undefined) throw new Error("a crowd has peers");
+  if (first === undefined) throw new Error("a cluster has peers");
   const { clusterId, records: founding } = foundCluster(decider, first);
   const own = identities.map((identity, index) => {
     const body = {
