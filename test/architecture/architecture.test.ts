@@ -123,6 +123,14 @@ describe("restricted APIs", () => {
     expect(PACKAGES.flatMap((name) => filesUsing(name, starting))).toEqual(["packages/dataplane/src/linux/runner.ts"]);
   });
 
+  it("private Node APIs are used only in the files that decision 1 lists", () => {
+    const internals = /[.]_(handle|parent|destroy)|emit[(]"listening"/;
+    expect(PACKAGES.flatMap((name) => filesUsing(name, internals))).toEqual([
+      "packages/agent/src/api/http/server.ts",
+      "packages/dataplane/src/pegasus/link/socket.ts",
+    ]);
+  });
+
   it("the agent and the command do not use Math.random", () => {
     expect(["agent", "cli"].flatMap((name) => filesUsing(name, /Math\.random/))).toEqual([]);
   });

@@ -1,6 +1,6 @@
 import type { JsonObject } from "../../../packages/core/src/encoding/json.ts";
 import { kindTable } from "../../../packages/core/src/kinds/kinds.ts";
-import { roomFor } from "../../../packages/core/src/node/replication/quota.ts";
+import { checkQuota } from "../../../packages/core/src/node/replication/quota.ts";
 import type { KindDefinition } from "../../../packages/core/src/registry/kind.ts";
 import type { SignedRecord } from "../../../packages/core/src/registry/record.ts";
 import { Registry } from "../../../packages/core/src/registry/registry.ts";
@@ -114,14 +114,14 @@ function quota(name: string, retention: "window" | "durable", isDead: boolean, h
     recordOf(alice, kind.name, id, isDead ? { deleted: true } : { body: {} as JsonObject }, { version });
   const registry = new Registry(crypto, kindTable([kind]));
   for (const head of held) registry.put(record(head), hashed(record(head)).hash);
-  const room = roomFor(registry, record(incoming), kind);
+  const quota = checkQuota(registry, record(incoming), kind);
   return {
     name,
     durable: retention === "durable",
     tombstones: isDead,
     held,
     incoming,
-    outcome: room.type,
-    evicted: room.type === "evict" ? room.entry.record.id : null,
+    outcome: quota.type,
+    evicted: quota.type === "evict" ? quota.entry.record.id : null,
   };
 }

@@ -121,7 +121,7 @@ describe("each route of the API", () => {
     }
   });
 
-  it("refuses a token whose client was recorded with less than it says", async () => {
+  it("refuses a token that claims more scopes than its client has", async () => {
     const narrow = await client.createCredential({ scopes: ["services.read"] });
     const forgeNarrow = createTokenForge(narrow);
     for (const [name, operation] of scoped.filter(([, { access }]) => access !== "services.read")) {

@@ -38,7 +38,7 @@ describe("credentials in a cluster of three", () => {
     await cluster?.remove();
   });
 
-  it("makes a client whose secret is shown once and opens every peer", async () => {
+  it("makes a client whose secret is shown once and works on every peer", async () => {
     const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
     const made = await a.client.createCredential({ scopes: ["peers.read", scopeName("services.write")] });
     expect(made).toMatchObject({

@@ -45,7 +45,7 @@ describe("a cluster with an entry peer and a fallback", () => {
     await cluster.settle();
   });
 
-  it("ends clients and secrets where it is asked, so that a stolen entry peer cannot pretend to", async () => {
+  it("revokes clients and secrets locally, so that a stolen entry peer cannot fake it", async () => {
     await asked.client.rotateClusterCredentials();
     const made = await asked.client.createCredential();
     await until("the new client is known", async () =>

@@ -49,7 +49,7 @@ describe("a request that its operator signed", () => {
   });
   const named = async (name: string) => (await cluster.at(0).client.allServices()).filter((one) => one.name === name);
 
-  it("is answered by every peer, and no other request is in its place", async () => {
+  it("is answered by every peer, and its signature fits no other request", async () => {
     const { agent, made } = cluster.at(1);
     expect(await sendRaw(agent, signed(LIST))).toMatchObject({ status: 200 });
     const create = serviceFrom(1, "never");
@@ -67,7 +67,7 @@ describe("a request that its operator signed", () => {
     expect(await named("never")).toEqual([]);
   });
 
-  it("is answered by the peer that it names alone, and has to name one that it is about", async () => {
+  it("is answered only by the peer that it names, and must name the peer that it concerns", async () => {
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const forB = signed(LIST, { peer: b.made.peer_id });
     expect(await sendRaw(b.agent, forB)).toMatchObject({ status: 200 });
@@ -78,7 +78,7 @@ describe("a request that its operator signed", () => {
     expect(await a.client.getStatus()).toMatchObject({ standing: "member" });
   });
 
-  it("holds for a minute, by clocks that may differ by half a minute behind and five ahead", async () => {
+  it("is valid for a minute, with clocks up to half a minute behind and five ahead", async () => {
     const { agent } = cluster.at(1);
     const signedAt = (byMs: number) => sendRaw(agent, signed(LIST, {}, { now: Date.now() + byMs }));
     expect(await signedAt(-80_000)).toMatchObject({ status: 200 });
@@ -87,7 +87,7 @@ describe("a request that its operator signed", () => {
     expect(await signedAt(5.5 * MINUTE_MS)).toMatchObject(expired);
   });
 
-  it("is done once, however often and by whatever way it comes", async () => {
+  it("is executed once, however often and by whichever path it arrives", async () => {
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const create = signed(serviceFrom(1, "once"));
     const first = await sendRaw(b.agent, create);
@@ -110,7 +110,7 @@ describe("a request that its operator signed", () => {
     expect(await sendRaw(agent, signed(add, {}, { key: caller }))).toMatchObject({ status: 403, code: "FORBIDDEN" });
   });
 
-  it("is refused where a member signed it, a client that was revoked, or a key that was replaced", async () => {
+  it("is refused if a member, a revoked client or a replaced key signed it", async () => {
     const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
     const { jwk, ...peer } = stolenPeerKey(c.agent.config.stateDir, c.made.peer_id);
     const asPeer = { ...peer, keyId: peer.peerId, clientId: peer.peerId } as never;
@@ -170,7 +170,7 @@ describe("a member that relays a request", () => {
     expect((await b.client.allServices()).filter(({ name }) => name === "relayed")).toHaveLength(1);
   });
 
-  it("cannot send it to another peer, nor have others leave by what was meant for itself", async () => {
+  it("cannot redirect it to another peer, not even a request to leave", async () => {
     const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
     const forB = given("GET", "/v1/peers", undefined, b.made.peer_id);
     expect(await thief.relay(a.made.peer_id, forB)).toMatchObject(unauthorized);
@@ -185,7 +185,7 @@ describe("a member that relays a request", () => {
     for (const { client } of [a, b]) expect(await client.getStatus()).toMatchObject({ standing: "member" });
   });
 
-  it("gets nowhere with a token that opens for an hour", async () => {
+  it("cannot use a one-hour token", async () => {
     const { access_token: token } = await cluster.at(0).client.getToken();
     for (const request of [given("GET", "/v1/peers"), given("POST", "/v1/credentials", {})])
       expect(await thief.relay(cluster.at(1).made.peer_id, { ...request, token })).toMatchObject(unauthorized);
@@ -193,7 +193,7 @@ describe("a member that relays a request", () => {
 });
 
 describe("a client with several endpoints", () => {
-  it("signs what speaks of the answering peer for the one that answers", async () => {
+  it("signs a request about the answering peer for the endpoint that answers", async () => {
     const cluster = await startCluster(2);
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const client = createClient({

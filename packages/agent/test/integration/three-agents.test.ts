@@ -122,7 +122,7 @@ describe("three agents on loopback", () => {
     expect([first, second]).toMatchObject([{ routes: [{ route_id: 1 }] }, { routes: [{ route_id: 2 }] }]);
   });
 
-  it("answers by another peer where X-Arctic-Peer names it", async () => {
+  it("forwards a request to the peer that X-Arctic-Peer names", async () => {
     const status = await clients[0].viaPeer(made[1].peer_id).getStatus();
     expect(status.peer_id).toBe(made[1].peer_id);
   });
@@ -142,7 +142,7 @@ describe("three agents on loopback", () => {
     await expect(clients[1].getService(serviceId)).rejects.toMatchObject({ code: "NOT_FOUND" });
   });
 
-  it("puts a deleted peer out everywhere", async () => {
+  it("removes a deleted peer everywhere", async () => {
     await clients[0].deletePeer(made[2].peer_id);
     await until("B sees C revoked", async () => (await clients[1].getPeer(made[2].peer_id)).state === "revoked");
     await until("C knows it too", async () => (await clients[2].getStatus()).standing === "revoked");

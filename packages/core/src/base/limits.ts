@@ -79,7 +79,7 @@ export const comparedEveryMs = 500;
 // Failure detection.
 /** How often a peer pings the one that it watches. */
 export const pingEveryMs = 3 * SECOND_MS;
-/** An unanswered ping is repeated after this time, four times in all. */
+/** An unanswered ping is repeated after this time. The failure detector gives up after `pingTries` pings. */
 export const pingTimeoutMs = 500;
 export const pingTries = 4;
 /** A slow peer gets four times as long as its last answer took. Longer answers count as this. */

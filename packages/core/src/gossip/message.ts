@@ -55,7 +55,7 @@ const messageShape = union("type", {
   }),
   /** Ends the handshake. Before the welcome the code is always the same, so that strangers learn nothing. */
   refusal: object({ code: short }),
-  /** To a peer that is no member here, or no more: how it stands. It answers with the decisions that say otherwise. */
+  /** Tells a peer that is not a member its standing. That peer answers with the decisions that say otherwise. */
   guest: object({ standing: oneOf("unknown", "left", "revoked") }),
   heartbeat: object({
     boot: short,

@@ -16,7 +16,7 @@ import type { OwnAdmission, Revocation } from "./decision.ts";
 /** How a peer stands in the cluster. */
 export type Standing = "member" | "left" | "revoked";
 
-/** The signed input from which a peer computes its members and operators. Their order does not matter. */
+/** The signed records from which a peer computes its members and operators. Their order does not matter. */
 export interface AuthorityInput extends ClientsInput {
   /** Peers whose own record is a tombstone. */
   readonly left: Iterable<PeerId>;

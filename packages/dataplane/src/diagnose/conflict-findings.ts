@@ -38,7 +38,7 @@ export interface ConflictInput {
   readonly tunnelledWays: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
 }
 
-/** Pure; the same input give the same findings in the same order. */
+/** Pure; the same input gives the same findings in the same order. */
 export function findingsFrom(input: ConflictInput): Finding[] {
   return [
     ...(input.hasEntry ? [...capturedFindings(input), ...bridgeFindings(input)] : []),

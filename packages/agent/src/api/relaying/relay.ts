@@ -64,7 +64,7 @@ const requestSchema = z
 export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest): Promise<Answer> {
   if (request.hops > MAX_HOPS)
     throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} links to reach ${to}`);
-  if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is no member of this cluster`);
+  if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
   const outcome = await peer.call(to, JSON.stringify({ format: 1, ...request }));
   if (outcome.type === "answered") return answerFrom(to, request, outcome.body);
   if (outcome.wasSent) {

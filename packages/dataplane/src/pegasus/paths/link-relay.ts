@@ -49,7 +49,7 @@ export class LinkRelay {
     const refusal = !mayUse(owner)
       ? "this host does not relay for other peers"
       : target !== undefined && !mayUse(target)
-        ? "a peer asked this relay for a host that is no member"
+        ? "a peer asked this relay for a host that is not a member"
         : undefined;
     if (refusal !== undefined || this.#countOf(owner) >= LISTENING_MOST) {
       if (refusal !== undefined) refuse(refusal);

@@ -44,6 +44,7 @@ const DRAIN_LOOK_MS = 20;
 const RETIRED_IDLE_MS = 5000;
 const RETIRED_LOOK_MS = 250;
 
+/** Connects the parts of one worker: the entry, the exit and the links between hosts. */
 export class DataPath {
   readonly #options: DataPathOptions;
   readonly #metrics = new FlowMetrics(() => Date.now());

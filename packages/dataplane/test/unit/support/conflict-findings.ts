@@ -1,6 +1,6 @@
 import { type ConflictInput, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
 
-/** The conflicts on a host with an entry and an exit. `input` override its defaults, which cause none. */
+/** The conflicts on a host with an entry and an exit. `input` overrides its defaults, which cause none. */
 export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
   return findingsFrom({
     links: ["lan0", "wan0"],
