@@ -1,15 +1,14 @@
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
-import type { Child, World } from "../packages/dataplane/test/system/support/world.ts";
+import type { World } from "../packages/dataplane/test/system/support/world.ts";
+import { type LongPath, openLongPath } from "./dataplane/long-path.ts";
 import { BUILT, NODE, program, SERVICE } from "./dataplane/worlds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
- * TCP over long and lossy paths: through Arctic, beside plain routing over the same path. A process emulates the path, so
- * that every kernel gives the same one.
+ * TCP over long and lossy paths: through Arctic, beside plain routing over the same path. All 20 paths take about 20 minutes.
  */
 
 const { values } = parseArgs({
@@ -21,8 +20,8 @@ const { values } = parseArgs({
     /** Of the path, in Mbit/s. A busy machine carries less than it should. */
     rate: { type: "string", default: "300" },
     seconds: { type: "string", default: "6" },
-    /** One kind of traffic alone: `one`, `ten`, `fetch` or `beside`. */
-    part: { type: "string", multiple: true },
+    /** One kind of traffic alone: `one`, `ten`, `fetch`, `beside` or `shared`. */
+    part: { type: "string", multiple: true, default: ["one", "ten", "fetch", "beside"] },
     json: { type: "boolean" },
   },
 });
@@ -38,7 +37,6 @@ const SERVERS = { arctic: "10.71.3.2", plain: "10.72.3.2" } as const;
 type Way = keyof typeof SERVERS;
 
 const run = promisify(execFile);
-const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance.ts", import.meta.url));
 
 async function main(): Promise<void> {
   const pair = await startPair([], BUILT);
@@ -52,7 +50,11 @@ async function main(): Promise<void> {
   try {
     const path = await lengthen(pair.world, middle);
     const rows: Row[] = [];
-    for (const cell of cells()) rows.push(...(await measure(pair, path, cell)));
+    process.stderr.write(`The path is made by ${path.madeBy}.\n`);
+    for (const [index, cell] of cells().entries()) {
+      rows.push(...(await measure(pair, path, cell)));
+      if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${index + 1} of ${cells().length} paths measured\n`);
+    }
     report(rows);
   } finally {
     await remove();
@@ -73,7 +75,7 @@ function cells(): Cell[] {
 }
 
 /** Puts the emulated path between a and b, and routes past their services beside it. */
-async function lengthen(world: World, middle: string): Promise<Child> {
+async function lengthen(world: World, middle: string): Promise<LongPath> {
   await run("ip", ["netns", "add", middle]);
   await world.inside("a", "ip", "link", "del", "wan0");
   for (const [host, end, number] of [
@@ -108,30 +110,13 @@ async function lengthen(world: World, middle: string): Promise<Child> {
     await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
   }
   await world.start("server", ...NODE, program("transfer"), "serve", String(PORT)).waitFor(/listening/);
-  const path = world.start(
-    "a",
-    "ip",
-    "netns",
-    "exec",
-    middle,
-    // Late packets would be a worse path than was asked for.
-    ...["chrt", "--rr", "10"],
-    process.execPath,
-    DISTANCE,
-    "left",
-    "right",
-    "0",
-    "0",
-    "1000",
-  );
-  await path.waitFor(/ready/);
-  return path;
+  return openLongPath(world, middle);
 }
 
-async function measure(pair: Pair, path: Child, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
+async function measure(pair: Pair, path: LongPath, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
   // Links that stood before would know another path.
   await pair.apply([], []);
-  path.process.stdin?.write(`${roundTripMs / 2} ${lossPercent} ${values.rate}\n`);
+  await path.set({ roundTripMs, lossPercent, rateMbit: Number(values.rate) });
   const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];
   await pair.apply([service(SERVICE, "entry", PEER_B, { routes })], [service(SERVICE, "exit", PEER_A, { routes })]);
   const load = async (way: Way, ...argv: string[]): Promise<number> => {
@@ -167,9 +152,15 @@ async function measure(pair: Pair, path: Child, { roundTripMs, lossPercent }: Ce
       ]);
       return row(`${where}: 10 kB beside a bulk flow`, "ms", beside, "alone", alone, { atMost: 2 });
     },
+    // Arctic slows down if the path's queue is long. A sender that fills the queue must not starve it.
+    shared: async () => {
+      const bulk = (way: Way) => load(way, "bulk", "1", values.seconds);
+      const [arctic, plain] = await Promise.all([bulk("arctic"), bulk("plain")]);
+      return row(`${where}: one stream each, at the same time`, "Mbit/s", arctic, "plain", plain, { atLeast: 0.5 });
+    },
   };
   const rows: Row[] = [];
-  for (const [name, part] of Object.entries(parts)) if (values.part?.includes(name) !== false) rows.push(await part());
+  for (const [name, part] of Object.entries(parts)) if (values.part.includes(name)) rows.push(await part());
   return rows;
 }
 

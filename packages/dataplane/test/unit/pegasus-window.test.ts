@@ -18,6 +18,11 @@ describe("a sender", () => {
   });
 });
 
+function passOn(window: ReceiveWindow, bytes: number, nowMs: number, roundTripMs: number): number {
+  window.consume(bytes);
+  return window.credit(0, nowMs, roundTripMs);
+}
+
 describe("a receiver", () => {
   test("refuses data that exceeds the credit", () => {
     const window = new ReceiveWindow();
@@ -29,8 +34,8 @@ describe("a receiver", () => {
     const window = new ReceiveWindow();
     window.receive(INITIAL_WINDOW_BYTES);
     const quarter = INITIAL_WINDOW_BYTES / 4;
-    expect(window.consume(quarter - 1, 0, 0)).toBe(0);
-    expect(window.consume(1, 0, 0)).toBe(quarter);
+    expect(passOn(window, quarter - 1, 0, 0)).toBe(0);
+    expect(passOn(window, 1, 0, 0)).toBe(quarter);
   });
 
   test.each([
@@ -45,18 +50,35 @@ describe("a receiver", () => {
       const bytes = Math.min(sender.available, rate * 1000 * stepMs);
       sender.spend(bytes);
       receiver.receive(bytes);
-      const credit = receiver.consume(bytes, now, roundTripMs);
+      const credit = passOn(receiver, bytes, now, roundTripMs);
       if (credit > 0) sender.grant(credit);
     }
     expect(receiver.size).toBeGreaterThanOrEqual(4 * onTheWay);
     expect(receiver.size).toBeLessThanOrEqual(16 * onTheWay);
   });
 
+  test("grows its window while data waits for a lost packet, but not while it waits for the reader", () => {
+    const window = new ReceiveWindow();
+    window.receive(INITIAL_WINDOW_BYTES);
+    expect(window.credit(0, 0, 100)).toBe(0);
+    expect(window.credit(INITIAL_WINDOW_BYTES, 0, 100)).toBe(INITIAL_WINDOW_BYTES);
+  });
+
+  test("allows a megabyte after the first round trip", () => {
+    const window = new ReceiveWindow();
+    let allowed = INITIAL_WINDOW_BYTES;
+    for (let piece = 0; piece < 16; piece += 1) {
+      window.receive(INITIAL_WINDOW_BYTES / 16);
+      allowed += passOn(window, INITIAL_WINDOW_BYTES / 16, 5000 + piece, 100);
+    }
+    expect(allowed).toBeGreaterThan(1_000_000);
+  });
+
   test("does not grow its window if the worker is short of memory", () => {
     const poor = new ReceiveWindow();
     for (let now = 0; now < 10; now += 1) {
       poor.receive(INITIAL_WINDOW_BYTES);
-      expect(poor.consume(INITIAL_WINDOW_BYTES, now, 0)).toBe(INITIAL_WINDOW_BYTES);
+      expect(passOn(poor, INITIAL_WINDOW_BYTES, now, 0)).toBe(INITIAL_WINDOW_BYTES);
     }
   });
 
@@ -72,7 +94,7 @@ describe("a receiver", () => {
       const bytes = random(sender.available + 1);
       sender.spend(bytes);
       receiver.receive(bytes);
-      const credit = receiver.consume(random(receiver.held + 1), turn, random(2) * 100);
+      const credit = passOn(receiver, random(receiver.held + 1), turn, random(2) * 100);
       if (credit > 0) sender.grant(credit);
       expect(sender.available + receiver.held).toBeLessThanOrEqual(MAX_WINDOW_BYTES);
     }

@@ -93,6 +93,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #endsAt: number | undefined;
   /** Data that arrived too early, by offset. A flow can change channels, and one channel may be ahead of another. */
   #early: Map<number, PooledBuffer> | undefined;
+  #earlyBytes = 0;
 
   /** @param isKnownThere whether the other side already knows the flow, because it opened it. */
   constructor(id: number, request: R, mux: FlowMux, isKnownThere: boolean) {
@@ -185,7 +186,12 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   consume(bytes: number): void {
     if (this.#isReset) return;
     this.#mux.held(-bytes);
-    const credit = this.#receiveWindow.consume(bytes, this.#mux.nowMs(), this.#mux.roundTripMs);
+    this.#receiveWindow.consume(bytes);
+    this.#sendCredit();
+  }
+
+  #sendCredit(): void {
+    const credit = this.#receiveWindow.credit(this.#earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs);
     if (credit > 0 && this.#receiving === "open") this.#mux.credit(this, credit);
   }
 
@@ -244,6 +250,8 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     else {
       this.#early ??= new Map();
       this.#early.set(offset, piece);
+      this.#earlyBytes += bytes.length;
+      this.#sendCredit();
     }
   }
 
@@ -269,7 +277,8 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   #takeEarly(): PooledBuffer | undefined {
     const piece = this.#early?.get(this.#receivedBytes);
-    if (piece !== undefined) this.#early?.delete(this.#receivedBytes);
+    this.#early?.delete(this.#receivedBytes);
+    this.#earlyBytes -= piece?.bytes.length ?? 0;
     return piece;
   }
 

@@ -41,7 +41,9 @@ export class ReceiveWindow {
   /** Credit for bytes that have not arrived yet. */
   #granted = INITIAL_WINDOW_BYTES;
   #held = 0;
-  #grantedAt = Number.NEGATIVE_INFINITY;
+  /** When the last quarter of the window was complete, and the bytes that have arrived since. */
+  #quarterAt: number | undefined;
+  #arrived = 0;
 
   /** Bytes received and not yet passed on. */
   get held(): number {
@@ -57,22 +59,31 @@ export class ReceiveWindow {
     if (bytes > this.#granted) throw new ProtocolError("DATA goes beyond its credit");
     this.#granted -= bytes;
     this.#held += bytes;
+    this.#arrived += bytes;
+  }
+
+  /** Records that bytes were passed on. */
+  consume(bytes: number): void {
+    this.#held -= bytes;
   }
 
   /**
-   * Records that bytes were passed on. Returns the credit to send now, which is 0 until it reaches a quarter of the
-   * window. The window doubles if that takes less than {@link GROWTH_ROUND_TRIPS}.
+   * Returns the credit to send now, which is 0 until it reaches a quarter of the window. The window first doubles if a
+   * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up.
+   * @param earlyBytes the held bytes that wait for a lost packet, not for the reader.
    * @param roundTripMs 0 if the window must not grow.
    */
-  consume(bytes: number, nowMs: number, roundTripMs: number): number {
-    this.#held -= bytes;
+  credit(earlyBytes: number, nowMs: number, roundTripMs: number): number {
+    const quarter = this.#size / 4;
+    if (this.#arrived >= quarter && this.#held - earlyBytes < quarter) {
+      const isFast = nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs;
+      if (isFast && this.#size < MAX_WINDOW_BYTES) this.#size *= 2;
+      this.#arrived = 0;
+      this.#quarterAt = nowMs;
+    }
     const owed = this.#size - this.#granted - this.#held;
-    if (owed < this.#size / 4) return 0;
-    const isSmall = nowMs - this.#grantedAt < GROWTH_ROUND_TRIPS * roundTripMs && this.#size < MAX_WINDOW_BYTES;
-    const growth = isSmall ? this.#size : 0;
-    this.#grantedAt = nowMs;
-    this.#size += growth;
-    this.#granted += owed + growth;
-    return owed + growth;
+    if (owed < quarter) return 0;
+    this.#granted += owed;
+    return owed;
   }
 }

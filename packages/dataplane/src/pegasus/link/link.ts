@@ -1,7 +1,8 @@
 import type { TLSSocket } from "node:tls";
 import { ProtocolError } from "../flows/frame.ts";
+import { QueueDrain } from "../flows/queue-drain.ts";
 import { fingerprintOf } from "./certificate.ts";
-import { fdOf, limitUnsent, measurePath, type PathMeasure, readInto, tuneLinkSocket } from "./socket.ts";
+import { fdOf, limitRate, limitUnsent, measurePath, type PathMeasure, readInto, tuneLinkSocket } from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -26,11 +27,12 @@ const KEEP_ALIVE_MS = 5_000;
 const USER_TIMEOUT_MS = 8_000;
 /** The kernel accepts no more if it holds this many unsent bytes. A small request waits behind them. */
 const UNSENT_BYTES = 256 * 1024;
-/** The same for links without small requests: what the link sends in this time, within bounds. */
-const UNSENT_BULK_MS = 50;
+/** The same for links without small requests: what the link sends in a round trip, within bounds. */
+const UNSENT_BULK_LEAST_MS = 15;
+const UNSENT_BULK_MOST_MS = 50;
 const UNSENT_BULK_LEAST_BYTES = 32 * 1024;
 const UNSENT_BULK_MOST_BYTES = 2 * 1024 * 1024;
-const ADAPT_EVERY_MS = 50;
+const ADAPT_EVERY_MS = 10;
 /** The most bytes of one write. */
 const WRITE_BYTES = 256 * 1024;
 
@@ -76,6 +78,8 @@ export class Link {
   #carriesBulk = false;
   #unsentBytes = UNSENT_BYTES;
   #writeBytes = WRITE_BYTES;
+  readonly #drain = new QueueDrain();
+  #mostBytesPerMs: number | undefined;
   #adaptedAt = 0;
   #isClosed = false;
 
@@ -109,15 +113,14 @@ export class Link {
   /** Adapts the link to bulk data. Small requests must use another link. */
   carryBulk(): void {
     this.#carriesBulk = true;
-    this.#adaptUnsent();
+    this.#adapt();
   }
 
   /** Calls `written` when the kernel has accepted the bytes, which must not change before. */
   write(bytes: Buffer, written: () => void = () => {}): void {
+    if (this.#carriesBulk && performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adapt();
     this.#socket.write(bytes, (error) => {
-      if (error) return;
-      if (this.#carriesBulk && performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adaptUnsent();
-      written();
+      if (!error) written();
     });
   }
 
@@ -155,12 +158,20 @@ export class Link {
     });
   }
 
-  /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
-  #adaptUnsent(): void {
+  #adapt(): void {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
-    const wanted = Math.max(UNSENT_BULK_LEAST_BYTES, Math.round(path.bytesPerMs * UNSENT_BULK_MS));
+    const most = this.#drain.limit(path, this.#adaptedAt);
+    if (most !== this.#mostBytesPerMs) limitRate(this.#socket, most);
+    this.#mostBytesPerMs = most;
+    this.#adaptUnsent(path);
+  }
+
+  /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
+  #adaptUnsent(path: PathMeasure): void {
+    const ms = Math.min(UNSENT_BULK_MOST_MS, Math.max(UNSENT_BULK_LEAST_MS, path.roundTripMs));
+    const wanted = Math.max(UNSENT_BULK_LEAST_BYTES, Math.round(path.bytesPerMs * ms));
     const bytes = Math.min(UNSENT_BULK_MOST_BYTES, wanted);
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
     this.#unsentBytes = bytes;

@@ -12,6 +12,7 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import type { DrainSample } from "../flows/queue-drain.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,
@@ -95,6 +96,14 @@ export function limitUnsent(socket: net.Socket, bytes: number): void {
   if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
 }
 
+/** Limits the rate at which the kernel sends, in bytes per millisecond. `undefined` ends the limit. */
+export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
+  const fd = fdOf(socket);
+  const bytesPerSecond = Math.ceil((bytesPerMs ?? Number.POSITIVE_INFINITY) * 1000);
+  if (fd === undefined) return;
+  setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, bytesPerSecond < 2 ** 31 ? bytesPerSecond : UNLIMITED);
+}
+
 /** Resets a connection, also one whose end waits to be sent. Node's `resetAndDestroy` would then leave the descriptor open. */
 export function resetSocket(socket: net.Socket): void {
   const fd = fdOf(socket);
@@ -104,11 +113,7 @@ export function resetSocket(socket: net.Socket): void {
 }
 
 /** What the kernel has measured on a connection. */
-export interface PathMeasure {
-  /** Smoothed round-trip time. */
-  readonly roundTripMs: number;
-  /** The rate at which the kernel sends now. */
-  readonly bytesPerMs: number;
+export interface PathMeasure extends DrainSample {
   /** The segments that were sent, and how many of them were sent again. */
   readonly segments: { readonly sent: number; readonly resent: number };
 }
@@ -122,21 +127,19 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   return {
     roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
+    deliveredBytesPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
+    isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
 }
 
 /** Whether the other side of a connection still has to acknowledge bytes that were written. */
 export function hasUnacknowledged(socket: net.Socket): boolean {
-  const fd = fdOf(socket);
-  if (fd === undefined) return false;
-  infoLength.writeUInt32LE(info.length);
-  if (libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, infoLength) !== 0) return false;
-  return info.readUInt32LE(UNACKED_AT) > 0 || info.readUInt32LE(NOTSENT_AT) > 0;
+  return measurePath(socket)?.isIdle === false;
 }
 
-/** The beginning of struct tcp_info, with tcpi_rtt in microseconds and tcpi_pacing_rate in bytes per second. */
-const info = Buffer.alloc(148);
+/** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
+const info = Buffer.alloc(168);
 const infoLength = Buffer.alloc(4);
 const UNACKED_AT = 24;
 const RTT_AT = 68;
@@ -144,6 +147,7 @@ const RESENT_AT = 100;
 const PACING_AT = 104;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
+const DELIVERY_AT = 160;
 
 /** Reads into one shared buffer. `callback` returns false to pause; `socket.resume()` continues. */
 export interface OnRead {
@@ -243,6 +247,8 @@ const SO_LINGER = 13;
 const LINGER_ZERO = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]);
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
+const SO_MAX_PACING_RATE = 47;
+const UNLIMITED = -1;
 const IPPROTO_IP = 0;
 const IP_TRANSPARENT = 19;
 const IP_BIND_ADDRESS_NO_PORT = 24;
