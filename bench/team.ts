@@ -74,8 +74,11 @@ async function reunion(away: "dialling" | "listening") {
   return ms;
 }
 
-/** A page joins a team and gets all items. For how long does it not answer its user at most? */
-async function longestPause(): Promise<number> {
+/**
+ * A page joins a team and gets all items. Returns the longest time in which it cannot answer its user, and apart from that
+ * the time in which noble computes the curve's tables.
+ */
+async function pagePauses(): Promise<{ tablesMs: number; longestMs: number }> {
   const server = createServer((_, response) => response.end("<!doctype html>")).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -93,7 +96,9 @@ async function longestPause(): Promise<number> {
     const tab = await browser.newPage();
     await tab.goto(`http://${address}/`);
     await tab.evaluate(script.outputFiles[0]?.text ?? "");
-    return await tab.evaluate(`longestPause(${JSON.stringify(anna.invite())}, ${CHANGES})`);
+    // A browser that has just started keeps both cores busy.
+    await tab.waitForTimeout(1_500);
+    return await tab.evaluate(`pagePauses(${JSON.stringify(anna.invite())}, ${CHANGES})`);
   } finally {
     await browser.close();
     await anna.close();
@@ -103,9 +108,14 @@ async function longestPause(): Promise<number> {
 
 /** A message that a page sends to itself arrives when the page has time for its user. */
 const joining = `
+  import { nobleCrypto } from "@arctic/core";
   import { openTeam } from "@arctic/team";
   import * as z from "zod";
-  globalThis.longestPause = async (invite, count) => {
+  globalThis.pagePauses = async (invite, count) => {
+    const collections = { items: z.object({ count: z.number() }) };
+    const startedAt = performance.now();
+    nobleCrypto.publicKeyOf(new Uint8Array(32));
+    const tablesMs = performance.now() - startedAt;
     const { port1, port2 } = new MessageChannel();
     let longest = 0;
     let before = performance.now();
@@ -116,21 +126,27 @@ const joining = `
       port2.postMessage("");
     };
     port2.postMessage("");
-    const team = await openTeam({ store: "page", invite, collections: { items: z.object({ count: z.number() }) } });
+    const team = await openTeam({ store: "page", invite, collections });
     await team.items.until((items) => items.length === count);
-    return longest;
+    return { tablesMs, longestMs: longest };
   };
 `;
 
 try {
   const meetings = [];
   for (let round = 0; round < ROUNDS; round += 1) meetings.push(await meeting(round));
+  const pages = [];
+  for (let round = 0; round < 5; round += 1) pages.push(await pagePauses());
+  const pauses = pages.map(({ longestMs }) => longestMs);
   report([
     limited("a newcomer joins, median", "ms", median(meetings.map(({ joined }) => joined)), 300),
     limited("a first item arrives, median", "ms", median(meetings.map(({ received }) => received)), 100),
     limited(`back after a day, ${CHANGES} changes each`, "ms", await reunion("dialling"), 3_000),
     limited("the same, the one that listens was away", "ms", await reunion("listening"), 3_000),
-    limited(`the longest pause of a page that gets ${CHANGES} items`, "ms", await longestPause(), 16),
+    limited(`longest pause of a page that joins and gets ${CHANGES} items, median`, "ms", median(pauses), 16),
+    limited("the same, worst of five pages", "ms", Math.max(...pauses), 16),
+    // Browsers call a task long from 50 ms on.
+    limited("before that, once: the curve's tables", "ms", median(pages.map(({ tablesMs }) => tablesMs)), 50),
   ]);
 } finally {
   rmSync(folder, { recursive: true, force: true });

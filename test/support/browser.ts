@@ -14,5 +14,9 @@ export function describeInBrowser(name: string, body: () => void): void {
 /** Starts a headless browser. The caller closes it. */
 export function launchBrowser(): Promise<Browser> {
   // As root, as in a container, Chromium starts only without its sandbox; it loads nothing but the test's own pages.
-  return chromium.launch({ executablePath: CHROMIUM, headless: true, args: ["--no-sandbox", "--disable-gpu"] });
+  return chromium.launch({
+    executablePath: CHROMIUM,
+    headless: true,
+    args: ["--no-sandbox", "--allow-loopback-in-peer-connection", "--disable-gpu"],
+  });
 }

@@ -27,7 +27,7 @@ const platform: Platform<number | ListenOptions> = {
     });
   },
   // The Web Cryptography API prescribes the cofactorless equation, too. Pages without TLS do not have it, except on localhost.
-  async verifyBeside(publicKey, message, signature) {
+  async verifyAsync(publicKey, message, signature) {
     const key = await crypto.subtle.importKey("raw", publicKey as BufferSource, "Ed25519", false, ["verify"]);
     return crypto.subtle.verify("Ed25519", key, signature as BufferSource, message as BufferSource);
   },

@@ -60,8 +60,8 @@ export const probeFirstMs = MINUTE_MS;
 export const waitingCalls = 64;
 
 // Dissemination.
-/** Records travel in frames of about this size. */
-export const pageChars = 32 * 1024;
+/** Records travel in frames of about this size. A web page cannot answer its user while it applies one. */
+export const pageChars = 16 * 1024;
 /** Flow control: this many characters of records may be on a link unconfirmed. This few records never wait. */
 export const windowChars = 128 * 1024;
 export const unpacedRecords = 8;

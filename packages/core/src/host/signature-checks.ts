@@ -18,16 +18,17 @@ export interface SignatureChecksOptions {
   /** Resolves after the host has done what waited, such as drawing the page. */
   readonly pause: () => Promise<void>;
   /**
-   * The runtime's own `verify`, which computes beside the page, such as Web Cryptography's. It must use the same equation as `crypto`.
+   * The runtime's own `verify`, which computes on another thread, such as Web Cryptography's. It must use the same equation as `crypto`.
    * If it rejects, `crypto` verifies.
    */
-  readonly verifyBeside?: ((...signed: Signed) => Promise<boolean>) | undefined;
+  readonly verifyAsync?: ((...signed: Signed) => Promise<boolean>) | undefined;
 }
 
 type Signed = Parameters<Crypto["verify"]>;
 
 /** Checks follow each other without a pause for this long. One check takes a few milliseconds, and a page draws every 16. */
-const SLICE_MS = 4;
+const SLICE_MS = 2;
+const MOST_RUNNING = 8;
 const MOST_KNOWN = 16_384;
 
 /**
@@ -52,11 +53,13 @@ export class SignatureChecks {
 
   /** Checks the records of a link's message. `isHeld`: the node has this very record, so it will not check it. */
   async prepareMessage(text: string, isHeld: (record: SignedRecord) => boolean): Promise<void> {
+    // The node checks the signatures of a handshake itself, so each message needs a slice of its own.
+    await this.#rest();
     const message = decodeMessage(text);
     if (!message.ok || !("records" in message.value)) return;
     const shaped = message.value.records.map(checkRecordShape);
     const records = shaped.flatMap((record) => (record.ok && !isHeld(record.value) ? [record.value] : []));
-    await this.#beside(records, checkRecordProof);
+    await this.#verifyAsync(records, checkRecordProof);
     let faults = 0;
     for (const record of records) {
       // The node ends a link with more faults.
@@ -73,7 +76,7 @@ export class SignatureChecks {
     const { credentialsByOwner, rotationsByClient, admissions } = sortedDecisions(records);
     const agreed = admissions.filter(isOwnAdmission);
     const decisions = [...credentialsByOwner.values(), ...rotationsByClient.values(), agreed].flat();
-    await this.#beside(decisions, isConsented);
+    await this.#verifyAsync(decisions, isConsented);
     for (const decision of decisions) {
       isConsented(this.crypto, decision);
       await this.#rest();
@@ -81,20 +84,22 @@ export class SignatureChecks {
   }
 
   /** Lets the runtime compute the signatures that checks will ask for, as far as it can. */
-  async #beside<T>(items: readonly T[], check: (crypto: Crypto, item: T) => unknown): Promise<void> {
-    const { verifyBeside } = this.#options;
-    if (verifyBeside === undefined) return;
-    const asked: Signed[] = [];
-    const asking = { ...this.crypto, verify: (...signed: Signed) => asked.push(signed) > 0 };
-    for (const item of items) {
-      check(asking, item);
-      await this.#rest();
-    }
+  async #verifyAsync<T>(items: readonly T[], check: (crypto: Crypto, item: T) => unknown): Promise<void> {
+    const { verifyAsync } = this.#options;
+    if (verifyAsync === undefined) return;
     const remember = async (signed: Signed) => {
-      const result = await verifyBeside(...signed);
+      const result = await verifyAsync(...signed);
       this.#once(inputOf(signed), () => result);
     };
-    await Promise.all(asked.map((signed) => remember(signed).catch(() => undefined)));
+    const running: Promise<void>[] = [];
+    const verify = (...signed: Signed) => running.push(remember(signed).catch(() => undefined)) > 0;
+    for (const item of items) {
+      check({ ...this.crypto, verify }, item);
+      // A browser handles all results that wait before it turns to the page again.
+      if (running.length >= MOST_RUNNING) await Promise.all(running.splice(0));
+      await this.#rest();
+    }
+    await Promise.all(running);
   }
 
   /** Pauses if the present slice is over. */

@@ -66,11 +66,11 @@ describe("signature checks ahead of the node", () => {
   it("leave signatures to the runtime, unless it cannot verify them", async () => {
     const notes = Array.from({ length: 10 }, (_, index) => note("ann", `note-${index}`));
     const { verify } = crypto;
-    const beside = slowChecks({ verifyBeside: async (...signed) => verify(...signed) });
+    const beside = slowChecks({ verifyAsync: async (...signed) => verify(...signed) });
     await beside.checks.prepareMessage(messageWith(notes), () => false);
     // The key of the owner.
     expect(sum(beside.slices)).toBe(1);
-    const unable = slowChecks({ verifyBeside: () => Promise.reject(new Error("not supported")) });
+    const unable = slowChecks({ verifyAsync: () => Promise.reject(new Error("not supported")) });
     await unable.checks.prepareMessage(messageWith(notes), () => false);
     expect(sum(unable.slices)).toBe(11);
   });

@@ -10,7 +10,7 @@ import { callAll } from "../base/call-all.ts";
 import { TeamError } from "../base/team-error.ts";
 import { recordIdOf } from "./item-id.ts";
 import { type Item, Items } from "./items.ts";
-import { type CollectionOptions, jsonOf, judge } from "./schema.ts";
+import { type CollectionOptions, jsonOf, validate } from "./schema.ts";
 
 /**
  * Items of one type that all members see. The methods need no `this`, so they can be passed on:
@@ -96,8 +96,8 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     memberOf: (device) => host.memberOf(device),
     mayWrite,
     read(value) {
-      const judged = judge(schema, value);
-      return "value" in judged ? judged : undefined;
+      const result = validate(schema, value);
+      return "value" in result ? result : undefined;
     },
   });
   const tell = () => callAll(listeners);
@@ -128,11 +128,11 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const collection: Collection<unknown, unknown> = {
     async put(id, input) {
       const value = jsonOf(input);
-      const judged = judge(schema, value);
-      if ("complaint" in judged || value === undefined)
+      const result = validate(schema, value);
+      if ("complaint" in result || value === undefined)
         throw new TeamError(
           "value_refused",
-          `${name} ${id}: ${"complaint" in judged ? judged.complaint : "the value is undefined"}`,
+          `${name} ${id}: ${"complaint" in result ? result.complaint : "the value is undefined"}`,
         );
       await write(id, contentOf(value));
     },

@@ -106,7 +106,7 @@ export class Items<Value> {
   }
 }
 
-/** `undefined`, which no schema of JSON accepts, if another program wrote a text that is no JSON. */
+/** `undefined`, which no schema of JSON accepts, if another program wrote a text that is not JSON. */
 function parsed(text: unknown): unknown {
   try {
     return JSON.parse(String(text));

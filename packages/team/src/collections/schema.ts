@@ -33,7 +33,7 @@ export function optionsOf(collection: StandardSchemaV1 | CollectionOptions): Col
 }
 
 /** The value as the schema returns it, or the reason why the schema refuses it. Never throws, because others choose the value. */
-export function judge(
+export function validate(
   schema: StandardSchemaV1,
   value: unknown,
 ): { readonly value: unknown } | { readonly complaint: string } {

@@ -28,7 +28,7 @@ export function textOfInvite(invite: Invite): string {
   return base64urlFromBytes(new TextEncoder().encode(JSON.stringify(invite)));
 }
 
-/** Throws TeamError if the text is no invite, for example because it was cut off. */
+/** Throws TeamError if the text is not an invite, for example because it was cut off. */
 export function inviteFrom(text: string): Invite {
   const bytes = bytesFromBase64url(text.trim());
   try {

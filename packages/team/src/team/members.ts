@@ -128,5 +128,5 @@ function endOf(by: Decider, keys: readonly ClientKey[]): readonly SignedRecord[]
 }
 
 function unknown(id: string): TeamError {
-  return new TeamError("option_invalid", `${id} is no member of this team, and no device of one: see members()`);
+  return new TeamError("option_invalid", `${id} is not a member or a device of this team: see members()`);
 }

@@ -14,8 +14,8 @@ import { RunningTeam } from "./running-team.ts";
 
 /** How long a newcomer waits until a member lets it in. */
 const ADMISSION_MS = 10_000;
-/** How long a device with a new invite waits for the news that it was removed. */
-const NEWS_MS = 2_000;
+/** How long a device with a new invite waits to learn that it was removed. */
+const REMOVAL_NOTICE_MS = 2_000;
 
 /** Opens a team on a platform: founds it, joins it, or continues. */
 export async function openTeamOn<C extends Collections, Listen>(
@@ -28,6 +28,9 @@ export async function openTeamOn<C extends Collections, Listen>(
   const store = await EntryStore.open(backend ?? memoryBackend());
   const checks = checksOn(platform);
   const crypto = checks?.crypto ?? platform.crypto;
+  // The first use of the curve computes its tables. No signature check should wait for that.
+  crypto.publicKeyOf(new Uint8Array(32));
+  await platform.pause?.();
   const { connect, onReturn } = platform;
   let transport: ChannelTransport | undefined;
   let listener: Listener | undefined;
@@ -43,6 +46,7 @@ export async function openTeamOn<C extends Collections, Listen>(
     transport = new ChannelTransport({ crypto, clock, connect });
     const addresses = listener?.addresses ?? [];
     team = new RunningTeam({ crypto, checks, store, profile, kinds, transport, addresses, options, onReturn, close });
+    await platform.pause?.();
     team.start();
     return team;
   };
@@ -64,7 +68,7 @@ export async function openTeamOn<C extends Collections, Listen>(
     let opened = stored === undefined ? await begin() : await start(stored);
     if (invite !== undefined && stored?.invite !== invite.secret) {
       // A removed device needs the new invite. Any other one is in the team already.
-      const isNew = stored === undefined || (await opened.contact(NEWS_MS)) === "removed";
+      const isNew = stored === undefined || (await opened.contact(REMOVAL_NOTICE_MS)) === "removed";
       if (stored !== undefined && isNew) {
         await opened.stop();
         opened = await begin();
@@ -74,7 +78,7 @@ export async function openTeamOn<C extends Collections, Listen>(
     return Object.assign(opened.methods, opened.collections) as Team<C>;
   } catch (error) {
     await team?.stop();
-    // Another invite, or the same one later, starts anew. Records of this attempt would make the next one void.
+    // Another invite, or the same one later, starts over. Records of this attempt would make the next one void.
     undo();
     await close();
     throw error;
@@ -93,8 +97,8 @@ async function admitted(team: RunningTeam): Promise<void> {
   );
 }
 
-function checksOn<L>({ crypto, pause, verifyBeside }: Platform<L>): SignatureChecks | undefined {
-  return pause && new SignatureChecks({ crypto, pause, verifyBeside, elapsedMs: clock.elapsedMs });
+function checksOn<L>({ crypto, pause, verifyAsync }: Platform<L>): SignatureChecks | undefined {
+  return pause && new SignatureChecks({ crypto, pause, verifyAsync, elapsedMs: clock.elapsedMs });
 }
 
 function kindsOf(collections: Collections): readonly KindDefinition[] {

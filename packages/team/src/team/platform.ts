@@ -13,8 +13,8 @@ export interface Platform<Listen = never> {
   listen?(options: Listen, onPipe: (pipe: Pipe, remoteHost: string) => void): Promise<Listener>;
   /** Resolves after the page has done what waited. Absent if signature checks are too fast to be noticed. */
   pause?(): Promise<void>;
-  /** Verifies a signature beside the page. Rejects if the runtime cannot. */
-  verifyBeside?(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean>;
+  /** Verifies a signature on another thread. Rejects if the runtime cannot. */
+  verifyAsync?(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean>;
   /** Calls back when the network or the user may have come back. */
   onReturn?(callback: () => void): () => void;
 }

@@ -44,7 +44,7 @@ export interface TeamParts {
 
 /** If a member has not let this device in after this time, it does not know the invite. */
 const REFUSAL_MS = 2_000;
-/** How long to wait until a removed device has got the news. */
+/** How long to wait until a removed device has been told. */
 const FAREWELL_MS = 2_000;
 
 /** A team on this device: what its methods and collections do. */

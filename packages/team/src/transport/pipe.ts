@@ -46,7 +46,14 @@ function socketPipe(socket: SocketLike): Pipe {
       });
       socket.addEventListener("close", onClose);
     },
-    send: (message) => socket.send(message as Uint8Array<ArrayBuffer>),
+    send(message) {
+      try {
+        socket.send(message as Uint8Array<ArrayBuffer>);
+      } catch {
+        // A data channel throws if it is closing or its buffer is full.
+        socket.close();
+      }
+    },
     close: () => socket.close(),
     get bufferedBytes() {
       return socket.bufferedAmount;

@@ -115,6 +115,15 @@ describeInBrowser("in a page", () => {
     }
   });
 
+  it("joins over a WebRTC data channel, and goes on offline when the channel closes", async () => {
+    script = await bundle(overWebRtc, project.folder);
+    // Only a page with this permission may use the loopback address.
+    await page.context().grantPermissions(["microphone"]);
+    await page.goto("http://localhost/");
+    await expect.poll(async () => (await lines()).length).toBeGreaterThan(0);
+    expect(await Promise.all(said.splice(0))).toEqual(["400000 offline"]);
+  });
+
   it("a store in IndexedDB keeps the contract of stores", async () => {
     const names = [...Object.keys(backendContract), "is open only once"];
     script = await bundle(storeChecks, fileURLToPath(new URL("..", import.meta.url)));
@@ -130,6 +139,31 @@ const joining = (invite: string) => `
   await ben.counts.until((items) => items.length === 1);
   await ben.counts.put("from a page", 2);
   console.log(ben.counts.list().map(({ id }) => id));
+`;
+
+/** The value is longer than one message of a data channel may be. */
+const overWebRtc = `
+  import { openTeam } from "@arctic/team";
+  import * as z from "zod";
+  const [left, right] = [new RTCPeerConnection(), new RTCPeerConnection()];
+  const channels = [left, right].map((side) => side.createDataChannel("team", { negotiated: true, id: 0 }));
+  const opened = channels.map((channel) => new Promise((resolve) => (channel.onopen = resolve)));
+  for (const [from, to] of [[left, right], [right, left]]) {
+    from.onicecandidate = ({ candidate }) => candidate?.address === "127.0.0.1" && to.addIceCandidate(candidate);
+    await from.setLocalDescription();
+    await to.setRemoteDescription(from.localDescription);
+  }
+  await Promise.all(opened);
+  const collections = { notes: { schema: z.string(), maxBytes: 500_000 } };
+  const anna = await openTeam({ collections });
+  anna.accept(channels[0]);
+  const ben = await openTeam({ collections, invite: anna.invite(), connection: channels[1] });
+  await anna.notes.put("long", "x".repeat(400_000));
+  await ben.notes.until((items) => items.length === 1);
+  channels[1].close();
+  await ben.notes.put("later", "offline");
+  await ben.synced(100);
+  console.log(ben.notes.get("long").length + " " + ben.notes.get("later"));
 `;
 
 /** Checks a new database for each rule, and prints the results. */

@@ -204,12 +204,12 @@ export class PeerLinks {
       id: randomBytes(SESSION_ID_BYTES).toString("hex"),
       memory: this.#options.memory,
       onGoaway: () => this.#options.onGoaway?.(),
-      onClosed: (reason) => this.#beginAnew(reason),
+      onClosed: (reason) => this.#replaceSession(reason),
     });
   }
 
   /** Replaces a session that has ended. Its flows are lost. */
-  #beginAnew(reason: string): void {
+  #replaceSession(reason: string): void {
     if (this.#isClosed) return;
     this.#lastError = reason;
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
