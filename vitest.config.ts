@@ -20,7 +20,7 @@ const project = (name: string, include: string[], options: Record<string, unknow
 const computing = { maxWorkers: 2, isolate: false, sequence: { groupOrder: 0 } };
 
 /** These tests mostly wait for processes, timers and sockets, so more of them run at once than there are cores. */
-const waiting = { maxWorkers: 4, isolate: false, sequence: { groupOrder: 1 } };
+const waiting = { maxWorkers: 6, isolate: false, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   test: {

@@ -1,10 +1,10 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { benchPackages } from "./debian.mjs";
-import { root } from "./pinned-node.mjs";
-import { pinned } from "./run.mjs";
-import { Failure, main, step } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { benchPackages } from "./support/debian.mjs";
+import { root } from "./support/pinned-node.mjs";
+import { pinned } from "./support/run.mjs";
+import { Failure, main, step } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run bench -- NAME [FLAGS]`: runs bench/NAME.ts. Without a name it lists the benchmarks. */
 await main(async () => {

@@ -1,5 +1,5 @@
-import { main } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { main } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run build`: builds each package whose sources have changed. */
 await main(() => setup());

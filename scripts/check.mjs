@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { packageNames } from "./packages.mjs";
-import { pinnedNode, root } from "./pinned-node.mjs";
-import { oversizedSources, pathsOfThisMachine, resolvedAddresses } from "./repository-checks.mjs";
-import { pathOfPinnedNode, quiet } from "./run.mjs";
-import { main, step } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { folderCycles, oversizedFolders } from "./support/folder-checks.mjs";
+import { packageNames } from "./support/packages.mjs";
+import { pinnedNode, root } from "./support/pinned-node.mjs";
+import { oversizedSources, pathsOfThisMachine, resolvedAddresses } from "./support/repository-checks.mjs";
+import { pathOfPinnedNode, quiet } from "./support/run.mjs";
+import { main, step } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run check`: static checks of the code. Runs all of them, then exits 1 if any failed. */
 await main(async () => {
@@ -52,6 +53,8 @@ function checks() {
     { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
     { message: "no address in the lock file", find: resolvedAddresses },
     { message: "no source file over 400 lines", find: oversizedSources },
+    { message: "no folder with over 15 files of code", find: oversizedFolders },
+    { message: "no cycle between folders", find: folderCycles },
   ];
 }
 

@@ -1,5 +1,5 @@
-import { addressesTakenOut } from "./repository-checks.mjs";
-import { main, note } from "./say.mjs";
+import { addressesTakenOut } from "./support/repository-checks.mjs";
+import { main, note } from "./support/say.mjs";
 
 /** `npm run lock`: removes registry addresses, which `npm install` writes, from package-lock.json. */
 await main(async () => {

@@ -1,9 +1,9 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pinnedNode, root } from "./pinned-node.mjs";
-import { must } from "./run.mjs";
-import { Failure, main } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { pinnedNode, root } from "./support/pinned-node.mjs";
+import { must } from "./support/run.mjs";
+import { Failure, main } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run recipes [-- WORD]`: runs the programs of packages/team/RECIPES.md, or those with that word in the title. */
 await main(async () => {

@@ -1,6 +1,6 @@
-import { pinned } from "./run.mjs";
-import { main, note } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { pinned } from "./support/run.mjs";
+import { main, note } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run reference`: makes pages about the exports of team and core from their comments. */
 await main(async () => {

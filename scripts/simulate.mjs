@@ -1,6 +1,6 @@
-import { pinned } from "./run.mjs";
-import { main } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { pinned } from "./support/run.mjs";
+import { main } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run simulate [-- FLAGS]`: runs the simulator of core. */
 await main(async () => {

@@ -1,6 +1,6 @@
-import { pinned } from "./run.mjs";
-import { main } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { pinned } from "./support/run.mjs";
+import { main } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm run soak [-- FLAGS]`: runs real agents under load, and disconnects and kills them at random. */
 await main(async () => {

@@ -1,7 +1,7 @@
-import { trafficPackages } from "./debian.mjs";
-import { pinned } from "./run.mjs";
-import { main } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { trafficPackages } from "./support/debian.mjs";
+import { pinned } from "./support/run.mjs";
+import { main } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm start [-- --once]`: runs the quickstart, with traffic if this machine allows it. */
 await main(async () => {

@@ -2,10 +2,10 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { testPackages } from "./debian.mjs";
-import { pinned } from "./run.mjs";
-import { main, note } from "./say.mjs";
-import { setup } from "./setup.mjs";
+import { testPackages } from "./support/debian.mjs";
+import { pinned } from "./support/run.mjs";
+import { main, note } from "./support/say.mjs";
+import { setup } from "./support/setup.mjs";
 
 /** `npm test [-- VITEST ARGUMENTS]`: every test; the last line is `N passed, N failed`. */
 await main(async () => {

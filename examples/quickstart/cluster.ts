@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Finished, finish } from "./command.ts";
-import { type Running, startProcess } from "./processes.ts";
+import { type Finished, finish } from "./host/command.ts";
+import { type Running, startProcess } from "./host/processes.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 
 const agentProgram = join(checkout, "packages/agent/dist/main.js");

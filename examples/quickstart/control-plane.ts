@@ -3,11 +3,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { type Arctic, arcticIn, type HostSpec, startAgent, waitUntilAlive } from "./cluster.ts";
+import { addresses, hosts } from "./host/world.ts";
 import { makeLicense } from "./license.ts";
-import { Checks, Stopped } from "./result.ts";
 import { checkout, type Run } from "./run.ts";
 import { servicesAt, waitUntilConverged } from "./state.ts";
-import { addresses, hosts } from "./world.ts";
+import { Checks, Stopped } from "./view/result.ts";
 
 const agentLogs = hosts.map((host) => `${host}-agent`);
 

@@ -4,11 +4,11 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Arctic } from "./cluster.ts";
-import { startProcess } from "./processes.ts";
+import { startProcess } from "./host/processes.ts";
+import { addresses, type World } from "./host/world.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 import { poll } from "./state.ts";
 import { download } from "./traffic.ts";
-import { addresses, type World } from "./world.ts";
 
 /**
  * Makes alpha's dashboard reachable from this machine's browser, although alpha is in a network of its own. Returns a link

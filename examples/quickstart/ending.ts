@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import type { Arctic } from "./cluster.ts";
 import { keepBusy, openDashboard } from "./dashboard.ts";
-import type { Running } from "./processes.ts";
-import type { Checks } from "./result.ts";
+import type { Running } from "./host/processes.ts";
+import type { World } from "./host/world.ts";
 import { logPath, type Run } from "./run.ts";
-import type { World } from "./world.ts";
+import type { Checks } from "./view/result.ts";
 
 /** Prints the results after the checks: a table, the cluster's status, and which checks failed. */
 export async function tellEnd(run: Run, checks: Checks, arctic: Arctic | undefined): Promise<void> {

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { run as runCommand } from "./command.ts";
-import { type Running, startProcess } from "./processes.ts";
+import { run as runCommand } from "./host/command.ts";
+import { type Running, startProcess } from "./host/processes.ts";
+import { addresses, type World } from "./host/world.ts";
 import { seededBytes, sha256 } from "./programs/stream.ts";
 import { checkout, logPath, type Run } from "./run.ts";
-import { addresses, type World } from "./world.ts";
 
 /**
  * Copies a file between two distant sites, by plain routing and through Arctic at the same time. The uplink fails

@@ -1,12 +1,12 @@
-import { type Capability, missingCapabilities } from "./capabilities.ts";
 import { tellControlPlaneStory } from "./control-plane.ts";
 import { stayUp, tellEnd, tellLogs } from "./ending.ts";
-import { type Lock, takeLock } from "./lock.ts";
+import { type Capability, missingCapabilities } from "./host/capabilities.ts";
+import { type Lock, takeLock } from "./host/lock.ts";
 import { type Options, parseOptions, usage } from "./options.ts";
-import type { Result } from "./result.ts";
 import { closeRun, openRun, type Run } from "./run.ts";
-import { Screen } from "./screen.ts";
 import { type Story, tellStory } from "./story.ts";
+import type { Result } from "./view/result.ts";
+import { Screen } from "./view/screen.ts";
 
 /**
  * `npm start`. Exit codes: 0 if every check passed, 1 if one failed or the run could not start, 2 for wrong usage, 130

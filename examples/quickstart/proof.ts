@@ -1,6 +1,6 @@
 import type { Arctic } from "./cluster.ts";
-import type { Check, Checks, Claim } from "./result.ts";
 import { poll, type Service, servicesAt } from "./state.ts";
+import type { Check, Checks, Claim } from "./view/result.ts";
 
 /** Most packets that a counter may have beyond those of the checks, such as retries and the kernel's own replies. */
 const strayPackets = 1_000;

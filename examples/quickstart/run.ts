@@ -2,10 +2,10 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Inventory, readInventory } from "./inventory.ts";
-import type { Running } from "./processes.ts";
-import { removeAll } from "./remove.ts";
-import type { Screen } from "./screen.ts";
+import { Inventory, readInventory } from "./host/inventory.ts";
+import type { Running } from "./host/processes.ts";
+import { removeAll } from "./host/remove.ts";
+import type { Screen } from "./view/screen.ts";
 
 export const checkout = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { type Arctic, arcticIn, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
 import { copyFarApart } from "./far-apart.ts";
+import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
 import { makeLicense } from "./license.ts";
 import type { Options } from "./options.ts";
 import { proveCounters } from "./proof.ts";
-import { Checks, type Claim, Stopped } from "./result.ts";
 import { checkout, type Run } from "./run.ts";
 import { waitUntilActive, waitUntilConverged } from "./state.ts";
 import {
@@ -16,7 +16,7 @@ import {
   startServer,
   type Transfer,
 } from "./traffic.ts";
-import { addresses, buildWorld, hosts, type World } from "./world.ts";
+import { Checks, type Claim, Stopped } from "./view/result.ts";
 
 const composeFile = join(checkout, "examples/quickstart/cluster.yaml");
 const agentLogs = hosts.map((host) => `${host}-agent`);

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { within } from "./cluster.ts";
-import { type Finished, finish } from "./command.ts";
-import { startProcess } from "./processes.ts";
+import { type Finished, finish } from "./host/command.ts";
+import { startProcess } from "./host/processes.ts";
+import { addresses, type World } from "./host/world.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 import { poll } from "./state.ts";
-import { addresses, type World } from "./world.ts";
 
 /** The result of a successful transfer. */
 export type Transfer = { amount: string; rate: string; proof: string };

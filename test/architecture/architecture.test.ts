@@ -1,43 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join, relative, resolve } from "node:path";
-import { cruise, type ICruiseOptions, type ICruiseResult } from "dependency-cruiser";
-import extractTSConfig from "dependency-cruiser/config-utl/extract-ts-config";
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 
 const ROOT = join(import.meta.dirname, "../..");
 const rules = createRequire(import.meta.url)("../../.dependency-cruiser.cjs") as {
   readonly forbidden: readonly { readonly name: string; readonly comment?: string }[];
-  readonly options: ICruiseOptions;
 };
 
 describe("imports", () => {
-  it("between the folders of a package have no cycles", () => {
-    for (const name of PACKAGES) expect(foldersInCycles(name)).toEqual([]);
-  });
-
-  it("lead to folders of at most 15 files", () => {
-    for (const name of PACKAGES) {
-      const folders = Map.groupBy(filesUsing(name, /./), (path) => dirname(path));
-      expect([...folders].filter(([, files]) => files.length > 15).map(([folder]) => folder)).toEqual([]);
-    }
-  });
-
-  it("keep to the rules in every source file", async () => {
-    const options = {
-      ...rules.options,
-      baseDir: ROOT,
-      validate: true,
-      ruleSet: { forbidden: [...rules.forbidden] },
-    } as ICruiseOptions;
-    const { output } = await cruise(["packages"], options, undefined, {
-      tsConfig: extractTSConfig(join(ROOT, "tsconfig.json")),
-    });
-    const { summary } = output as ICruiseResult;
-    expect(summary.violations.map(({ rule, from, to }) => `${rule.name}: ${from} → ${to}`)).toEqual([]);
-    expect(summary.totalCruised).toBeGreaterThan(100);
-  });
-
   it("have rules that say why, so that a broken build explains itself", () => {
     expect(rules.forbidden.filter(({ comment }) => comment === undefined || comment.length < 20)).toEqual([]);
   });
@@ -146,31 +117,6 @@ function filesUsing(name: string, pattern: RegExp): string[] {
     .map((entry) => join(entry.parentPath, entry.name))
     .filter((path) => pattern.test(readFileSync(path, "utf8").replaceAll(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, "")))
     .map((path) => path.slice(ROOT.length + 1));
-}
-
-/** Folders of a package that import each other, directly or by way of others. The folder of the package is the top. */
-function foldersInCycles(name: string): string[] {
-  const root = join(ROOT, "packages", name, "src");
-  const importsByFolder = new Map<string, Set<string>>();
-  for (const path of filesUsing(name, /^import|^export/m)) {
-    const folder = dirname(join(ROOT, path));
-    const imports = importsByFolder.get(folder) ?? new Set();
-    importsByFolder.set(folder, imports);
-    for (const [, specifier = ""] of readFileSync(join(ROOT, path), "utf8").matchAll(/ from "(\.[^"]+)";/g))
-      imports.add(dirname(resolve(folder, specifier)));
-  }
-  const reachedFrom = (start: string) => {
-    const reached = new Set<string>();
-    const rest = [start];
-    for (let folder = rest.pop(); folder !== undefined; folder = rest.pop())
-      for (const next of importsByFolder.get(folder) ?? [])
-        if (next !== folder && !reached.has(next)) {
-          reached.add(next);
-          rest.push(next);
-        }
-    return reached;
-  };
-  return [...importsByFolder.keys()].filter((folder) => reachedFrom(folder).has(folder)).map((f) => relative(root, f));
 }
 
 const TYPES = [

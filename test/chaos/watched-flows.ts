@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { within } from "../../examples/quickstart/cluster.ts";
-import { addresses } from "../../examples/quickstart/world.ts";
+import { addresses } from "../../examples/quickstart/host/world.ts";
 import type { LivingCluster } from "../support/living-cluster.ts";
 
 /** A TCP flow and a stream of echoes that must survive all kills. */

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { kindTable } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { REJECTIONS } from "../../packages/core/src/base/rejection.ts";
-import { MESSAGES } from "./support/message-cases.ts";
+import { MESSAGES } from "./support/formats/message-cases.ts";
 import { timingRows } from "./support/timing-rows.ts";
 
 const document = readFileSync(new URL("../../docs/protocol.md", import.meta.url), "utf8");

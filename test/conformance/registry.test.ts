@@ -7,7 +7,7 @@ import { Registry } from "../../packages/core/src/registry/registry.ts";
 import { isAhead, isExpired } from "../../packages/core/src/registry/retention.ts";
 import { crypto, hashed } from "../../packages/core/test/support/fixtures.ts";
 import { readVectors } from "./support/files.ts";
-import { longFrame } from "./support/message-cases.ts";
+import { longFrame } from "./support/formats/message-cases.ts";
 import { validate } from "./support/receiver.ts";
 
 const kinds = kindTable();

@@ -2,9 +2,9 @@ import { operatorKeyFrom } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { isConsented } from "../../packages/core/src/trust/consent.ts";
 import { crypto, hexFromBytes } from "../../packages/core/test/support/fixtures.ts";
-import { outcomeOf } from "./support/authority-cases.ts";
 import { readVectors } from "./support/files.ts";
-import { answeringCode, invitationCode } from "./support/takeover-cases.ts";
+import { outcomeOf } from "./support/rules/authority-cases.ts";
+import { answeringCode, invitationCode } from "./support/rules/takeover-cases.ts";
 
 describe("authority.json", () => {
   const { cases } = readVectors("authority.json");

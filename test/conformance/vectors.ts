@@ -1,26 +1,26 @@
-import { authorityVectors } from "./support/authority-cases.ts";
-import { cidrVectors } from "./support/cidr-cases.ts";
-import { consentVectors, operatorKeyVectors } from "./support/consent-cases.ts";
-import { digestVectors } from "./support/digest-cases.ts";
-import { base64urlVectors, canonicalJsonVectors } from "./support/encoding-cases.ts";
 import { faultVectors } from "./support/fault-cases.ts";
-import { handshakeVectors } from "./support/handshake-cases.ts";
-import { idVectors } from "./support/identity-cases.ts";
-import { kindVectors } from "./support/kind-cases.ts";
-import { licenseVectors } from "./support/license-cases.ts";
-import { licenseStateVectors } from "./support/license-state-cases.ts";
-import { mergeVectors } from "./support/merge-cases.ts";
-import { messageVectors } from "./support/message-cases.ts";
-import { overlayVectors } from "./support/overlay-cases.ts";
-import { quotaVectors } from "./support/quota-cases.ts";
-import { recordVectors } from "./support/record-cases.ts";
-import { signatureCases } from "./support/signature-cases.ts";
-import { signedBytesVectors } from "./support/signed-bytes-cases.ts";
+import { cidrVectors } from "./support/formats/cidr-cases.ts";
+import { digestVectors } from "./support/formats/digest-cases.ts";
+import { base64urlVectors, canonicalJsonVectors } from "./support/formats/encoding-cases.ts";
+import { idVectors } from "./support/formats/identity-cases.ts";
+import { kindVectors } from "./support/formats/kind-cases.ts";
+import { messageVectors } from "./support/formats/message-cases.ts";
+import { recordVectors } from "./support/formats/record-cases.ts";
+import { signatureCases } from "./support/formats/signature-cases.ts";
+import { signedBytesVectors } from "./support/formats/signed-bytes-cases.ts";
+import { timeVectors, versionVectors } from "./support/formats/version-cases.ts";
+import { authorityVectors } from "./support/rules/authority-cases.ts";
+import { consentVectors, operatorKeyVectors } from "./support/rules/consent-cases.ts";
+import { handshakeVectors } from "./support/rules/handshake-cases.ts";
+import { licenseVectors } from "./support/rules/license-cases.ts";
+import { licenseStateVectors } from "./support/rules/license-state-cases.ts";
+import { mergeVectors } from "./support/rules/merge-cases.ts";
+import { overlayVectors } from "./support/rules/overlay-cases.ts";
+import { quotaVectors } from "./support/rules/quota-cases.ts";
+import { takeoverVectors } from "./support/rules/takeover-cases.ts";
+import { validationVectors } from "./support/rules/validation-cases.ts";
+import { voucherVectors } from "./support/rules/voucher-cases.ts";
 import { withReasons } from "./support/strict-rule.ts";
-import { takeoverVectors } from "./support/takeover-cases.ts";
-import { validationVectors } from "./support/validation-cases.ts";
-import { timeVectors, versionVectors } from "./support/version-cases.ts";
-import { voucherVectors } from "./support/voucher-cases.ts";
 
 /** Every vector file by its name, made from keys that are drawn from labels: the same at every run. */
 export function makeVectors() {

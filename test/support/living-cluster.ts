@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Arctic, type HostSpec, startAgent, waitUntilAlive } from "../../examples/quickstart/cluster.ts";
-import { startTicksOf } from "../../examples/quickstart/remove.ts";
+import { startTicksOf } from "../../examples/quickstart/host/remove.ts";
+import { addresses, type World } from "../../examples/quickstart/host/world.ts";
 import { closeRun, logPath, openRun, type Run } from "../../examples/quickstart/run.ts";
-import { Screen } from "../../examples/quickstart/screen.ts";
 import { poll } from "../../examples/quickstart/state.ts";
 import { tellStory } from "../../examples/quickstart/story.ts";
-import { addresses, type World } from "../../examples/quickstart/world.ts";
+import { Screen } from "../../examples/quickstart/view/screen.ts";
 
 export type HostName = "alpha" | "beta" | "gamma";
 

@@ -1,4 +1,4 @@
-import { type Capability, missingCapabilities } from "../../examples/quickstart/capabilities.ts";
+import { type Capability, missingCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { describeWhere } from "./needs.ts";
 
 /** A test suite that needs these capabilities of the host. See `describeWhere`. */

@@ -3,13 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { allCapabilities } from "../../examples/quickstart/capabilities.ts";
 import { within } from "../../examples/quickstart/cluster.ts";
-import { run } from "../../examples/quickstart/command.ts";
+import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
+import { run } from "../../examples/quickstart/host/command.ts";
+import { addresses } from "../../examples/quickstart/host/world.ts";
 import { seededBytes, sha256 } from "../../examples/quickstart/programs/stream.ts";
 import { checkout } from "../../examples/quickstart/run.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
-import { addresses } from "../../examples/quickstart/world.ts";
 import { type HostName, type LivingCluster, openLivingCluster } from "../support/living-cluster.ts";
 import { describeSystem } from "../support/system.ts";
 

@@ -3,10 +3,10 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { allCapabilities } from "../../examples/quickstart/capabilities.ts";
-import { readInventory } from "../../examples/quickstart/inventory.ts";
-import { removeAll } from "../../examples/quickstart/remove.ts";
-import type { Result } from "../../examples/quickstart/result.ts";
+import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
+import { readInventory } from "../../examples/quickstart/host/inventory.ts";
+import { removeAll } from "../../examples/quickstart/host/remove.ts";
+import type { Result } from "../../examples/quickstart/view/result.ts";
 import { describeSystem } from "../support/system.ts";
 
 /** The quickstart as a user runs it, with the built packages and a temporary run directory. */

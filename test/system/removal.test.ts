@@ -2,12 +2,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Inventory, readInventory } from "../../examples/quickstart/inventory.ts";
-import { takeLock } from "../../examples/quickstart/lock.ts";
-import { startProcess } from "../../examples/quickstart/processes.ts";
-import { removeAll, startTicksOf } from "../../examples/quickstart/remove.ts";
+import { Inventory, readInventory } from "../../examples/quickstart/host/inventory.ts";
+import { takeLock } from "../../examples/quickstart/host/lock.ts";
+import { startProcess } from "../../examples/quickstart/host/processes.ts";
+import { removeAll, startTicksOf } from "../../examples/quickstart/host/remove.ts";
 import { openRun } from "../../examples/quickstart/run.ts";
-import { Screen } from "../../examples/quickstart/screen.ts";
+import { Screen } from "../../examples/quickstart/view/screen.ts";
 
 /** Tests how the quickstart cleans up after an earlier run, with real processes and without root. */
 let folder = "";

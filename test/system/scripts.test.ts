@@ -3,7 +3,7 @@ import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
 
 /** The lock of `npm start` and `npm test`, which may run at the same time. */
-const exclusive = pathToFileURL(`${import.meta.dirname}/../../scripts/exclusive.mjs`).href;
+const exclusive = pathToFileURL(`${import.meta.dirname}/../../scripts/support/exclusive.mjs`).href;
 
 describe("two setups of one checkout at once", () => {
   test("take turns", async () => {

@@ -13,9 +13,9 @@ import type { Scope } from "../../../packages/core/src/trust/scope.ts";
 import { admitPeer, createClient, revoke, rotateKey } from "../../../packages/core/src/trust/sign-decision.ts";
 import { createTestCrypto } from "../../../packages/core/test/support/crypto.ts";
 import { by, crypto, hexFromBytes, identityOf, NOW, operatorOf } from "../../../packages/core/test/support/fixtures.ts";
-import { outcomeOf } from "./authority-cases.ts";
 import { readVectors } from "./files.ts";
 import { validate } from "./receiver.ts";
+import { outcomeOf } from "./rules/authority-cases.ts";
 
 const kinds = kindTable();
 

@@ -2,11 +2,11 @@
 
 import hashlib
 
-from . import ids
-from .ed25519 import verify
+from .encoding import ids
+from .encoding.ed25519 import verify
 from .kinds import KINDS, OWN_ADMISSION
-from .signed import domain
-from .text import bytes_or_none, lp, ms_from_time
+from .encoding.signed import domain
+from .encoding.text import bytes_or_none, lp, ms_from_time
 
 DECISIONS = ("credential", "rotation", "admission", "revocation")
 SCOPES = (

@@ -4,8 +4,8 @@ import hashlib
 
 from .kinds import group_of
 from .records import registry_key
-from .signed import content_hash
-from .text import base64url, lp
+from .encoding.signed import content_hash
+from .encoding.text import base64url, lp
 
 GROUPS = ("peers", "services", "others")
 

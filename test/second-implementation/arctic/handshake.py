@@ -2,10 +2,10 @@
 
 import hashlib
 
-from . import ids
-from .ed25519 import key_reason, verify
-from .signed import domain
-from .text import bytes_or_none, lp
+from .encoding import ids
+from .encoding.ed25519 import key_reason, verify
+from .encoding.signed import domain
+from .encoding.text import bytes_or_none, lp
 
 PROTOCOL = 2
 

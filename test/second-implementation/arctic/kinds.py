@@ -1,6 +1,6 @@
 """Section 6: kinds."""
 
-from . import ids
+from .encoding import ids
 from .network import parse_cidr
 from .shape import (
     address, both, boolean, cidr, exactly, fingerprint, id_of, integer, interface, key32, label, list_of, obj, optional,

@@ -2,11 +2,11 @@
 
 import hashlib
 
-from . import ids
-from .ids import DAY_MS, HOUR_MS, MINUTE_MS
+from .encoding import ids
+from .encoding.ids import DAY_MS, HOUR_MS, MINUTE_MS
 from .shape import id_of, integer, key32, list_of, obj, optional, text, time
-from .signed import is_sealed_by, signed_bytes
-from .text import base64url, bytes_or_none, ms_from_time
+from .encoding.signed import is_sealed_by, signed_bytes
+from .encoding.text import base64url, bytes_or_none, ms_from_time
 
 
 def _ended(value):

@@ -1,11 +1,11 @@
 """Section 12.1: messages by shape."""
 
-from . import ids
+from .encoding import ids
 from .shape import (
     any_value, boolean, characters, document, exactly, id_of, integer, list_of, obj, optional, text, time, tuple_of,
 )
-from .strict_json import parse_json
-from .text import BASE64URL, Refused
+from .encoding.strict_json import parse_json
+from .encoding.text import BASE64URL, Refused
 
 FRAME_BYTES = 1024 * 1024
 MOST = 8192

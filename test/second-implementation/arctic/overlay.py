@@ -1,6 +1,6 @@
 """Section 12.7: neighbours."""
 
-from .ids import DAY_MS, fingerprint
+from .encoding.ids import DAY_MS, fingerprint
 
 WORD = 2**32
 FULL_MESH = 32

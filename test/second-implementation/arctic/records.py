@@ -1,8 +1,8 @@
 """Sections 5 and 7.1: records, their proof, and which of two is kept."""
 
-from . import ids
-from .signed import content_hash, is_sealed_by, signed_bytes
-from .text import BASE64URL, Refused, bytes_or_none
+from .encoding import ids
+from .encoding.signed import content_hash, is_sealed_by, signed_bytes
+from .encoding.text import BASE64URL, Refused, bytes_or_none
 from .shape import characters, integer
 
 LOWER = "abcdefghijklmnopqrstuvwxyz"

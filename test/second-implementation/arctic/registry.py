@@ -1,12 +1,12 @@
 """Sections 7.2 and 7.4: a receiver's checks in their order, and quotas."""
 
-from . import ids
+from .encoding import ids
 from .authority import authority_from
-from .ed25519 import key_reason
+from .encoding.ed25519 import key_reason
 from .kinds import KINDS, is_durable, limit_of, place_of
 from .records import RECORD_BYTES, are_equivocal, has_shape, is_tombstone, rank, registry_key
-from .signed import is_sealed_by, signed_bytes
-from .text import Refused, bytes_or_none
+from .encoding.signed import is_sealed_by, signed_bytes
+from .encoding.text import Refused, bytes_or_none
 
 FIRST_KINDS = ("credential", "rotation", "admission", "revocation", "peer")
 FAULTS_A_MINUTE = 20

@@ -1,8 +1,8 @@
 """The field types that the tables of the document name."""
 
-from . import ids
+from .encoding import ids
 from .network import parse_cidr, parse_interface
-from .text import MAX_SAFE, bytes_or_none, ms_from_time
+from .encoding.text import MAX_SAFE, bytes_or_none, ms_from_time
 
 HEX_DIGITS = "0123456789abcdef"
 ABSENT = object()

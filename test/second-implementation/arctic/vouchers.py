@@ -1,9 +1,9 @@
 """Section 9: vouchers."""
 
-from . import ids
+from .encoding import ids
 from .shape import id_of, obj, time
-from .signed import is_sealed_by
-from .text import bytes_or_none, ms_from_time
+from .encoding.signed import is_sealed_by
+from .encoding.text import bytes_or_none, ms_from_time
 
 TTL_MS = 24 * ids.HOUR_MS
 TOLERANCE_MS = 5 * ids.MINUTE_MS

@@ -6,8 +6,9 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from arctic import ed25519, ids, network, signed, strict_json, text
-from arctic.text import Refused
+from arctic import network
+from arctic.encoding import ed25519, ids, signed, strict_json, text
+from arctic.encoding.text import Refused
 
 
 def reason_of(work):

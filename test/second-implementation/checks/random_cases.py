@@ -1,8 +1,9 @@
 """Random cases with the first implementation's results (test/conformance/second-implementation.test.ts makes the file)."""
 
-from arctic import ids, kinds, licenses, messages, network, records, refusals, strict_json, text
+from arctic import kinds, licenses, messages, network, records, refusals
+from arctic.encoding import ids, strict_json, text
 from arctic.registry import Receiver
-from arctic.text import Refused, bytes_from_base64url
+from arctic.encoding.text import Refused, bytes_from_base64url
 from checks.trust import outcome_of
 
 

@@ -4,7 +4,7 @@ import copy
 
 from arctic import digest, kinds, records, refusals
 from arctic.registry import Receiver, room_for
-from arctic.text import base64url
+from arctic.encoding.text import base64url
 
 EMPTY_BUCKET = base64url(digest.sha256(b"")[:8])
 

@@ -3,9 +3,10 @@
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from arctic import handshake, ids, licenses, refusals, takeover, vouchers
+from arctic import handshake, licenses, refusals, takeover, vouchers
+from arctic.encoding import ids
 from arctic.authority import ENDLESS, Authority, authority_from, consent_bytes, is_consented, operator_seed
-from arctic.text import bytes_from_base64url
+from arctic.encoding.text import bytes_from_base64url
 
 
 def licenses_(vectors):

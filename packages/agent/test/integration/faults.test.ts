@@ -17,7 +17,7 @@ import {
   type RawSocket,
   USUAL_UPGRADE,
   upgradeRequest,
-} from "../helpers/raw-socket.ts";
+} from "../helpers/network/raw-socket.ts";
 
 /** RFC 8446 section 5.1. */
 const TLS_ALERT = 0x15;

@@ -11,8 +11,8 @@ import {
 } from "../helpers/agent-process.ts";
 import { until } from "../helpers/agents.ts";
 import { createAuthority } from "../helpers/authority.ts";
-import { datagramReceiver } from "../helpers/datagram-receiver.ts";
-import { openLink, openPlain } from "../helpers/raw-socket.ts";
+import { datagramReceiver } from "../helpers/network/datagram-receiver.ts";
+import { openLink, openPlain } from "../helpers/network/raw-socket.ts";
 
 describe("the arctic-agent process", () => {
   const cleanups: (() => unknown)[] = [];

@@ -48,7 +48,7 @@ it("no package runs a script when it is installed", () => {
     hasInstallScript ? [place] : [],
   );
   expect(scripted).toEqual(["node_modules/esbuild", "node_modules/koffi"]);
-  const installs = read("scripts/modules.mjs");
+  const installs = read("scripts/support/modules.mjs");
   expect(installs).toMatch(/"--no-save", "--ignore-scripts"/);
   for (const name of ["core", "agent", "dataplane", "cli"]) {
     const { scripts = {} } = JSON.parse(read(`packages/${name}/package.json`)) as { scripts?: object };

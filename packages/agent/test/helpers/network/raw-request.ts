@@ -1,0 +1,47 @@
+import { request } from "node:https";
+import type { TestAgent } from "../agents.ts";
+
+export interface RawRequest {
+  readonly method: string;
+  /** With its query. */
+  readonly path: string;
+  readonly body?: string;
+  readonly token?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export interface RawReply {
+  readonly status: number;
+  readonly code: string | undefined;
+  readonly body: Readonly<Record<string, unknown>>;
+  /** Empty if there is none. */
+  readonly setCookie: string;
+}
+
+/** Sends a request over TLS as it is, and trusts whoever answers. */
+export function sendRaw(
+  agent: Pick<TestAgent, "address">,
+  { method, path, body, token, headers }: RawRequest,
+): Promise<RawReply> {
+  const [host = "", port = ""] = agent.address().split(":");
+  const sent = {
+    ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+    ...(body === undefined ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(body) }),
+    ...headers,
+  };
+  return new Promise((resolve, reject) => {
+    const options = { host, port, method, path, headers: sent, rejectUnauthorized: false, agent: false };
+    const outgoing = request(options, (incoming) => {
+      const chunks: Buffer[] = [];
+      incoming.on("data", (chunk: Buffer) => chunks.push(chunk));
+      incoming.on("end", () => {
+        const text = Buffer.concat(chunks).toString("utf8");
+        const parsed = text.startsWith("{") ? JSON.parse(text) : {};
+        const setCookie = incoming.headers["set-cookie"]?.[0] ?? "";
+        resolve({ status: incoming.statusCode ?? 0, code: parsed.code, body: parsed, setCookie });
+      });
+    });
+    outgoing.on("error", reject);
+    outgoing.end(body);
+  });
+}

@@ -1,0 +1,67 @@
+import { createServer, get } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { setImmediate } from "node:timers/promises";
+import { expect, it } from "vitest";
+import { TokenVerifier } from "../../../src/api/access/token.ts";
+import { EventStreams } from "../../../src/api/events/event-streams.ts";
+import { writeReply } from "../../../src/api/pipeline/reply.ts";
+import type { ApiContext } from "../../../src/api/request/context.ts";
+import { systemClock } from "../../../src/host/clock.ts";
+import { silentLog } from "../../../src/host/log.ts";
+import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
+import { loneNode } from "../../helpers/lone-node.ts";
+
+/** More than the buffers of both sockets and the stream's own queue hold together. */
+const MAX_EVENTS = 20_000;
+
+it("a reader that leaves events unread is cut off, and the others go on", async () => {
+  const listeners = new Set<(notice: PeerNotice) => void>();
+  const { peer: lone, node } = loneNode();
+  const subscribe = (listener: (notice: PeerNotice) => void) => {
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  };
+  const peer = { ...lone, subscribe } as unknown as LocalPeer;
+  const context = { clock: systemClock, log: silentLog } as ApiContext;
+  const caller = { scopes: ["admin"] } as never;
+  const streams = new EventStreams();
+  const cut = new Set<string>();
+  const server = createServer((message, response) => {
+    const end = () => {
+      cut.add(message.url ?? "");
+      message.socket.destroy();
+    };
+    const body = streams.open({ context, peer, caller, bearer: undefined, tokens: new TokenVerifier(), cut: end });
+    writeReply({ type: "stream", body }, message, response);
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const idle = connect(port, "127.0.0.1").pause();
+  idle.on("error", () => undefined);
+  idle.write("GET /idle HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  let received = 0;
+  const reading = get({ port, host: "127.0.0.1", path: "/reading" }, (response) =>
+    response.on("data", (chunk: Buffer) => {
+      received += chunk.length;
+    }),
+  );
+  reading.on("error", () => undefined);
+  while (listeners.size === 0 || received === 0) await setImmediate();
+
+  const [record] = node.registry.all();
+  if (record === undefined || !("body" in record)) throw new Error("a founded cluster has records");
+  const large = { ...record, body: { text: "x".repeat(8_000) } };
+  const sendEvent = async () => {
+    for (const listener of listeners) listener({ type: "applied", records: [large], dropped: [] });
+    const before = received;
+    while (received === before) await setImmediate();
+  };
+  for (let count = 0; count < MAX_EVENTS && cut.size === 0; count += 1) await sendEvent();
+  expect([...cut]).toEqual(["/idle"]);
+  await sendEvent();
+  expect([...cut]).toEqual(["/idle"]);
+  reading.destroy();
+  idle.destroy();
+  server.closeAllConnections();
+  server.close();
+});

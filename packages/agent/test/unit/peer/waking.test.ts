@@ -1,0 +1,112 @@
+import type { ClusterNode, Effect } from "@arctic/core";
+import { Driver, StoreError } from "@arctic/core/host";
+import { expect, it } from "vitest";
+import { silentLog } from "../../../src/host/log.ts";
+import { createMemoryStore } from "../../../src/store/memory-store.ts";
+import { createMemoryNetwork } from "../../../src/transport/memory-transport.ts";
+import { createMovedClock } from "../../helpers/moved-clock.ts";
+import { newIdentity, recordOf } from "../../helpers/records.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** A driver whose node asks to be woken when the test says, and a second after each waking; it has just been woken. */
+function sleeper() {
+  const clock = createMovedClock();
+  const identity = newIdentity();
+  const wokenAt: number[] = [];
+  let wakeAt = clock.elapsedMs();
+  let effects: Effect[] = [];
+  let isDiskGone = false;
+  const node: Pick<ClusterNode, "handle" | "wakeAt"> = {
+    handle(input) {
+      if (input.type === "wake") {
+        wokenAt.push(clock.elapsedMs());
+        wakeAt = clock.elapsedMs() + 1000;
+      }
+      return { effects };
+    },
+    get wakeAt() {
+      return wakeAt;
+    },
+  };
+  const driver = new Driver({
+    self: identity.peerId,
+    createNode: () => node as ClusterNode,
+    store: {
+      ...createMemoryStore(),
+      write() {
+        if (isDiskGone) throw new StoreError("failed", "the disk is gone");
+      },
+    },
+    transport: createMemoryNetwork().transport("192.0.2.1:1"),
+    clock,
+    log: silentLog,
+    onNotice: () => undefined,
+  });
+  driver.start();
+  return {
+    clock,
+    driver,
+    wokenAt,
+    /** An input after which the node asks to be woken so much later. */
+    ask(inMs: number) {
+      wakeAt = clock.elapsedMs() + inMs;
+      driver.feed({ type: "sync" });
+    },
+    loseDisk(isGone: boolean) {
+      isDiskGone = isGone;
+      const records = [recordOf(identity, "app.note", "one", {})];
+      effects = isGone ? [{ type: "persist", records, drop: [], book: [] }] : [];
+    },
+  };
+}
+
+it("inputs that postpone the next wake-up keep the timer, and the node wakes at the last requested time", () => {
+  const { clock, wokenAt, ask } = sleeper();
+  for (let count = 0; count < 50; count += 1) {
+    clock.pass(10);
+    ask(1000);
+  }
+  expect(clock.timersSet).toBe(1);
+  clock.pass(999);
+  expect(wokenAt).toEqual([0]);
+  clock.pass(1);
+  expect(wokenAt).toEqual([0, 1500]);
+  expect(clock.timersSet).toBe(3);
+});
+
+it("a node that asks for it sooner is woken sooner, and one timer waits at a time", () => {
+  const { clock, wokenAt, ask } = sleeper();
+  ask(100);
+  expect(clock.waiting).toBe(1);
+  clock.pass(100);
+  expect(wokenAt).toEqual([0, 100]);
+  clock.pass(1000);
+  expect(wokenAt).toEqual([0, 100, 1100]);
+  expect(clock.waiting).toBe(1);
+});
+
+it.each([-HOUR_MS, HOUR_MS])("a waking comes on time if the wall clock is set by %i ms meanwhile", (byMs) => {
+  const { clock, wokenAt, ask } = sleeper();
+  ask(1700);
+  clock.pass(300);
+  clock.set(byMs);
+  clock.pass(2600);
+  expect(wokenAt).toEqual([0, 1700, 2700]);
+});
+
+it("wake-ups pause while the disk fails, and resume afterwards", () => {
+  const { clock, wokenAt, ask, loseDisk } = sleeper();
+  loseDisk(true);
+  expect(() => ask(500)).toThrow(StoreError);
+  loseDisk(false);
+  clock.pass(7000);
+  expect(wokenAt).toEqual([0, 5000, 6000, 7000]);
+});
+
+it("a stopped driver does not wake its node", () => {
+  const { clock, driver, wokenAt } = sleeper();
+  driver.stop();
+  clock.pass(HOUR_MS);
+  expect(wokenAt).toEqual([0]);
+});

@@ -1,0 +1,57 @@
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { describeWhere } from "../../../../../test/support/needs.ts";
+import { makeWorld, missingForWorld, type World } from "../support/world.ts";
+
+const SOURCE = fileURLToPath(new URL("../../../src/linux/netlink/change-watch.ts", import.meta.url));
+
+/** Asks before and after each command, which it runs in the namespace that it watches. */
+const SCRIPT = `
+  const { kernelChangeWatch } = await import(${JSON.stringify(SOURCE)});
+  const { execFileSync } = await import("node:child_process");
+  const watch = kernelChangeWatch();
+  const told = [watch.hasChanged(), watch.hasChanged()];
+  for (const command of process.argv.slice(1)) {
+    execFileSync("sh", ["-c", command]);
+    told.push(watch.hasChanged(), watch.hasChanged());
+  }
+  console.log(JSON.stringify(told));
+`;
+
+let world: World;
+
+describeWhere(await missingForWorld(), "the change watch", () => {
+  beforeAll(async () => {
+    world = await makeWorld();
+  });
+  afterAll(() => world?.destroy());
+
+  test.each([
+    ["a link", "ip link add d0 type vxlan id 9 dstport 9999 remote fd99::9"],
+    ["a link that goes up", "ip link set d0 up"],
+    ["an address of IPv4", "ip addr add 10.9.9.1/24 dev d0"],
+    ["an address of IPv6", "ip addr add fd99::1/64 dev d0 nodad"],
+    ["a route", "ip route add unreachable 10.98.0.0/16 table 99"],
+    ["a route of IPv6", "ip -6 route add unreachable fd98::/64 table 99"],
+    ["a rule", "ip rule add fwmark 0x99 lookup 99"],
+    ["a rule of IPv6", "ip -6 rule add fwmark 0x99 lookup 99"],
+    ["a queue", "tc qdisc replace dev d0 root handle 1: htb default 0"],
+    ["a class", "tc class replace dev d0 parent 1: classid 1:1 htb rate 1mbit"],
+  ])("%s", async (_, command) => {
+    const argv = ["--conditions=arctic-source", "--no-warnings", "--input-type=module", "-e", SCRIPT, command];
+    const told = JSON.parse(await world.inside("a", process.execPath, ...argv));
+    expect(told).toEqual([true, false, true, false]);
+  });
+
+  test("does not report reading commands", async () => {
+    const argv = [
+      "--conditions=arctic-source",
+      "--no-warnings",
+      "--input-type=module",
+      "-e",
+      SCRIPT,
+      "ip addr; ip rule",
+    ];
+    expect(JSON.parse(await world.inside("a", process.execPath, ...argv))).toEqual([true, false, false, false]);
+  });
+});

@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Pressure, startPressure } from "../../../../../test/chaos/pressure.ts";
+import { describeWhere } from "../../../../../test/support/needs.ts";
+import { type Pair, startCarryingPair } from "../support/pair.ts";
+import { missingForWorld } from "../support/world.ts";
+
+const missing = await missingForWorld();
+
+/** As `systemctl reload nftables` does on Debian. */
+const FLUSH = "nft flush ruleset";
+/** As networkd does with rules and routes that it does not know. */
+const FORGET_RULES =
+  "for f in -4 -6; do for p in 1 2 3; do while ip $f rule del priority $p 2>/dev/null; do :; done; done; ip $f route flush table all proto 97; done";
+
+describeWhere(missing, "kernel state that another program removes", () => {
+  let pair: Pair;
+  let pressure: Pressure;
+
+  beforeAll(async () => {
+    pair = await startCarryingPair();
+    // The client's traffic has a way in the clear from here on, by gateways on both sides.
+    pressure = await startPressure(pair.world);
+    await pair.world.inside("a", "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
+  });
+
+  afterAll(async () => {
+    await pair?.destroy();
+  });
+
+  const onA = (command: string): Promise<string> => pair.world.inside("a", "sh", "-c", command);
+  const hasTable = async (): Promise<boolean> => (await onA("nft list tables")).includes("table inet arctic");
+
+  test.each([
+    ["the whole ruleset", FLUSH],
+    ["our table", "nft delete table inet arctic"],
+    ["the rules of our table", "nft flush table inet arctic"],
+    ["the routing rules and routes", FORGET_RULES],
+    ["the blocks", "ip xfrm policy flush"],
+  ])("is restored at once and leaks no traffic: %s", async (_, command) => {
+    const [leaked, tried] = [await pressure.leaked(), await pressure.tried()];
+    const told = pair.process("a").output().length;
+    await onA(command);
+    // Less than a second on a quiet machine; the look at the kernel that nothing hurries comes after 30 s.
+    await expect.poll(() => pair.process("a").output().slice(told), { timeout: 25_000 }).toContain("kernel_restored");
+    await pair.active("a");
+    await expect.poll(() => pressure.tried()).toBeGreaterThan(tried + 20);
+    expect(await pressure.leaked()).toBe(leaked);
+    expect(await pair.ping("10.71.3.2")).toContain("3 received");
+  });
+
+  test("does not leak traffic while no data plane runs, and the gateway's other traffic continues", async () => {
+    await Promise.all([pair.process("a").end("SIGKILL"), pair.process("b").end("SIGKILL")]);
+    const leaked = await pressure.leaked();
+    await Promise.all([onA(FLUSH), pair.world.inside("b", "nft", "flush", "ruleset")]);
+    await sleep(1_500);
+    expect(await pressure.leaked()).toBe(leaked);
+    expect(await hasTable()).toBe(false);
+    // Of no service: from the client to the other side of host a.
+    expect(await pair.ping("10.71.2.2")).toContain("3 received");
+  });
+});

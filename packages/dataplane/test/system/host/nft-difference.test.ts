@@ -1,0 +1,44 @@
+import { execFileSync } from "node:child_process";
+import { expect, test as it } from "vitest";
+import { describeWhere } from "../../../../../test/support/needs.ts";
+import type { PlanService } from "../../../src/contract/plan.ts";
+import { nftTable, tableParts } from "../../../src/nftables/nft.ts";
+import { nftDifference } from "../../../src/nftables/nft-difference.ts";
+import { desiredFromPlan } from "../../../src/planning/desired-from-plan.ts";
+import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
+import { missingForWorld } from "../support/world.ts";
+
+const rulesetFor = (...services: PlanService[]) => {
+  const of = plan(services);
+  return desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset;
+};
+const rulesets = {
+  empty: rulesetFor(),
+  entry: rulesetFor(routed("entry")),
+  "entry with an interface": rulesetFor(onLan("entry"), routed("entry")),
+  exit: rulesetFor(routed("exit")),
+  "transparent exit": rulesetFor(onLan("exit")),
+};
+type Name = keyof typeof rulesets;
+const names = Object.keys(rulesets) as Name[];
+
+/** The kernel's ruleset after it has loaded these texts in order. Chains and sets are in the order of their names. */
+function kernelAfter(...texts: string[]): string[] {
+  const load = "for text; do printf '%s\\n' \"$text\" | nft -f - || exit 1; done; nft -s list table inet arctic";
+  const listing = execFileSync("unshare", ["--net", "sh", "-c", load, "sh", ...texts], { encoding: "utf8" });
+  return listing
+    .replace(/^.*\n|\}\n$/g, "")
+    .split("\n\n")
+    .map((part) => part.trim())
+    .sort();
+}
+
+describeWhere(await missingForWorld(), "a table that was changed equals one that was written at once", () => {
+  it.each(names)("%s", (to) => {
+    const expected = kernelAfter(nftTable(rulesets[to]));
+    for (const from of names) {
+      const difference = nftDifference(tableParts(rulesets[from]), tableParts(rulesets[to]));
+      expect(kernelAfter(nftTable(rulesets[from]), difference), `from ${from}`).toEqual(expected);
+    }
+  });
+});

@@ -1,0 +1,33 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { describeWhere } from "../../../../../test/support/needs.ts";
+import { type Pair, startPair } from "../support/pair.ts";
+import { onLan, SERVICE_LAN } from "../support/plans.ts";
+import { missingForWorld } from "../support/world.ts";
+
+describeWhere(await missingForWorld(), "a service's own address that another host on the LAN has", () => {
+  let pair: Pair;
+
+  beforeAll(async () => {
+    pair = await startPair(["--reconcile-interval", "1"]);
+    await pair.world.inside("client", "ip", "address", "add", "10.71.1.50/24", "dev", "c0");
+  });
+
+  afterAll(async () => {
+    await pair?.destroy();
+  });
+
+  test("is not used, and the service reports the host's MAC", async () => {
+    await pair.apply([onLan("entry")], [onLan("exit")]);
+    const mac = (await pair.world.inside("client", "cat", "/sys/class/net/c0/address")).trim();
+    const { state, reason } = await pair.service("a", SERVICE_LAN);
+    expect(state).toBe("inactive");
+    expect(reason).toContain(`10.71.1.50 belongs to another host on the LAN, whose MAC is ${mac}`);
+    expect(await pair.world.inside("a", "ip", "-o", "address")).not.toContain("10.71.1.50");
+  });
+
+  test("is used when the other host no longer has it", async () => {
+    await pair.world.inside("client", "ip", "address", "delete", "10.71.1.50/24", "dev", "c0");
+    await pair.active("a");
+    expect(await pair.world.inside("a", "ip", "-o", "address")).toContain("10.71.1.50");
+  });
+});

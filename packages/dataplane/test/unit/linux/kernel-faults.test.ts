@@ -1,0 +1,183 @@
+import { describe, expect, test } from "vitest";
+import type { NetworkPlan } from "../../../src/contract/plan.ts";
+import { nftTable } from "../../../src/nftables/nft.ts";
+import { desiredFromPlan } from "../../../src/planning/desired-from-plan.ts";
+import type { HostInfo } from "../../../src/planning/host-info.ts";
+import {
+  CONFIG,
+  hostInfoFor,
+  LINKS,
+  link,
+  ON_LAN,
+  onLan,
+  PEER_B,
+  peer,
+  plan,
+  ROUTED,
+  routed,
+  service,
+} from "../support/example.ts";
+
+const faultsOf = (of: NetworkPlan, more: Partial<HostInfo> = {}): string[] =>
+  desiredFromPlan(of, hostInfoFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
+
+test("a feasible plan has no faults", () => {
+  expect(faultsOf(plan([routed("entry"), onLan("entry")]))).toEqual([]);
+});
+
+test("an interface without an address gets one by DHCP on the link of the default route", () => {
+  const of = plan([service(ON_LAN, "entry", { interface: {} })]);
+  expect(faultsOf(of, { defaultLink: "wan0" })).toEqual([
+    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on wan0: is there a DHCP server?",
+  ]);
+  expect(faultsOf(of, { defaultLink: "wan0", missingDhcpClient: "install the package busybox" })).toEqual([
+    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on wan0: install the package busybox",
+  ]);
+  const leased = hostInfoFor(of, { defaultLink: "wan0", leasedCidrs: new Map([[ON_LAN, "10.71.2.77/24"]]) });
+  const desired = desiredFromPlan(of, leased, CONFIG);
+  expect(desired.faults).toEqual([]);
+  expect(desired.addresses.at(-1)).toMatchObject({ link: "svc-EVGEMMVR2", cidr: "10.71.2.77/24" });
+  expect(desired.rules.at(-1)).toMatchObject({ selector: { type: "source", address: "10.71.2.77" } });
+});
+
+test("an interface with DHCP needs a named parent on a host with several links and no default route", () => {
+  expect(faultsOf(plan([service(ON_LAN, "entry", { interface: {} })]))).toEqual([
+    "all: its interface is to ask DHCP, and this host has no default route that says on which link: name the interface's parent",
+  ]);
+});
+
+test("an interface whose address is in no network of the host needs a named parent", () => {
+  expect(faultsOf(plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24" } })]))).toEqual([
+    "all: no link of this host is in the network of 192.0.2.5: name the interface's parent",
+  ]);
+});
+
+test("a named parent is used even if its network is different", () => {
+  const of = plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24", parent: "wan0" } })]);
+  expect(desiredFromPlan(of, hostInfoFor(of), CONFIG).links.at(-1)).toMatchObject({ kind: "macvlan", lower: "wan0" });
+});
+
+test("a missing parent, or one that is down, is reported", () => {
+  const of = (parent: string) => plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24", parent } })]);
+  expect(faultsOf(of("eth9"))).toEqual(["all: this host has no link eth9, the parent of its interface"]);
+  expect(faultsOf(of("wan0"), { links: [link("wan0", [], { isUp: false })] })).toEqual([
+    "all: wan0, the parent of its interface, is down: ip link set wan0 up",
+  ]);
+});
+
+test("an address of the host itself is not given to a service", () => {
+  expect(faultsOf(plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "10.71.1.1/24" } })]))).toEqual([
+    "all: 10.71.1.1/24 is already an address of lan0: give its interface another",
+  ]);
+});
+
+test("an address of another host on the LAN is not given to a service", () => {
+  const of = plan([onLan("entry")]);
+  const addressOwners = new Map([["10.71.1.50", "02:00:00:00:00:09"]]);
+  const desired = desiredFromPlan(of, hostInfoFor(of, { addressOwners }), CONFIG);
+  expect(desired.faults).toEqual([
+    {
+      serviceId: ON_LAN,
+      part: "all",
+      reason:
+        "10.71.1.50 belongs to another host on the LAN, whose MAC is 02:00:00:00:00:09: give its interface another",
+    },
+  ]);
+  expect(desired.links.map(({ kind }) => kind)).not.toContain("macvlan");
+});
+
+test("a duplicate IPv6 address is reported", () => {
+  const of = plan([service(ON_LAN, "entry", { interface: { ipv6_cidr: "fd71:1::50/64" } })]);
+  const held = link("svc-EVGEMMVR2", [], { isOurs: true, kind: "macvlan" });
+  const addresses = [{ cidr: "fd71:1::50/64", metric: 0, dadFailed: true, isAutomatic: false }];
+  expect(faultsOf(of, { links: [...LINKS, { ...held, addresses }] })).toEqual([
+    "interface: fd71:1::50 belongs to another host on the LAN: give its interface another",
+  ]);
+});
+
+test("a foreign link with the same name is not changed", () => {
+  const links = [...LINKS, link("svc-EVGEMMVR2", []), link("arx-WEVGEMMVRZ", [])];
+  expect(faultsOf(plan([onLan("entry")]), { links })).toEqual([
+    "tunnel: a link named arx-WEVGEMMVRZ is there already and is not ours: remove it or give it another name",
+    "all: a link named svc-EVGEMMVR2 is there already and is not ours: remove it or give it another name",
+  ]);
+});
+
+test("a peer that the plan does not describe is reported, and not one that has no address but may dial itself", () => {
+  const hidden = plan([routed("entry")], { peers: [{ ...peer(PEER_B, "b"), addresses: [] }] });
+  expect(faultsOf(hidden)).toEqual([]);
+  expect(faultsOf(plan([routed("entry")], { peers: [] }))).toEqual([
+    `tunnel: nothing is known about its other end, ${PEER_B}`,
+    `tcp: nothing is known about its other end, ${PEER_B}`,
+  ]);
+});
+
+describe("on a kernel that cannot forward IPv6 link by link", () => {
+  const settingsWith = (forwarding: string) => (path: string) => {
+    if (path.endsWith("force_forwarding")) return undefined;
+    if (path === "net/ipv6/conf/all/forwarding") return forwarding;
+    return path === "net/ipv6/conf/wan0/accept_ra" ? "1" : "0";
+  };
+  const desiredWith = (forwarding: string) => {
+    const of = plan([routed("entry")]);
+    return desiredFromPlan(of, hostInfoFor(of, { baseSysctl: settingsWith(forwarding) }), CONFIG);
+  };
+  const ipv6SettingsOf = ({ sysctls }: ReturnType<typeof desiredWith>): string[] =>
+    sysctls.filter(({ path }) => path.startsWith("net/ipv6")).map(({ path, value }) => `${path}=${value}`);
+
+  test("all links forward, and those that get their route from a router keep it", () => {
+    const desired = desiredWith("0");
+    expect(desired.faults).toEqual([]);
+    expect(ipv6SettingsOf(desired)).toEqual(["net/ipv6/conf/wan0/accept_ra=2", "net/ipv6/conf/all/forwarding=1"]);
+    expect(nftTable(desired.ruleset)).toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");
+  });
+
+  test("a router stays as it is", () => {
+    const desired = desiredWith("1");
+    expect(ipv6SettingsOf(desired)).toEqual([]);
+    expect(nftTable(desired.ruleset)).not.toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");
+  });
+});
+
+test("a route to a network that the host is in itself is reported", () => {
+  const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.2.0/24" }];
+  expect(faultsOf(plan([service(ROUTED, "entry", { routes })]))).toEqual([
+    "route: its route to 10.71.2.0/24 has no effect, because this host is in that network itself, by wan0",
+  ]);
+});
+
+test("a network that the host is in wins against a wider route, and not against a narrower one", () => {
+  const captureRule = (destination: string): string | undefined => {
+    const of = plan([service(ROUTED, "entry", { routes: [{ route_id: 1, priority: 0, dest_cidr: destination }] })]);
+    const table = nftTable(desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset);
+    return table
+      .split("\n")
+      .find((line) => line.includes("map @entry4"))
+      ?.trim();
+  };
+  expect(captureRule("10.0.0.0/8")).toMatch(/^ip daddr != { 10\.71\.1\.0\/24, 10\.71\.2\.0\/24 } meta mark set /);
+  expect(captureRule("10.71.1.128/25")).toMatch(/^meta mark set /);
+});
+
+test("strict reverse-path filtering is loosened only on the links that need it", () => {
+  const of = plan([onLan("entry")]);
+  const baseSysctl = (path: string) => (path === "net/ipv4/conf/all/rp_filter" ? "1" : "0");
+  const settings = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).sysctls;
+  expect(
+    settings.filter(({ path }) => path.endsWith("rp_filter")).map(({ path, value }) => `${path}=${value}`),
+  ).toEqual([
+    "net/ipv4/conf/arx-WEVGEMMVRZ/rp_filter=2",
+    "net/ipv4/conf/svc-EVGEMMVR2/rp_filter=2",
+    "net/ipv4/conf/lan0/rp_filter=2",
+  ]);
+  expect(settings.every(({ path }) => !path.includes("/all/"))).toBe(true);
+});
+
+test("unrelated traffic is blocked only on links whose forwarding the data plane has enabled", () => {
+  const of = plan([routed("entry")]);
+  const baseSysctl = (path: string) => (path === "net/ipv4/conf/wan0/forwarding" ? "1" : "0");
+  expect(desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).ruleset.openedLinks).toEqual({
+    4: ["lan0"],
+    6: ["lan0", "wan0"],
+  });
+});

@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import { BufferPool } from "../../../src/pegasus/flows/buffer-pool.ts";
+
+const LARGE = 64 * 1024;
+
+test("the pool reuses the buffer that was returned last, also for a copy that is a little smaller", () => {
+  const pool = new BufferPool();
+  const [one, other] = [pool.copy(Buffer.alloc(LARGE, 1)), pool.copy(Buffer.alloc(LARGE, 2))];
+  one.giveBack();
+  other.giveBack();
+  const next = pool.copy(Buffer.alloc(LARGE - 100, 3));
+  expect(next.bytes.buffer).toBe(other.bytes.buffer);
+  expect(next.bytes.equals(Buffer.alloc(LARGE - 100, 3))).toBe(true);
+});
+
+test("the pool does not reuse a buffer that was not returned", () => {
+  const pool = new BufferPool();
+  const kept = Array.from({ length: 50 }, (_, at) => pool.copy(Buffer.alloc(LARGE, at)));
+  expect(kept.every(({ bytes }, at) => bytes.equals(Buffer.alloc(LARGE, at)))).toBe(true);
+});
+
+test("a copy does not take a buffer of more than twice its size", () => {
+  const pool = new BufferPool();
+  pool.copy(Buffer.alloc(LARGE, 1)).giveBack();
+  for (const length of [5_000, LARGE / 2, LARGE + 1, 600_000])
+    expect(pool.copy(Buffer.alloc(length, 2)).bytes.buffer.byteLength).toBeLessThan(2 * length);
+});
+
+test("the pool keeps a few megabytes, however many buffers are returned", () => {
+  const pool = new BufferPool();
+  const returned = Array.from({ length: 200 }, () => pool.copy(Buffer.alloc(LARGE)));
+  for (const { giveBack } of returned) giveBack();
+  const known = new Set(returned.map(({ bytes }) => bytes.buffer));
+  const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
+  expect(reused * LARGE).toBe(2 * 1024 * 1024);
+});

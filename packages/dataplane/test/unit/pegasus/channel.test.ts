@@ -1,0 +1,158 @@
+import { describe, expect, test } from "vitest";
+import { buffers } from "../../../src/pegasus/flows/buffer-pool.ts";
+import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
+import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/link/channel.ts";
+import type { Link } from "../../../src/pegasus/link/link.ts";
+
+/** A link that records its writes. `take` tells the channel that the kernel has accepted them. */
+function linkThat(): { link: Link; sent: Buffer[]; take: () => void; isClosed: () => boolean } {
+  const sent: Buffer[] = [];
+  let written: (() => void) | undefined;
+  let isClosed = false;
+  const link = {
+    write: (bytes: Buffer, done: () => void) => {
+      sent.push(Buffer.from(bytes));
+      written = done;
+    },
+    close: () => {
+      isClosed = true;
+    },
+  };
+  const take = () => {
+    const done = written;
+    written = undefined;
+    done?.();
+  };
+  return { link: link as unknown as Link, sent, take, isClosed: () => isClosed };
+}
+
+function createChannel(memory = new HeldMemory()) {
+  const frames: Frame[] = [];
+  let ready = 0;
+  const channel = new Channel({
+    memory,
+    onFrame: (frame) => void frames.push(frame),
+    onReady: () => {
+      ready += 1;
+    },
+  });
+  return { channel, frames, ready: () => ready };
+}
+
+const text = (...pieces: Buffer[]) => Buffer.concat(pieces).toString();
+
+describe("a channel", () => {
+  test("continues over the next link after the last byte received, even within a write", () => {
+    const { channel } = createChannel();
+    const [first, second] = [linkThat(), linkThat()];
+    channel.join(first.link, 0);
+    channel.write([Buffer.from("one "), Buffer.from("two ")], 8);
+    first.take();
+    channel.write([Buffer.from("three")], 5);
+    expect(text(...first.sent)).toBe("one two three");
+    channel.join(second.link, 6);
+    expect(first.isClosed()).toBe(true);
+    expect(text(...second.sent)).toBe("o ");
+    second.take();
+    second.take();
+    expect(text(...second.sent)).toBe("o three");
+    expect(channel.isReady).toBe(true);
+  });
+
+  test("does not reuse the memory of a write that the socket still reads, whatever the other side acknowledges", () => {
+    const { channel } = createChannel();
+    const pending: Buffer[] = [];
+    const link = { write: (bytes: Buffer) => void pending.push(bytes), close: () => {} };
+    channel.join(link as unknown as Link, 0);
+    channel.write([Buffer.alloc(50_000, "mine")], 50_000);
+    channel.receive(encodeAck(50_000));
+    buffers.copy(Buffer.alloc(50_000, "somebody else's"));
+    expect(pending[0]?.equals(Buffer.alloc(50_000, "mine"))).toBe(true);
+  });
+
+  test("continues a frame that the loss of a link interrupted", () => {
+    const { channel, frames } = createChannel();
+    const credit = encodeCredit(1, 7);
+    channel.join(linkThat().link, 0);
+    channel.receive(credit.subarray(0, 5));
+    expect(channel.received).toBe(5);
+    channel.join(linkThat().link, 0);
+    channel.receive(credit.subarray(5));
+    expect(frames).toEqual([{ type: "credit", flowId: 1, bytes: 7 }]);
+    channel.close("the test is over");
+  });
+
+  test("acknowledges many ACKs, so that a side that only receives frees its copies of them", () => {
+    const { channel } = createChannel();
+    const { link, sent } = linkThat();
+    channel.join(link, 0);
+    const ack = encodeAck(0);
+    channel.receive(ack);
+    expect(sent).toHaveLength(0);
+    channel.receive(Buffer.concat(Array.from({ length: Math.ceil((512 * 1024) / ack.length) }, () => ack)));
+    expect(sent).toHaveLength(1);
+  });
+
+  test.each([
+    ["fewer bytes than the other side has acknowledged", 99],
+    ["more bytes than were sent", 201],
+  ])("does not resume if the other side claims %s", (_, received) => {
+    const { channel } = createChannel();
+    const { link, take } = linkThat();
+    channel.join(link, 0);
+    channel.write([Buffer.alloc(100)], 100);
+    take();
+    channel.write([Buffer.alloc(100)], 100);
+    take();
+    channel.receive(encodeAck(100));
+    expect(() => channel.join(linkThat().link, received)).toThrow(ProtocolError);
+  });
+
+  test("refuses an ACK of bytes that were not sent, and ignores an outdated one", () => {
+    const { channel } = createChannel();
+    const { link, take } = linkThat();
+    channel.join(link, 0);
+    channel.write([Buffer.alloc(100)], 100);
+    take();
+    channel.receive(encodeAck(100));
+    channel.receive(encodeAck(50));
+    expect(() => channel.receive(encodeAck(101))).toThrow(ProtocolError);
+  });
+
+  /** Writes until the channel refuses. Returns the number of bytes. */
+  const fill = (channel: Channel, take: () => void): number => {
+    let written = 0;
+    for (; channel.isReady; written += 1_000_000) {
+      channel.write([Buffer.alloc(1_000_000)], 1_000_000);
+      take();
+    }
+    return written;
+  };
+
+  test("keeps less while the worker's sessions keep much, until it is closed", () => {
+    const memory = new HeldMemory();
+    const channels = Array.from({ length: 100 }, () => createChannel(memory).channel);
+    const kept = channels.map((channel) => {
+      const { link, take } = linkThat();
+      channel.join(link, 0);
+      return fill(channel, take);
+    });
+    expect(kept[0]).toBeGreaterThanOrEqual(MAX_UNACKNOWLEDGED_BYTES);
+    expect(kept.at(-1)).toBeLessThan(MAX_UNACKNOWLEDGED_BYTES / 2);
+    for (const channel of channels) channel.close("the test is over");
+    expect(memory.isSendingShort).toBe(false);
+  });
+
+  test("stops at a number of unacknowledged bytes, and continues after an ACK", () => {
+    const { channel, ready } = createChannel();
+    const { link, take } = linkThat();
+    channel.join(link, 0);
+    const written = fill(channel, take);
+    expect(written).toBeGreaterThanOrEqual(MAX_UNACKNOWLEDGED_BYTES);
+    expect(written).toBeLessThan(MAX_UNACKNOWLEDGED_BYTES + 1_000_001);
+    const before = ready();
+    channel.receive(encodeAck(written));
+    expect([channel.isReady, ready() - before]).toEqual([true, 1]);
+  });
+});

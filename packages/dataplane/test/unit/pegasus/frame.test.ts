@@ -1,0 +1,146 @@
+import { describe, expect, test } from "vitest";
+import { parseAddress } from "../../../src/addresses/cidr.ts";
+import {
+  encodeAccept,
+  encodeAck,
+  encodeCredit,
+  encodeDataHeader,
+  encodeFin,
+  encodeGoaway,
+  encodeOpen,
+  encodePing,
+  encodePong,
+  encodeReset,
+  type Frame,
+  FrameDecoder,
+  HEADER_BYTES,
+  MAX_DATA_BYTES,
+  type OpenRequest,
+  ProtocolError,
+} from "../../../src/pegasus/flows/frame.ts";
+
+const endpoint = (text: string, port: number) => {
+  const address = parseAddress(text);
+  if (address === undefined) throw new Error(text);
+  return { address, port };
+};
+
+const request = (source: string, destination: string): OpenRequest => ({
+  serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV",
+  source: endpoint(source, 40000),
+  destination: endpoint(destination, 443),
+  transparent: true,
+  byInterface: false,
+});
+
+const encode = (frame: Frame): Buffer => {
+  switch (frame.type) {
+    case "ack":
+      return encodeAck(frame.received);
+    case "goaway":
+      return encodeGoaway();
+    case "ping":
+      return encodePing();
+    case "pong":
+      return encodePong(frame.lostServiceIds);
+    case "open":
+      return encodeOpen(frame.flowId, frame.request);
+    case "accept":
+      return encodeAccept(frame.flowId);
+    case "credit":
+      return encodeCredit(frame.flowId, frame.bytes);
+    case "fin":
+      return encodeFin(frame.flowId, frame.offset, frame.isBroken);
+    case "reset":
+      return encodeReset(frame.flowId, frame.code);
+    case "data":
+      return Buffer.concat([encodeDataHeader(frame.flowId, frame.offset, frame.bytes.length), frame.bytes]);
+  }
+};
+
+const decode = (bytes: Buffer, pieceBytes = bytes.length): Frame[] => {
+  const frames: Frame[] = [];
+  const decoder = new FrameDecoder();
+  for (let at = 0; at < bytes.length; at += pieceBytes)
+    decoder.push(bytes.subarray(at, at + pieceBytes), (frame) => frames.push(frame));
+  return frames;
+};
+
+const rawHeader = (type: number, length: number, flowId: number) => {
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt8(type, 0);
+  header.writeUIntBE(length, 1, 3);
+  header.writeUIntBE(flowId, 4, 6);
+  return header;
+};
+
+describe("frames", () => {
+  test.each([1, 3, 7, 8, 9, 1000])("are decoded from pieces of %i bytes", (pieceBytes) => {
+    const sent: Frame[] = [
+      { type: "ack", received: 2 ** 40 },
+      { type: "goaway" },
+      { type: "open", flowId: 1, request: request("10.71.1.2", "10.71.3.2") },
+      {
+        type: "open",
+        flowId: 2,
+        request: { ...request("fd71:1::2", "fd71:3::2"), transparent: false, byInterface: true },
+      },
+      { type: "accept", flowId: 2 },
+      { type: "credit", flowId: 2, bytes: 4_000_000_000 },
+      { type: "fin", flowId: 2 ** 48 - 1, offset: 2 ** 33, isBroken: true },
+      { type: "reset", flowId: 1, code: "connect_refused" },
+    ];
+    const wire = Buffer.concat(sent.map(encode));
+    expect(decode(wire, pieceBytes)).toEqual(sent);
+  });
+
+  test("with data are passed on piece by piece, without loss", () => {
+    const payload = Buffer.from(Array.from({ length: 1000 }, (_, at) => at % 256));
+    const wire = Buffer.concat([encodeDataHeader(5, 70, payload.length), payload, encodeFin(5, 1070)]);
+    const frames = decode(wire, 300);
+    expect(frames.at(-1)).toEqual({ type: "fin", flowId: 5, offset: 1070, isBroken: false });
+    expect(frames[1]).toMatchObject({ type: "data", offset: 70 + 284 });
+    const pieces = frames.slice(0, -1).map((frame) => (frame.type === "data" ? frame.bytes : Buffer.alloc(0)));
+    expect(pieces.every((piece) => piece.length > 0)).toBe(true);
+    expect(Buffer.concat(pieces).equals(payload)).toBe(true);
+  });
+
+  test("an IPv4 OPEN has the documented bytes", () => {
+    expect(encodeOpen(7, request("10.71.1.2", "10.71.3.2")).toString("hex")).toBe(
+      ["01", "00002c", "000000000007", "01", "04", "0a470102", "9c40", "0a470302", "01bb"].join("") +
+        Buffer.from("svc_01ARZ3NDEKTSV4RRFFQ69G5FAV").toString("hex"),
+    );
+  });
+});
+
+describe("the decoder refuses", () => {
+  const open = encodeOpen(1, request("10.71.1.2", "10.71.3.2"));
+  const changed = (at: number, value: number) => {
+    const bytes = Buffer.from(open);
+    bytes[at] = value;
+    return bytes;
+  };
+
+  test.each<[string, Buffer]>([
+    ["an unknown type", rawHeader(9, 0, 1)],
+    ["a GOAWAY with a flow id", rawHeader(8, 0, 1)],
+    ["type 0", rawHeader(0, 0, 1)],
+    ["a FIN of flow 0", rawHeader(5, 6, 0)],
+    ["an ACK with a flow id", rawHeader(7, 6, 1)],
+    ["DATA over the limit, before its payload arrives", rawHeader(3, MAX_DATA_BYTES + 7, 1)],
+    ["empty DATA", rawHeader(3, 6, 1)],
+    ["an OPEN over the limit, before its payload arrives", rawHeader(1, 129, 1)],
+    ["a CREDIT of 0 bytes", Buffer.concat([rawHeader(4, 4, 1), Buffer.alloc(4)])],
+    ["a CREDIT of another length", rawHeader(4, 5, 1)],
+    ["a FIN of another length", rawHeader(5, 1, 1)],
+    ["a RESET with an unknown code", Buffer.concat([rawHeader(6, 1, 1), Buffer.from([200])])],
+    ["a RESET with the local code for a lost session", Buffer.concat([rawHeader(6, 1, 1), Buffer.from([9])])],
+    ["an OPEN with unknown flags", changed(10, 4)],
+    ["an OPEN with an unknown address family", changed(11, 5)],
+    ["an OPEN with the wrong address family", changed(11, 6)],
+    ["an OPEN whose id is not that of a service", changed(26, 0x78)],
+    ["an OPEN to port 0", Buffer.concat([open.subarray(0, 22), Buffer.from([0, 0]), open.subarray(24)])],
+  ])("%s", (_, bytes) => {
+    expect(() => decode(bytes)).toThrow(ProtocolError);
+  });
+});

@@ -1,0 +1,85 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { afterEach, expect, test, vi } from "vitest";
+import { parseAddress } from "../../../src/addresses/cidr.ts";
+import type { Flow } from "../../../src/pegasus/flows/flow.ts";
+import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
+import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/link/channel.ts";
+import { MAX_CHANNELS } from "../../../src/pegasus/link/greeting.ts";
+import type { Link } from "../../../src/pegasus/link/link.ts";
+import { KEPT_MS, Session } from "../../../src/pegasus/link/session.ts";
+
+afterEach(() => void vi.useRealTimers());
+
+test("a session without a link ends after 10 minutes", () => {
+  vi.useFakeTimers();
+  const reasons: string[] = [];
+  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: (reason) => void reasons.push(reason) });
+  const link = { write: () => {}, close: () => {} } as unknown as Link;
+  session.join(0, link, 0);
+  vi.advanceTimersByTime(2 * KEPT_MS);
+  expect([session.isUp, reasons]).toEqual([true, []]);
+  session.lose(link);
+  vi.advanceTimersByTime(KEPT_MS - 1);
+  expect([session.isUp, reasons]).toEqual([false, []]);
+  vi.advanceTimersByTime(1);
+  expect(reasons).toEqual([expect.stringContaining("no link for 10 minutes")]);
+});
+
+test("links that open and end again do not keep a session that serves nothing", () => {
+  vi.useFakeTimers();
+  const reasons: string[] = [];
+  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: (reason) => void reasons.push(reason) });
+  for (let waited = 0; waited < KEPT_MS; waited += KEPT_MS / 10) {
+    session.leave(0);
+    vi.advanceTimersByTime(KEPT_MS / 10);
+  }
+  expect(reasons).toHaveLength(1);
+});
+
+test("a new link counts as an answer", () => {
+  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: () => {} });
+  session.join(0, { write: () => {}, close: () => {} } as unknown as Link, 0);
+  expect(performance.now() - session.heardAt).toBeLessThan(10_000);
+  session.close("the test is over");
+});
+
+test("a peer that never acknowledges receives a bounded number of bytes", async () => {
+  const address = parseAddress("10.0.0.1");
+  if (address === undefined) throw new Error("no address");
+  const [source, destination] = [
+    { address, port: 1 },
+    { address, port: 2 },
+  ];
+  const flows: Flow[] = [];
+  const session = new Session({
+    ...{ id: "00", memory: new HeldMemory(), onClosed: () => {} },
+    onOpen: (flow) => {
+      flow.attach({ accepted: () => {}, data: () => {}, ended: () => {}, reset: () => {}, writable: () => {} });
+      flows.push(flow);
+    },
+  });
+  let sent = 0;
+  const write = (bytes: Buffer, written: () => void) => {
+    sent += bytes.length;
+    queueMicrotask(written);
+  };
+  const link = { writeBytes: 256 * 1024, roundTripMs: 1, write, carryBulk: () => {}, close: () => {} };
+  const [receive] = Array.from({ length: MAX_CHANNELS }, (_, at) =>
+    session.join(at, { ...link } as unknown as Link, 0),
+  );
+  const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
+  receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));
+  const piece = Buffer.alloc(256 * 1024);
+  const most = MAX_CHANNELS * (MAX_UNACKNOWLEDGED_BYTES + piece.length);
+  let canWrite = true;
+  for (let written = 0; written < 1.3 * most; written += piece.length) {
+    canWrite = flows[0]?.write(piece) ?? false;
+    receive?.(encodeCredit(1, piece.length));
+    await nextTurn();
+  }
+  expect(canWrite).toBe(false);
+  expect(sent).toBeGreaterThan(most / 2);
+  expect(sent).toBeLessThan(most);
+  session.close("the test is over");
+});

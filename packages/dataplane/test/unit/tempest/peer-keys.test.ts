@@ -1,0 +1,100 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
+import { PeerKeys } from "../../../src/tempest/peer-keys.ts";
+import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
+import { PEER_B } from "../support/example.ts";
+
+const [FIRST, NEXT, THIRD] = ["A".repeat(43), "B".repeat(43), "C".repeat(43)] as const;
+const NOW = 1_000_000_000;
+const peer = (publicKey: string): DesiredTunnelPeer => ({
+  peerId: PEER_B,
+  publicKey,
+  endpoint: { address: "10.71.2.2", port: 51_840 },
+  overlayAddress: "fd61:7263:7469::b",
+});
+/** Handshakes by key, so many milliseconds before NOW. */
+const shaken = (agesByKey: Record<string, number>): Map<string, WireguardPeerStatus> =>
+  new Map(Object.entries(agesByKey).map(([key, age]) => [key, { handshakeAt: NOW - age, bytesIn: 0, bytesOut: 0 }]));
+
+let keys: PeerKeys;
+const has = (announced: string, now = NOW): string[] =>
+  keys.wireguardPeers([peer(announced)], now).map(({ type, publicKey }) => `${type} ${publicKey[0]}`);
+
+beforeEach(() => {
+  keys = new PeerKeys({});
+});
+
+describe("a peer's keys", () => {
+  test("with one key there is no handshake to watch", () => {
+    expect(has(FIRST)).toEqual(["carrying A"]);
+    expect(keys.isWatching).toBe(false);
+  });
+
+  test("the current key stays in use while the next one is announced", () => {
+    has(FIRST);
+    expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
+    expect(keys.isWatching).toBe(true);
+    expect(keys.follow(shaken({ [FIRST]: 100_000 }), NOW, 0)).toBe(false);
+    expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
+  });
+
+  test("the next key is used from its first handshake on, and the old one is removed", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(keys.follow(shaken({ [FIRST]: 5_000, [NEXT]: 100 }), NOW, 0)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying B"]);
+    expect(keys.carrying(PEER_B)).toBe(NEXT);
+    expect(keys.isWatching).toBe(false);
+  });
+
+  test("a restart during a rotation continues with the key in use", () => {
+    has(FIRST);
+    has(NEXT);
+    keys = new PeerKeys(keys.stored);
+    expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
+  });
+
+  test("without a session the keys alternate at growing intervals", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(keys.follow(new Map(), NOW + 999, 0)).toBe(false);
+    expect(keys.follow(new Map(), NOW + 1_000, 0)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
+    expect(keys.follow(new Map(), NOW + 2_999, 0)).toBe(false);
+    expect(keys.follow(new Map(), NOW + 3_000, 0)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
+  });
+
+  test("sessions end when this host changes its own key", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(keys.follow(shaken({ [FIRST]: 500 }), NOW + 1_500, NOW)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
+  });
+
+  test("the key that gets an answer stays, and the other is removed", () => {
+    has(FIRST);
+    has(NEXT);
+    keys.follow(new Map(), NOW + 1_000, 0);
+    expect(keys.follow(shaken({ [NEXT]: -1_100 }), NOW + 1_200, 0)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying B"]);
+  });
+
+  test("a third key replaces the second, and the first stays in use", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(has(THIRD)).toEqual(["carrying A", "standby C"]);
+  });
+
+  test("a withdrawn announcement leaves the current key", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(has(FIRST)).toEqual(["carrying A"]);
+  });
+
+  test("a peer that leaves the plan is forgotten", () => {
+    has(FIRST);
+    expect(keys.wireguardPeers([], NOW)).toEqual([]);
+    expect(keys.stored).toEqual({});
+  });
+});

@@ -1,0 +1,1 @@
+"""Texts, JSON, ids and signatures."""
