@@ -6,6 +6,7 @@ import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSys
 import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import type { HostConfig, HostInfo, NumberedService } from "./host-info.ts";
+import { capturedFamiliesOf, familiesOf } from "./ipv6.ts";
 import { lostExits } from "./lost-exits.ts";
 import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
@@ -21,9 +22,8 @@ import {
   vxlanName,
 } from "./names.ts";
 import type { Ruleset } from "./ruleset.ts";
-import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
+import { type TunnelledPeer, tunnelIpv6Sysctls, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
-const FAMILIES = [4, 6] as const;
 const UDP_TIMEOUT_S = 120;
 
 /** Computes the complete kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
@@ -36,8 +36,8 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   const limits = limitsFrom(services, tunnelled.peers);
   const forwarding = forwardingFrom(tunnelled.peers, interfaces.made, hostInfo);
   // An exit's transparent connections also need the route back to Pegasus.
-  const tproxy = services.length > 0 ? tproxyParts() : { routes: [], rules: [] };
-  const refusing = refusingParts(plan, hostInfo.allocations);
+  const tproxy = services.length > 0 ? tproxyParts(capturedFamiliesOf(hostInfo)) : { routes: [], rules: [] };
+  const refusing = refusingParts(plan, hostInfo);
   return {
     ...(tunnel.tunnel === undefined ? {} : { tunnel: tunnel.tunnel }),
     links: [...tunnel.links, ...interfaces.links],
@@ -48,6 +48,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
     forwardBlocks: forwardBlocksFrom(plan.services, hostInfo),
     limits,
     sysctls: [
+      ...tunnelIpv6Sysctls(tunnel.links, hostInfo),
       ...forwarding.sysctls,
       ...interfaces.sysctls,
       ...tcpSysctls(plan, hostInfo),
@@ -157,9 +158,9 @@ function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): Desire
     .map((path) => ({ path, value: "1", isForeign: true, owner: "host" }));
 }
 
-function tproxyParts(): { routes: DesiredRoute[]; rules: DesiredRule[] } {
+function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; rules: DesiredRule[] } {
   return {
-    routes: FAMILIES.map((family) => ({
+    routes: families.map((family) => ({
       family,
       table: tproxyTable(),
       type: "local",
@@ -167,7 +168,7 @@ function tproxyParts(): { routes: DesiredRoute[]; rules: DesiredRule[] } {
       link: "lo",
       owner: "host",
     })),
-    rules: FAMILIES.map((family) => ({
+    rules: families.map((family) => ({
       family,
       priority: RULE_PRIORITY.tproxy,
       table: tproxyTable(),
@@ -178,14 +179,14 @@ function tproxyParts(): { routes: DesiredRoute[]; rules: DesiredRule[] } {
 }
 
 /** Packets with a peer's mark use only that peer's routing table. It ends in `unreachable`, so they go nowhere without a tunnel. */
-function refusingParts(plan: NetworkPlan, allocations: Allocations): { routes: DesiredRoute[]; rules: DesiredRule[] } {
+function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: DesiredRoute[]; rules: DesiredRule[] } {
   const peerIds = [...new Set(plan.services.map((service) => service.peer_id))].sort();
   const routes: DesiredRoute[] = [];
   const rules: DesiredRule[] = [];
   for (const peerId of peerIds) {
-    const index = allocations.peers.taken[peerId];
+    const index = hostInfo.allocations.peers.taken[peerId];
     if (index === undefined) continue;
-    for (const family of FAMILIES) {
+    for (const family of familiesOf(hostInfo)) {
       const table = tunnelTable(index);
       routes.push({ family, table, type: "unreachable", destination: "default", metric: 4_000_000, owner: peerId });
       rules.push({

@@ -1,6 +1,7 @@
 import { formatCidr, networkOf, parseCidr } from "../addresses/cidr.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { HostInfo } from "./host-info.ts";
+import { familiesOf } from "./ipv6.ts";
 
 /**
  * A second safeguard besides nftables: XFRM policies (ip-xfrm(8)) with the action `block`. The nftables table marks every
@@ -27,7 +28,7 @@ const ANY = { 4: "0.0.0.0/0", 6: "::/0" } as const;
  */
 export function forwardBlocksFrom(services: readonly PlanService[], hostInfo: HostInfo): ForwardBlock[] {
   if (services.length === 0) return [];
-  const blocks = ([4, 6] as const).flatMap((family) => {
+  const blocks = familiesOf(hostInfo).flatMap((family) => {
     if (!isGateway(family, hostInfo)) return [{ source: ANY[family], destination: ANY[family] }];
     const oneWay = services.flatMap((service) => blocksOf(service, family, hostInfo));
     return oneWay.flatMap(({ source, destination }) => [

@@ -6,10 +6,12 @@ import type {
   DesiredLink,
   DesiredNeighbour,
   DesiredRoute,
+  DesiredSysctl,
   DesiredTunnel,
   ServiceFault,
 } from "./desired.ts";
 import type { HostConfig, HostInfo } from "./host-info.ts";
+import { disableIpv6Path, familiesOf, MISSING_IPV6 } from "./ipv6.ts";
 import { ALIAS_PREFIX, tunnelTable, vxlanName } from "./names.ts";
 
 /** A peer with a tunnel. */
@@ -119,6 +121,7 @@ function tunnelledPeer(
   const peerIndex = hostInfo.allocations.peers.taken[peerId];
   if (peer === undefined || peerIndex === undefined) return `nothing is known about its other end, ${peerId}`;
   if (hostInfo.missingWireguard !== undefined) return hostInfo.missingWireguard;
+  if (!familiesOf(hostInfo).includes(6)) return MISSING_IPV6;
   const link = vxlanName(peerId);
   for (const name of [link, config.tunnelInterface]) {
     if (
@@ -201,4 +204,10 @@ function partsOfPeer(
       })),
     ],
   };
+}
+
+/** Switches IPv6 on for the tunnel's links alone, if new links start without it. */
+export function tunnelIpv6Sysctls(links: readonly DesiredLink[], { baseSysctl }: HostInfo): DesiredSysctl[] {
+  if (baseSysctl(disableIpv6Path("default")) !== "1") return [];
+  return links.map(({ name, owner }) => ({ path: disableIpv6Path(name), value: "0", isForeign: false, owner }));
 }

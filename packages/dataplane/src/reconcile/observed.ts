@@ -61,7 +61,10 @@ export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
       ([addr, neigh]) => [linksFromIp(addr), neighboursFromIp(neigh)] as const,
     ),
     listsFrom(runner, ["-4"], ways).then(([rule, route]) => [rulesFromIp(4, rule), routesFromIp(4, route)] as const),
-    listsFrom(runner, ["-6"], ways).then(([rule, route]) => [rulesFromIp(6, rule), routesFromIp(6, route)] as const),
+    listsFrom(runner, ["-6"], ways).then(
+      ([rule, route]) => [rulesFromIp(6, rule), routesFromIp(6, route)] as const,
+      emptyWithoutIpv6,
+    ),
     observeForwardBlocks(runner),
   ]);
   const shaped = links.filter((link) => link.isOurs && link.qdisc === "htb");
@@ -74,6 +77,12 @@ export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
     rules: [...rules4, ...rules6],
     forwardBlocks,
   };
+}
+
+/** A kernel that was booted with `ipv6.disable=1` refuses to list IPv6 rules. */
+function emptyWithoutIpv6(error: unknown): readonly [never[], never[]] {
+  if (/family not supported/i.test(String(error))) return [[], []];
+  throw error;
 }
 
 /**

@@ -157,11 +157,13 @@ export class Reconciler {
     const changes = isTunnelNew
       ? changesBetween(desired, { ...found, links: [...found.links, bareTunnel(config.tunnelInterface)] })
       : first;
-    await this.#runBatch(changes.additions);
+    // A link's settings exist only after the link, and its IPv6 addresses and routes depend on them.
+    await this.#runBatch(changes.additions.filter(isLinkCreation));
+    await this.#setSysctls(desired.sysctls);
+    await this.#runBatch(changes.additions.filter((change) => !isLinkCreation(change)));
     for (const { kind, name } of desired.links)
       if (kind === "vxlan") this.#options.udpGro.enable(name, config.tunnelInterface);
     await this.#runTc(changes.limits);
-    await this.#setSysctls(desired.sysctls);
     await this.#runBatch(changes.removals);
     if (changes.surplusBlocks.length > 0)
       for (const lines of keepOnly(desired.forwardBlocks)) await this.#runLines(["ip"], lines);
@@ -336,6 +338,8 @@ const bareTunnel = (name: string): HostLink => ({
   ...{ isOurs: true, alias: "" },
   addresses: [],
 });
+
+const isLinkCreation = ({ line }: Change): boolean => line.startsWith("link add ");
 
 const isNothing = (changes: Changes): boolean => Object.values(changes).every((lines) => lines.length === 0);
 

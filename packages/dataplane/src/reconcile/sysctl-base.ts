@@ -1,6 +1,7 @@
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
+import { disableIpv6Path } from "../planning/ipv6.ts";
 import { BRIDGE_FILTERS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 
 /** Reads the values that the settings would have without the data plane. */
@@ -17,7 +18,8 @@ export async function readBaseSysctls(
     `net/ipv6/conf/${name}/force_forwarding`,
     `net/ipv6/conf/${name}/accept_ra`,
   ]);
-  const paths = [TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT, ...BRIDGE_FILTERS, ...ofLinks];
+  const switches = ["all", "default", "lo"].map(disableIpv6Path);
+  const paths = [...switches, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT, ...BRIDGE_FILTERS, ...ofLinks];
   const values = new Map<string, string | undefined>();
   for (const path of paths) {
     const entry = journal[path];

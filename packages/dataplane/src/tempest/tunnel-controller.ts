@@ -1,3 +1,4 @@
+import { createSocket } from "node:dgram";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
@@ -55,6 +56,7 @@ export class TunnelController {
     if (tunnel === undefined || wireguard === undefined) return;
     this.#endpoints.setPeers(tunnel.peers, Date.now());
     try {
+      if (this.#state !== "up") await requirePort(wireguard, tunnel.listenPort);
       await wireguard.up();
       this.#state = "up";
       await this.#configure(wireguard, tunnel);
@@ -123,4 +125,23 @@ export class TunnelController {
     if (stored !== this.#storedKeys) await state.write(PEER_KEYS_FILE, this.#peerKeys.stored);
     this.#storedKeys = stored;
   }
+}
+
+/** Throws if another program has the port. `wireguard-go` would neither report that nor try again. */
+async function requirePort(wireguard: Wireguard, port: number): Promise<void> {
+  // The kernel's interface outlives a data plane, with its peers and its port.
+  if (!(await isPortTaken(port)) || (await wireguard.status()).size > 0) return;
+  await wireguard.down();
+  if (await isPortTaken(port))
+    throw new Error(
+      `the tunnel cannot listen on UDP port ${port}: another process listens there; stop it or set ARCTIC_TUNNEL_PORT`,
+    );
+}
+
+function isPortTaken(port: number): Promise<boolean> {
+  const probe = createSocket("udp6");
+  return new Promise((resolve) => {
+    probe.once("error", (error: NodeJS.ErrnoException) => probe.close(() => resolve(error.code === "EADDRINUSE")));
+    probe.bind(port, () => probe.close(() => resolve(false)));
+  });
 }

@@ -181,3 +181,11 @@ test("unrelated traffic is blocked only on links whose forwarding the data plane
     6: ["lan0", "wan0"],
   });
 });
+
+test("a kernel without IPv6 gets no IPv6 routes or rules, and its services say why only TCP is carried", () => {
+  const of = plan([routed("entry")]);
+  const baseSysctl = (path: string) => (path.includes("ipv6") ? undefined : "0");
+  const { routes, rules } = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG);
+  expect(new Set([...routes, ...rules].map(({ family }) => family))).toEqual(new Set([4]));
+  expect(faultsOf(of, { baseSysctl })).toEqual([expect.stringMatching(/^tunnel: .*remove ipv6.disable=1/)]);
+});
