@@ -339,7 +339,8 @@ const bareTunnel = (name: string): HostLink => ({
   addresses: [],
 });
 
-const isLinkCreation = ({ line }: Change): boolean => line.startsWith("link add ");
+/** The alias belongs to the creation: after a crash, a link without it would look like another program's. */
+const isLinkCreation = ({ line }: Change): boolean => /^link (add|set dev \S+ (alias|addrgenmode)) /.test(line);
 
 const isNothing = (changes: Changes): boolean => Object.values(changes).every((lines) => lines.length === 0);
 

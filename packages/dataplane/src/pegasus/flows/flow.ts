@@ -49,6 +49,7 @@ export interface FlowMux {
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
   held(bytes: number): void;
+  heldBytes(): number;
   /** Whether the mux has too much queued. Each flow may then queue less. */
   readonly isBehind: boolean;
   /** Round-trip time of the path, or 0 if memory is short and receive windows must not grow. */
@@ -56,6 +57,8 @@ export interface FlowMux {
   nowMs(): number;
 }
 
+/** Early data enlarges windows only while the mux holds less. A stalled link would otherwise inflate them all. */
+const EARLY_GROWTH_BYTES = 8 * 1024 * 1024;
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
 /**
@@ -191,7 +194,8 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   }
 
   #sendCredit(): void {
-    const credit = this.#receiveWindow.credit(this.#earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs);
+    const earlyBytes = this.#mux.heldBytes() < EARLY_GROWTH_BYTES ? this.#earlyBytes : 0;
+    const credit = this.#receiveWindow.credit(earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs);
     if (credit > 0 && this.#receiving === "open") this.#mux.credit(this, credit);
   }
 

@@ -62,9 +62,7 @@ export interface MuxOptions {
   readonly lostServiceIds?: () => readonly string[];
   /** Called with those of the other side, when it answers {@link Mux.ping}. */
   readonly onPong?: (lostServiceIds: readonly string[]) => void;
-  /**
-   * Called if too many control frames wait because the other side does not read them. The caller closes the session.
-   */
+  /** Called if too many control frames wait because the other side does not read them. The caller closes the session. */
   readonly onStuck: () => void;
 }
 
@@ -254,6 +252,7 @@ export class Mux {
         if (this.#heldBytes > HELD_MOST_BYTES) this.giveUpHeaviest(({ heldBytes }) => heldBytes);
         else this.#options.memory.relieve();
       },
+      heldBytes: () => this.#heldBytes,
       nowMs: () => this.#options.nowMs(),
       get isBehind() {
         return isBehind();

@@ -35,7 +35,7 @@ interface Drain {
 export class QueueDrain {
   /** The round-trip time without a queue of this host's making. */
   #baseMs = Number.POSITIVE_INFINITY;
-  /** When the queue was last short, or the link idle. */
+  /** A long queue counts from this time on. */
   #shortAt = 0;
   #drain: Drain | undefined;
 
@@ -51,6 +51,8 @@ export class QueueDrain {
     } else if (nowMs > this.#drain.endsAt) {
       // Other senders fill the queue, or the path has changed. Giving way any longer would starve this link.
       if (sample.roundTripMs >= this.#drain.fromMs) this.#baseMs = this.#drain.fromMs;
+      // BBR must see the full rate again before the next drain.
+      this.#shortAt = nowMs + sample.roundTripMs;
       this.#drain = undefined;
     }
     return this.#drain?.bytesPerMs;

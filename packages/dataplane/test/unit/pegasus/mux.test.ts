@@ -420,6 +420,20 @@ describe("a mux refuses", () => {
 });
 
 describe("several channels", () => {
+  test("pause their flows if one stalls, before so much waits that a flow is reset", () => {
+    const { open, run, dialled } = createPair({ channels: 2 });
+    const flows = Array.from({ length: 4 }, open);
+    // The first frame of each flow never arrives.
+    const receive = dialled.receive.bind(dialled);
+    dialled.receive = (frame) => (frame.type === "data" && frame.offset === 0 ? undefined : receive(frame));
+    const piece = Buffer.alloc(40 * 1024 * 1024);
+    for (const { entry } of flows) entry.flow.write(piece);
+    run();
+    expect(flows.flatMap(({ exit }) => exit.told)).toEqual([]);
+    expect(dialled.waitingBytes).toBeGreaterThan(4 * INITIAL_WINDOW_BYTES);
+    expect(dialled.waitingBytes).toBeLessThan(40 * 1024 * 1024);
+  });
+
   test("carry one bulk flow together, and deliver it in order, whichever is faster", () => {
     let seed = 3;
     const anyOf = (count: number) => {
