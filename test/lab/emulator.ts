@@ -17,7 +17,7 @@ function hosts(): string[] {
   return existsSync(FOLDER) ? readdirSync(FOLDER) : [];
 }
 
-async function start(host: string): Promise<void> {
+async function start(host: string, kernelOptions = ""): Promise<void> {
   const image = await ensureDisk();
   const ownDisk = join(FOLDER, host, "disk");
   mkdirSync(join(FOLDER, host), { recursive: true });
@@ -30,10 +30,12 @@ async function start(host: string): Promise<void> {
   const boot = [
     ...["root=/dev/vda", "rw", "console=ttyS0", "net.ifnames=0", `systemd.hostname=${host}`],
     `ip=${addressOf(host)}::${GATEWAY}:255.255.255.0::eth0:off`,
+    kernelOptions,
   ];
   const qemu = [
-    ...["qemu-system-x86_64", "-name", machine(host), "-M", "q35", "-accel", "tcg,thread=multi,tb-size=512"],
-    ...["-cpu", "max", "-smp", "2", "-m", "1024", "-nodefaults", "-display", "none"],
+    ...["qemu-system-x86_64", "-name", machine(host), "-M", "q35", "-accel", "tcg,tb-size=512"],
+    // With two emulated processors, the kernel can panic (int3) while it patches its own code.
+    ...["-cpu", "max", "-smp", "1", "-m", "1024", "-nodefaults", "-display", "none"],
     // QEMU runs unprivileged, in an isolated network.
     ...["-runas", "nobody", "-sandbox", "on", "-daemonize", "-pidfile", pidFile(host)],
     ...["-serial", `file:${join(FOLDER, host, "console")}`, "-device", "virtio-rng-pci"],

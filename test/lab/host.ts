@@ -8,7 +8,8 @@ export interface Kind {
   readonly hasOwnKernel: boolean;
   /** Factor for all time limits. */
   readonly slowness: number;
-  start(host: string): Promise<void>;
+  /** `kernelOptions` are for hosts with their own kernel. */
+  start(host: string, kernelOptions?: string): Promise<void>;
   /** Whether the container or virtual machine is running. It may still be booting. */
   isUp(host: string): boolean;
   /** Runs a shell command on the host as root. */
@@ -70,6 +71,29 @@ export class Host {
     const { code, output } = await this.try(line, options);
     if (code !== 0) throw new Error(`on host ${this.name}: ${line}\nexit ${code}: ${output}`);
     return output;
+  }
+
+  /** Repeats a shell command until its output matches, whatever its exit code. Throws with the last output. */
+  async says(line: string, pattern: RegExp): Promise<RegExpExecArray> {
+    let output = "";
+    return until(`host ${this.name} says ${pattern}`, 60 * this.slowness, async () => {
+      ({ output } = await this.try(line));
+      return pattern.exec(output) ?? undefined;
+    }).catch((error: Error) => {
+      throw new Error(`${error.message}. It says:\n${output}`);
+    });
+  }
+
+  /** Switches the host off, and starts it with more options on its kernel's command line. */
+  async bootWith(kernelOptions: string): Promise<void> {
+    await this.try("systemctl --no-block poweroff");
+    await until(
+      `host ${this.name} goes off`,
+      BOOT_SECONDS * this.slowness,
+      async () => !this.#kind.isUp(this.name) || undefined,
+    );
+    await this.#kind.start(this.name, kernelOptions);
+    await this.up();
   }
 
   /** Copies a local file into a folder on the host. Returns its path there. */

@@ -8,7 +8,7 @@ import { emulator } from "./emulator.ts";
 import { Host, type Kind } from "./host.ts";
 import { LAB_FOLDER } from "./image.ts";
 import { ensureNetwork, removeNetwork } from "./network.ts";
-import { testPackage, withVersion } from "./package-test.ts";
+import { type Packages, testPackage, withVersion } from "./package-test.ts";
 import { Story } from "./story.ts";
 
 /** Runs Debian hosts with systemd on this machine, to test Arctic as users install it. Needs root, on Debian. */
@@ -17,7 +17,7 @@ const HELP = `npm run lab -- COMMAND
 
   test [--from DEB]   install the package on two hosts, form a cluster, carry traffic, reboot, upgrade, purge;
                       --from is the release to upgrade from
-  verify [--from DEB] the same with one host in QEMU, which boots Debian's kernel and has its WireGuard; takes half an hour
+  verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes half an hour
   up HOST...          start hosts: letters from a to f
   run HOST LINE...    run a shell command on a host, as root
   put HOST FILE...    copy files into its /root
@@ -80,20 +80,20 @@ async function stopAll(): Promise<void> {
 }
 
 /**
- * Runs the package test. `kind` is that of the host that reboots; the other one is a container. Returns exit code 0 if every check
+ * Runs the package test on two hosts of this kind. Returns exit code 0 if every check
  * passed. Removes the hosts unless --keep is given.
  */
 async function test(kind: Kind): Promise<number> {
   const { values } = parseArgs({ args, options: { from: { type: "string" }, keep: { type: "boolean" } } });
   const work = mkdtempSync(join(tmpdir(), "arctic-lab-"));
   const story = new Story();
-  const hosts = [new Host(kind, "a"), new Host(container, "b")] as const;
+  const hosts = [new Host(kind, "a"), new Host(kind, "b")] as const;
   try {
     await stopAll();
     await ensureNetwork();
-    const { current, tarball } = builtPackages();
-    const previous = values.from ?? (await withVersion(current, "0.0.1", work));
-    await testPackage(story, ...hosts, { current, previous, tarball });
+    const built = builtPackages();
+    const previous = values.from ?? (await withVersion(built.current, "0.0.1", work));
+    await testPackage(story, ...hosts, { ...built, previous });
   } catch (error) {
     process.stdout.write(`${error instanceof Error ? error.message : String(error)}\n`);
   } finally {
@@ -105,11 +105,12 @@ async function test(kind: Kind): Promise<number> {
 }
 
 /** The packages that `npm run package` built for this machine. */
-function builtPackages(): { current: string; tarball: string } {
+function builtPackages(): Omit<Packages, "previous"> {
   const folder = join(import.meta.dirname, "../../build/packages");
   const architecture = process.arch === "x64" ? "amd64" : process.arch;
   return {
     current: join(folder, `arctic_${release.version}_${architecture}.deb`),
+    rpm: join(folder, `arctic-${release.version}-1.${process.arch === "x64" ? "x86_64" : "aarch64"}.rpm`),
     tarball: join(folder, `arctic-${release.version}-linux-${process.arch}.tar.gz`),
   };
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { testBadHosts, testBadJoins } from "./bad-cases.ts";
 import { must, until } from "./command.ts";
 import type { Host } from "./host.ts";
 import { packetsInCleartext, watchForCleartext } from "./network.ts";
@@ -9,6 +10,7 @@ import { followInstallDocument } from "./session.ts";
 import { echoed, knock, talk } from "./site.ts";
 import type { Story } from "./story.ts";
 import { expectSame, tracesOn } from "./traces.ts";
+import { testTunnel } from "./tunnel-test.ts";
 
 export interface Packages {
   /** The .deb to test. */
@@ -17,6 +19,7 @@ export interface Packages {
   readonly previous: string;
   /** The .tar.gz with install.sh. */
   readonly tarball: string;
+  readonly rpm: string;
 }
 
 const SECONDS_OF_KNOCKS = 3;
@@ -29,7 +32,7 @@ export async function testPackage(
   story: Story,
   a: Host,
   b: Host,
-  { current, previous, tarball }: Packages,
+  { current, previous, tarball, rpm }: Packages,
 ): Promise<void> {
   const both = <T>(work: (host: Host) => Promise<T>) => Promise.all([a, b].map(work));
   const install = async (host: Host, file: string) => {
@@ -98,9 +101,8 @@ export async function testPackage(
     if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
     await echoed("TCP", a, b, 90);
   });
-  if (a.hasOwnKernel) {
-    await story.check("the kernel's WireGuard carries UDP, also after a key rotation", () => changeTunnelKey(a, b));
-  }
+  await testTunnel(story, a, b);
+  await testBadHosts(story, a, b);
   await story.check("a peer that was restored from a backup carries traffic", () => backUpAndRestore(a, b));
   await story.check("a host that is installed again after a removal carries traffic", async () => {
     await b.run("DEBIAN_FRONTEND=noninteractive apt-get remove -qy arctic");
@@ -108,6 +110,7 @@ export async function testPackage(
     await expectServices(b);
     await echoed("TCP", a, b, 60);
   });
+  await testBadJoins(story, a, b);
   await story.check("after a purge, both hosts are as before the installation", async () => {
     await both((host) => host.run("DEBIAN_FRONTEND=noninteractive apt-get purge -qy arctic"));
     for (const [index, host] of [a, b].entries()) expectSame(before[index] ?? new Set(), await tracesOn(host));
@@ -123,6 +126,14 @@ export async function testPackage(
     await b.run("arctic-*/install.sh remove");
     expectSame(before[1] ?? new Set(), await tracesOn(b));
   });
+  await story.check("the RPM's scripts start the services, restart them and stop them", async () => {
+    // Debian's rpm does not know the packages that dpkg has installed.
+    const installation = `rpm --upgrade --nodeps --replacepkgs ${await b.put(rpm)}`;
+    await b.run(`${installation} && arctic init --name site-b`);
+    await b.run(`${installation} && ls /var/lib/arctic/backups/before-upgrade-*`);
+    await expectServices(b);
+    await b.run("rpm --erase arctic && ! systemctl is-active arctic-agent arctic-dataplane");
+  });
 }
 
 async function expectServices(host: Host): Promise<void> {
@@ -131,27 +142,6 @@ async function expectServices(host: Host): Promise<void> {
     if (output !== "active\nenabled")
       throw new Error(`${service} on host ${host.name} is ${output.replace("\n", ", ")}`);
   }
-}
-
-async function changeTunnelKey(a: Host, b: Host): Promise<void> {
-  const link = await a.run("ip -details link show tempest0");
-  if (!link.includes("wireguard")) throw new Error(`tempest0 is not the kernel's WireGuard: ${link}`);
-  await a.run("echo ARCTIC_TUNNEL_KEY_OVERLAP_SECONDS=20 >/etc/default/arctic-dataplane");
-  await a.run("systemctl restart arctic-dataplane");
-  await echoed("UDP", a, b, 60);
-  const key = () => a.run("wg show tempest0 public-key");
-  const before = await key();
-  // systemd reports the service as started when the kernel has its rules, a little before it answers.
-  await until("the data plane takes the command", 60 * a.slowness, async () => {
-    const { code } = await a.try("arctic-dataplane rotate-tunnel-key");
-    return code === 0 || undefined;
-  });
-  await until(
-    "the tunnel changes to its next key",
-    120 * a.slowness,
-    async () => (await key()) !== before || undefined,
-  );
-  await echoed("UDP", a, b, 60);
 }
 
 /** Backs up host a's agent, deletes its state and restores it, as docs/agent.md describes. */

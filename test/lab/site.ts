@@ -4,7 +4,7 @@ import { KNOCK_PORT } from "./network.ts";
 
 /** Each host is the gateway of a LAN, 192.168.N.0/24. One machine there (.10) echoes TCP and UDP on port 7000. */
 
-const serverOf = ({ name }: Host): string => `192.168.${numberOf(name)}.10`;
+export const serverOf = ({ name }: Host): string => `192.168.${numberOf(name)}.10`;
 
 /** If this file names an address, the machine sends it a hundred datagrams a second from its boot on. */
 const KNOCKS = "/etc/lab-knocks";
