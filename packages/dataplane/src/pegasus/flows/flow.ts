@@ -58,7 +58,7 @@ export interface FlowMux {
 }
 
 /** Early data enlarges windows only while the mux holds less. A stalled link would otherwise inflate them all. */
-const EARLY_GROWTH_BYTES = 8 * 1024 * 1024;
+const EARLY_GROWTH_BYTES = 16 * 1024 * 1024;
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
 /**

@@ -117,7 +117,7 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
           host,
           "sh",
           "-c",
-          "grep -H . /proc/sys/net/ipv4/conf/*/forwarding /proc/sys/net/ipv6/conf/*/force_forwarding /proc/sys/net/ipv4/conf/*/arp_*",
+          "grep -H . /proc/sys/net/ipv4/conf/*/forwarding /proc/sys/net/ipv6/conf/*/*forwarding /proc/sys/net/ipv4/conf/*/arp_*",
         ),
       ];
       return parts.join("\n---\n");

@@ -431,7 +431,7 @@ describe("several channels", () => {
     run();
     expect(flows.flatMap(({ exit }) => exit.told)).toEqual([]);
     expect(dialled.waitingBytes).toBeGreaterThan(4 * INITIAL_WINDOW_BYTES);
-    expect(dialled.waitingBytes).toBeLessThan(40 * 1024 * 1024);
+    expect(dialled.waitingBytes).toBeLessThan(80 * 1024 * 1024);
   });
 
   test("carry one bulk flow together, and deliver it in order, whichever is faster", () => {
