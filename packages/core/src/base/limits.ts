@@ -45,8 +45,9 @@ export const openMs = HOUR_MS;
 export const introducedAtOnce = 3;
 /** Up to this many members, each keeps a link to every other. */
 export const fullMeshPeers = 32;
-/** How long to wait for more members before neighbours are chosen again, and how often to check them. */
+/** How long to wait for more members before neighbours are chosen again, how long in all, and how often to check them. */
 export const neighboursAfterMs = SECOND_MS;
+export const neighboursLatestMs = 10 * SECOND_MS;
 export const neighboursCheckedEveryMs = 10 * MINUTE_MS;
 export const unneededLinkMs = 10 * MINUTE_MS;
 /** Of two neighbours one dials. The other one waits this long, or up to twice as long. */

@@ -103,7 +103,7 @@ export class Node implements ClusterNode {
       onSuspected: (peer) => this.#failureDetector.probe(peer),
       onRefuted: (peer) => this.#dialer.reportedReachable(peer),
       onChange: (peer, isDead, reportedBy) => {
-        this.#activeView.membersChanged();
+        this.#activeView.reachabilityChanged();
         if (!isDead) this.#dialer.changed(peer);
         state.outbox.notify({ type: "peer_reachability", peer, isReachable: !isDead, reportedBy });
       },

@@ -29,10 +29,15 @@ export class ActiveView {
     return this.#neighbours;
   }
 
-  /** Chooses neighbours again soon. Waits a moment, because members often join in groups. */
+  /** Chooses neighbours again when the changes pause. Members often join in groups, and each choice costs handshakes. */
   membersChanged(): void {
-    const isAlone = this.#state.links.inUse().length === 0;
-    this.#state.timers.setSooner(TIMER, isAlone ? 0 : LIMITS.neighboursAfterMs, () => this.#choose());
+    this.#state.timers.set(QUIET_TIMER, LIMITS.neighboursAfterMs, () => this.#choose());
+    this.#chooseWithin(LIMITS.neighboursLatestMs);
+  }
+
+  /** Chooses neighbours again soon, also while members keep joining. */
+  reachabilityChanged(): void {
+    this.#chooseWithin(LIMITS.neighboursAfterMs);
   }
 
   /** Ends a new link after some time if its peer is no neighbour and owes no answer. */
@@ -42,6 +47,11 @@ export class ActiveView {
       if (isNeeded || !this.#state.isMember(link.peer)) this.linked(link);
       else this.#links.end(link, rejectionOf("link_unwanted"));
     });
+  }
+
+  #chooseWithin(delayMs: number): void {
+    const isAlone = this.#state.links.inUse().length === 0;
+    this.#state.timers.setSooner(TIMER, isAlone ? 0 : delayMs, () => this.#choose());
   }
 
   #choose(): void {
@@ -56,3 +66,4 @@ export class ActiveView {
 }
 
 const TIMER = "neighbours";
+const QUIET_TIMER = "members quiet";

@@ -38,7 +38,7 @@ const newcomer = (index: number) => {
 };
 
 describe("many new members in a row", () => {
-  it("cause few dials: neighbours are chosen once a second", () => {
+  it("cause few dials: neighbours are chosen when the joins pause", () => {
     const world = memberLink();
     const { bob, link } = world;
     const effects: Effect[] = [];
@@ -54,7 +54,7 @@ describe("many new members in a row", () => {
     const { targets } = neighboursOf(bob.id, members, link.now);
     const dialled = new Set(dialsIn(effects).map(({ peer }) => peer));
     expect([...targets].filter((peer) => peer !== alice.peerId && !dialled.has(peer))).toEqual([]);
-    expect(dialled.size).toBeLessThan(45);
+    expect(dialled.size).toBeLessThanOrEqual(targets.size);
   });
 });
 
