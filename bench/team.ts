@@ -145,8 +145,7 @@ try {
     limited("the same, the one that listens was away", "ms", await reunion("listening"), 3_000),
     limited(`longest pause of a page that joins and gets ${CHANGES} items, median`, "ms", median(pauses), 16),
     limited("the same, worst of five pages", "ms", Math.max(...pauses), 16),
-    // Browsers call a task long from 50 ms on.
-    limited("before that, once: the curve's tables", "ms", median(pages.map(({ tablesMs }) => tablesMs)), 50),
+    limited("before that, once: the curve's tables", "ms", median(pages.map(({ tablesMs }) => tablesMs)), 16),
   ]);
 } finally {
   rmSync(folder, { recursive: true, force: true });
