@@ -1,4 +1,4 @@
-/** The curve and the hash, as core asks for them. Providers may be as lax as they are: core's strict rule stands in front. */
+/** The curve and the hash that core needs. A provider may be lenient, because core applies its strict rule first. */
 export interface Crypto {
   /** Ed25519 signature (64 bytes, RFC 8032) by the 32-byte secret key. */
   sign(secretKey: Uint8Array, message: Uint8Array): Uint8Array;

@@ -1,4 +1,7 @@
+import { equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
+import { GROUP_ORDER, isTorsionFree, littleEndian } from "./noble-crypto.ts";
+import { bytesOf, montgomeryU } from "./x25519.ts";
 
 /** The parts of `node:crypto` that are used, without Node's types. Pass the module itself. */
 export interface NodeCryptoModule {
@@ -6,46 +9,71 @@ export interface NodeCryptoModule {
   createPublicKey(input: never): unknown;
   sign(algorithm: null, message: Uint8Array, key: never): Uint8Array;
   verify(algorithm: null, message: Uint8Array, key: never, signature: Uint8Array): boolean;
+  diffieHellman(keys: never): Uint8Array;
   hash(algorithm: "sha256", bytes: Uint8Array, encoding: "buffer"): Uint8Array;
   randomBytes(length: number): Uint8Array;
 }
 
-/** DER heads of an Ed25519 key (RFC 8410): the raw 32 bytes follow. */
-const SPKI_HEAD = Uint8Array.of(0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00);
-const PKCS8_HEAD = Uint8Array.of(
-  ...[0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20],
-);
+/** The last byte of each algorithm's object identifier (RFC 8410 section 3). */
+const X25519 = 0x6e;
+const ED25519 = 0x70;
 
 /**
  * A provider over Node's own `node:crypto` (OpenSSL), some ten times as fast as noble: `cryptoFromNode(await
- * import("node:crypto"))`. Core's strict rule (RFC 8032, 5.1.7, without its leniencies) stands in front of `verify`, so that
+ * import("node:crypto"))`. Core's strict rule (RFC 8032, 5.1.7, without its leniencies) runs before `verify`, so that
  * both accept the same signatures. Needs Node 22.
  */
 export function cryptoFromNode(node: NodeCryptoModule): Crypto {
   return {
-    sign: (key, message) => new Uint8Array(node.sign(null, message, der(PKCS8_HEAD, key, "pkcs8"))),
+    sign: (key, message) => new Uint8Array(node.sign(null, message, pkcs8(ED25519, key))),
     verify: (key, message, signature) => {
       try {
-        return node.verify(null, message, der(SPKI_HEAD, key, "spki"), signature);
+        return node.verify(null, message, spki(ED25519, key), signature);
       } catch {
         return false;
       }
     },
+    isTorsionFree: (key) => isTorsionFreeByX25519(node, key),
     publicKeyOf: (key) => {
       // Deno derives a public key only from a key object.
-      const privateKey = node.createPrivateKey(der(PKCS8_HEAD, key, "pkcs8"));
+      const privateKey = node.createPrivateKey(pkcs8(ED25519, key));
       const publicKey = node.createPublicKey(privateKey as never) as {
         export(as: { format: "der"; type: "spki" }): Uint8Array;
       };
-      return new Uint8Array(publicKey.export({ format: "der", type: "spki" }).subarray(SPKI_HEAD.length));
+      return new Uint8Array(publicKey.export({ format: "der", type: "spki" }).subarray(-32));
     },
     sha256: (bytes) => new Uint8Array(node.hash("sha256", bytes, "buffer")),
     randomBytes: (length) => new Uint8Array(node.randomBytes(length)),
   };
 }
 
-/** A raw key as Node reads it. */
-function der(head: Uint8Array, raw: Uint8Array, type: "spki" | "pkcs8"): never {
+/**
+ * Lets OpenSSL do the multiplication, which is most of the work when many peers join. A key is P + T, with P of prime order L and
+ * T of small order. X25519 accepts the scalar 5L − 1 unchanged. It is a multiple of 8, so the product is −P. That has the key's
+ * own u only if T is zero.
+ */
+function isTorsionFreeByX25519(node: NodeCryptoModule, key: Uint8Array): boolean {
+  try {
+    const u = montgomeryU(littleEndian(key) % 2n ** 255n);
+    const privateKey = node.createPrivateKey(pkcs8(X25519, bytesOf(5n * GROUP_ORDER - 1n)));
+    const publicKey = node.createPublicKey(spki(X25519, u));
+    return equalBytes(node.diffieHellman({ privateKey, publicKey } as never), u);
+  } catch {
+    // The key has small order, or the runtime lacks X25519.
+    return isTorsionFree(key);
+  }
+}
+
+function spki(algorithm: number, key: Uint8Array): never {
+  return der("spki", [0x30, 0x2a, 0x30, 5, 6, 3, 0x2b, 0x65, algorithm, 3, 0x21, 0], key);
+}
+
+function pkcs8(algorithm: number, key: Uint8Array): never {
+  return der("pkcs8", [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, algorithm, 4, 0x22, 4, 0x20], key);
+}
+
+/** A raw key after its DER head (RFC 8410), as Node reads it. */
+function der(type: "spki" | "pkcs8", head: readonly number[], raw: Uint8Array): never {
   if (raw.length !== 32) throw new RangeError("an Ed25519 key has 32 bytes");
   return { key: Uint8Array.of(...head, ...raw), format: "der", type } as never;
 }

@@ -37,12 +37,16 @@ function scalarOf(secret: Uint8Array): bigint {
   return ((littleEndian(secret) % 2n ** 254n) + 2n ** 254n) / 8n;
 }
 
-/** u = (1 + y) / (1 − y), little-endian. */
 function encoded(point: Point): Uint8Array {
-  const { y } = point.toAffine();
+  return montgomeryU(point.toAffine().y);
+}
+
+/** u = (1 + y) / (1 − y), little-endian (RFC 7748 section 4.1). Throws for y = 1. */
+export function montgomeryU(y: bigint): Uint8Array {
   return bytesOf(etc.mod((1n + y) * etc.invert(etc.mod(1n - y), FIELD)));
 }
 
-function bytesOf(value: bigint): Uint8Array {
+/** 32 bytes, little-endian. */
+export function bytesOf(value: bigint): Uint8Array {
   return Uint8Array.from({ length: 32 }, (_, index) => Number((value >> BigInt(8 * index)) & 255n));
 }

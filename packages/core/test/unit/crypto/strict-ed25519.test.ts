@@ -5,6 +5,7 @@ import {
   add,
   BASE,
   decode,
+  encode,
   isEqual,
   multiply,
   numberOf,
@@ -69,6 +70,25 @@ describe("strict Ed25519", () => {
     expect(new Set(torsion().map(({ x, y }) => `${x} ${y}`)).size).toBe(8);
     for (const { key_acceptable, name } of cases.filter((one) => one.name.startsWith("a key of small order")))
       expect(key_acceptable, name).toBe(false);
+  });
+
+  it("OpenSSL finds each of the eight torsion components of a key", () => {
+    for (let index = 0; index < 8; index += 1) {
+      const key = decode(nobleCrypto.publicKeyOf(bytesOf(`key ${index}`)));
+      const accepted = torsion().map((small) => isAcceptableKey(encode(add(key, small)), providers.cryptoFromNode));
+      expect(accepted).toEqual([true, false, false, false, false, false, false, false]);
+    }
+  });
+
+  it("OpenSSL and noble accept the same keys among random bytes, also in a runtime without X25519", () => {
+    const keys = Array.from({ length: 200 }, (_, index) => bytesOf(`random ${index}`));
+    const expected = keys.filter((key) => isAcceptableKey(key, nobleCrypto));
+    expect(expected.length).toBeGreaterThan(0);
+    const diffieHellman = () => {
+      throw new Error("not implemented");
+    };
+    for (const provider of [providers.cryptoFromNode, cryptoFromNode({ ...nodeCrypto, diffieHellman })])
+      expect(keys.filter((key) => isAcceptableKey(key, provider))).toEqual(expected);
   });
 
   it("the providers sign alike, and each accepts the other's signatures", () => {
