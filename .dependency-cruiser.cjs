@@ -61,10 +61,11 @@ module.exports = {
     },
     {
       name: "dataplane-knows-no-cluster",
-      comment: "The data plane takes a plan and answers with what it observed; it imports nothing of ours.",
+      comment:
+        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser.",
       severity: "error",
       from: { path: "^packages/dataplane/src" },
-      to: { path: "^packages/(core|agent|cli)/" },
+      to: { path: "^packages/(core|agent|cli)/", pathNot: "/encoding/cidr\\.ts$" },
     },
     {
       name: "cli-speaks-to-the-api",
@@ -86,7 +87,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|api/client/index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|encoding/cidr\\.ts|api/client/index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

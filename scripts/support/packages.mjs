@@ -9,7 +9,7 @@ import { step } from "./say.mjs";
 const packages = [
   { name: "core", on: [] },
   { name: "team", on: ["core"] },
-  { name: "dataplane", on: [] },
+  { name: "dataplane", on: ["core"] },
   { name: "dashboard", on: [] },
   { name: "agent", on: ["core", "dataplane", "dashboard"] },
   { name: "cli", on: ["core", "agent"] },

@@ -141,6 +141,7 @@ const TYPES = [
   "Equivocation",
   "Identity",
   "Input",
+  "IpAddress",
   "JsonObject",
   "JsonValue",
   "KindDefinition",

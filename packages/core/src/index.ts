@@ -8,7 +8,7 @@ export { cryptoFromNode, type NodeCryptoModule } from "./crypto/node-crypto.ts";
 export { verifySignature } from "./crypto/strict-ed25519.ts";
 export { base64urlFromBytes, bytesFromBase64url } from "./encoding/base64url.ts";
 export { canonicalJson } from "./encoding/canonical-json.ts";
-export { type Cidr, isInCidr, parseAddress, parseCidr } from "./encoding/cidr.ts";
+export { type Cidr, type IpAddress, isInCidr, parseAddress, parseCidr } from "./encoding/cidr.ts";
 export { isJsonObject, type JsonObject, type JsonValue } from "./encoding/json.ts";
 export { parseJson } from "./encoding/parse-json.ts";
 export {

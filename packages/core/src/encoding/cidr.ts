@@ -1,3 +1,12 @@
+/** IP addresses and networks, as text and as numbers. The data plane imports this file as `@arctic/core/cidr`. */
+
+/** An IPv4 or IPv6 address. */
+export interface IpAddress {
+  readonly family: 4 | 6;
+  /** An unsigned integer of 32 or 128 bits. */
+  readonly value: bigint;
+}
+
 /** A network: family, prefix length, and the address as an integer with all host bits zero. */
 export interface Cidr {
   readonly family: 4 | 6;
@@ -6,78 +15,124 @@ export interface Cidr {
 }
 
 /**
- * Parses the one canonical text of a CIDR: dotted decimal without leading zeros (RFC 4632) or RFC 5952, a plain
- * decimal prefix, no host bits. Answers `undefined` for every other spelling of an address, since a second spelling
- * is a second meaning for the next reader (`010.0.0.1`, `10.0.0.1/08`, `::ffff:10.0.0.0/104`).
+ * Parses the canonical text of a CIDR: dotted decimal (RFC 4632) or RFC 5952, without host bits. Returns `undefined` for every
+ * other spelling, because other programs may read it differently (`010.0.0.1`, `10.0.0.1/08`, `::ffff:10.0.0.0/104`).
  */
 export function parseCidr(text: string): Cidr | undefined {
-  const slash = text.indexOf("/");
-  if (slash < 0) return undefined;
-  const address = parseAddress(text.slice(0, slash));
-  const prefixText = text.slice(slash + 1);
-  if (address === undefined || !/^(0|[1-9]\d{0,2})$/.test(prefixText)) return undefined;
-  const prefix = Number(prefixText);
-  const bits = address.family === 4 ? 32 : 128;
-  if (prefix > bits) return undefined;
-  const hostMask = (1n << BigInt(bits - prefix)) - 1n;
-  if ((address.value & hostMask) !== 0n) return undefined;
-  return { family: address.family, prefix, network: address.value };
+  const cidr = networkOf(text);
+  return cidr !== undefined && formatCidr(cidr) === text ? cidr : undefined;
 }
 
-/** The address as an integer, or `undefined` if the text is not its canonical form. IPv4-mapped IPv6 is refused. */
-export function parseAddress(text: string): { readonly family: 4 | 6; readonly value: bigint } | undefined {
+/** Parses the canonical text of an address. Returns `undefined` for every other spelling, and for IPv4-mapped IPv6. */
+export function parseAddress(text: string): IpAddress | undefined {
+  const address = parseAnyAddress(text);
+  return address !== undefined && !isIpv4Mapped(address) && formatAddress(address) === text ? address : undefined;
+}
+
+/** Parses dotted decimal without leading zeros, or any IPv6 form of RFC 4291 section 2.2. Otherwise returns `undefined`. */
+export function parseAnyAddress(text: string): IpAddress | undefined {
   return text.includes(":") ? parseIpv6(text) : parseIpv4(text);
 }
 
+/** The network of an interface address such as `10.0.0.7/24`. Returns `undefined` for malformed text and IPv4-mapped IPv6. */
+export function networkOf(text: string): Cidr | undefined {
+  const [, host = "", digits] = /^([^/]+)\/(0|[1-9]\d{0,2})$/.exec(text) ?? [];
+  const address = parseAnyAddress(host);
+  const prefix = Number(digits);
+  if (address === undefined || isIpv4Mapped(address) || prefix > bitsOf(address)) return undefined;
+  return { family: address.family, prefix, network: maskAddress(address, prefix) };
+}
+
 /** True if an address lies in a network of its own family. */
-export function isInCidr(cidr: Cidr, address: { readonly family: 4 | 6; readonly value: bigint }): boolean {
-  if (cidr.family !== address.family) return false;
-  const shift = BigInt((cidr.family === 4 ? 32 : 128) - cidr.prefix);
-  return cidr.network >> shift === address.value >> shift;
+export function isInCidr(cidr: Cidr, address: IpAddress): boolean {
+  return cidr.family === address.family && maskAddress(address, cidr.prefix) === cidr.network;
 }
 
-function parseIpv4(text: string): { family: 4; value: bigint } | undefined {
-  const parts = text.split(".");
-  if (parts.length !== 4) return undefined;
-  let value = 0n;
+/** The value of an address with all but its first `prefix` bits zero. */
+export function maskAddress(address: IpAddress, prefix: number): bigint {
+  const hostBits = BigInt(bitsOf(address) - prefix);
+  return (address.value >> hostBits) << hostBits;
+}
+
+/** True for ::ffff:0:0/96, which a dual-stack socket treats as IPv4. */
+export function isIpv4Mapped(address: IpAddress): boolean {
+  return address.family === 6 && address.value >> 32n === 0xffffn;
+}
+
+/** The canonical text of an address: dotted decimal, or RFC 5952. */
+export function formatAddress(address: IpAddress): string {
+  return address.family === 4 ? formatIpv4(address.value) : formatIpv6(address.value);
+}
+
+/** The canonical text of a network. */
+export function formatCidr({ family, network, prefix }: Cidr): string {
+  return `${formatAddress({ family, value: network })}/${prefix}`;
+}
+
+function bitsOf({ family }: IpAddress): number {
+  return family === 4 ? 32 : 128;
+}
+
+function parseIpv4(text: string): IpAddress | undefined {
+  const parts = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text)?.slice(1);
+  if (parts === undefined) return undefined;
+  let value = 0;
   for (const part of parts) {
-    if (!/^(0|[1-9]\d{0,2})$/.test(part) || Number(part) > 255) return undefined;
-    value = (value << 8n) | BigInt(part);
+    const byte = Number(part);
+    if (byte > 255 || String(byte) !== part) return undefined;
+    value = value * 256 + byte;
   }
-  return { family: 4, value };
+  return { family: 4, value: BigInt(value) };
 }
 
-function parseIpv6(text: string): { family: 6; value: bigint } | undefined {
-  if (!/^[0-9a-f:]{2,39}$/.test(text)) return undefined;
+function parseIpv6(text: string): IpAddress | undefined {
   const halves = text.split("::");
   if (halves.length > 2) return undefined;
-  const head = groupsOf(halves[0] ?? "");
-  const tail = groupsOf(halves[1] ?? "");
+  const head = groupsOf(halves[0] ?? "", halves.length === 1);
+  const tail = halves.length === 2 ? groupsOf(halves[1] ?? "", true) : [];
   if (head === undefined || tail === undefined) return undefined;
   const missing = 8 - head.length - tail.length;
   if (halves.length === 1 ? missing !== 0 : missing < 1) return undefined;
-  const groups = [...head, ...new Array<number>(missing).fill(0), ...tail];
-  const value = groups.reduce((sum, group) => (sum << 16n) | BigInt(group), 0n);
-  return value >> 32n === 0xffffn || ipv6Text(groups) !== text ? undefined : { family: 6, value };
+  let value = 0n;
+  for (const group of [...head, ...Array<number>(missing).fill(0), ...tail]) value = (value << 16n) | BigInt(group);
+  return { family: 6, value };
 }
 
-function groupsOf(text: string): number[] | undefined {
+/** The 16-bit groups between colons; a dotted IPv4 form may stand for the last two. */
+function groupsOf(text: string, mayEndDotted: boolean): number[] | undefined {
   if (text === "") return [];
-  const groups = text.split(":");
-  return groups.every((group) => /^[0-9a-f]{1,4}$/.test(group))
-    ? groups.map((group) => Number.parseInt(group, 16))
-    : undefined;
+  const groups: number[] = [];
+  const parts = text.split(":");
+  for (const [at, part] of parts.entries()) {
+    if (mayEndDotted && at === parts.length - 1 && part.includes(".")) {
+      const dotted = parseIpv4(part);
+      if (dotted === undefined) return undefined;
+      groups.push(Number(dotted.value >> 16n), Number(dotted.value & 0xffffn));
+    } else if (/^[0-9a-fA-F]{1,4}$/.test(part)) groups.push(Number.parseInt(part, 16));
+    else return undefined;
+  }
+  return groups;
 }
 
-/** RFC 5952: lower case, no leading zeros, the first longest run of two or more zero groups as `::`. */
-function ipv6Text(groups: readonly number[]): string {
-  let best = { start: -1, length: 1 };
-  for (let start = 0; start < 8; start += 1) {
-    let length = 0;
-    while (start + length < 8 && groups[start + length] === 0) length += 1;
-    if (length > best.length) best = { start, length };
+function formatIpv4(value: bigint): string {
+  const bits = Number(value);
+  return `${bits >>> 24}.${(bits >>> 16) & 255}.${(bits >>> 8) & 255}.${bits & 255}`;
+}
+
+function formatIpv6(value: bigint): string {
+  const groups = Array.from({ length: 8 }, (_, at) => Number((value >> BigInt(112 - 16 * at)) & 0xffffn));
+  const { start, length } = longestZeroRun(groups);
+  const hex = (part: readonly number[]) => part.map((group) => group.toString(16)).join(":");
+  if (length < 2) return hex(groups);
+  return `${hex(groups.slice(0, start))}::${hex(groups.slice(start + length))}`;
+}
+
+function longestZeroRun(groups: readonly number[]): { start: number; length: number } {
+  let best = { start: 0, length: 0 };
+  let start = 0;
+  for (const [at, group] of groups.entries()) {
+    if (group !== 0) start = at + 1;
+    else if (at - start + 1 > best.length) best = { start, length: at - start + 1 };
   }
-  const hex = groups.map((group) => group.toString(16));
-  if (best.start < 0) return hex.join(":");
-  return `${hex.slice(0, best.start).join(":")}::${hex.slice(best.start + best.length).join(":")}`;
+  return best;
 }

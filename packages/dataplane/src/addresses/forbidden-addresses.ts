@@ -1,4 +1,4 @@
-import { type Cidr, cidrContains, formatCidr, type IpAddress, outermost, parseCidr } from "./cidr.ts";
+import { type Cidr, formatCidr, type IpAddress, isInCidr, outermost, parseCidr } from "./cidr.ts";
 import { OVERLAY_NETWORK } from "./overlay.ts";
 
 /**
@@ -42,7 +42,7 @@ const IPV6: readonly (readonly [network: string, kind: string])[] = [
   [OVERLAY_NETWORK, "an address inside the tunnels"],
   ["::/128", "unspecified"],
   ["::1/128", "loopback"],
-  ["::/96", "an IPv4 address in an IPv6 dress"],
+  ["::/96", "an IPv4-mapped address"],
   ["fe80::/10", "link-local"],
   ["fec0::/10", "site-local"],
   ["ff00::/8", "multicast"],
@@ -57,14 +57,14 @@ const FORBIDDEN: readonly Forbidden[] = [
   ...IPV4.map(read),
   ...IPV6.map(read),
   // ::ffff:0:0/96, which a dual-stack socket treats as IPv4. `parseCidr` rejects it.
-  { network: { family: 6, network: 0xffffn << 32n, prefixLength: 96 }, kind: "an IPv4 address in an IPv6 dress" },
+  { network: { family: 6, network: 0xffffn << 32n, prefix: 96 }, kind: "an IPv4-mapped address" },
   // Addresses that a NAT64 (64:ff9b::/96, RFC 6052) or 6to4 (2002::/16, RFC 3056) gateway converts to IPv4.
   ...IPV4.map(read).flatMap((one) => [wrapped(one, 0x64_ff9bn << 96n, 96), wrapped(one, 0x2002n << 112n, 16)]),
 ];
 
 /** Describes a forbidden address for a person. Returns `undefined` if services may use the address. */
 export function forbiddenKindOf(address: IpAddress): string | undefined {
-  return FORBIDDEN.find(({ network }) => cidrContains(network, address))?.kind;
+  return FORBIDDEN.find(({ network }) => isInCidr(network, address))?.kind;
 }
 
 /** The networks of each family as text. No network lies inside another. */
@@ -90,7 +90,7 @@ function wrapped({ network, kind }: Forbidden, prefix: bigint, prefixBits: numbe
     network: {
       family: 6,
       network: prefix | (network.network << BigInt(96 - prefixBits)),
-      prefixLength: prefixBits + network.prefixLength,
+      prefix: prefixBits + network.prefix,
     },
     kind: `${kind}, wrapped in IPv6`,
   };

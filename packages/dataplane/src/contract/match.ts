@@ -153,7 +153,7 @@ function networksOf(route: PlanRoute): RouteNetworks | undefined {
 
 /** By class, then the longer destination, then the longer source. */
 function placeOf(routeClass: RouteClass, source: Cidr | undefined, destination: Cidr | undefined): number {
-  const shortness = (cidr: Cidr | undefined): number => 128 - (cidr?.prefixLength ?? -1);
+  const shortness = (cidr: Cidr | undefined): number => 128 - (cidr?.prefix ?? -1);
   return (CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 256 + shortness(source);
 }
 
@@ -198,7 +198,7 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
     const [{ family, place, key, source, destination }] = alternatives;
     let table = tablesByPlace[family].get(place);
     if (table === undefined) {
-      const [destinationLength, sourceLength] = [destination?.prefixLength, source?.prefixLength];
+      const [destinationLength, sourceLength] = [destination?.prefix, source?.prefix];
       table = { family, destinationLength, sourceLength, alternativesByKey: new Map() };
       tablesByPlace[family].set(place, table);
       tables.push(table);

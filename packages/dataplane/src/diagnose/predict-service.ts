@@ -1,4 +1,4 @@
-import { type Cidr, cidrContains, formatAddress, formatCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatAddress, formatCidr, isInCidr } from "../addresses/cidr.ts";
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
 import { type Packet, type RankedRoute, type RoutedService, rankRoutes } from "../contract/match.ts";
 import type { NetworkPlan, PlanRoute, PlanService } from "../contract/plan.ts";
@@ -29,12 +29,8 @@ export function predictService(plan: NetworkPlan, packet: Packet, connected: rea
   );
   const leading = ranked.filter((route) => covers(route.destination, destination));
   const matching = leading.filter((route) => covers(route.source, source));
-  const own = connected
-    .filter((network) => cidrContains(network, destination))
-    .sort((a, b) => b.prefixLength - a.prefixLength)[0];
-  const [best] = matching.filter(
-    (route) => own === undefined || own.prefixLength < (route.destination?.prefixLength ?? 0),
-  );
+  const own = connected.filter((network) => isInCidr(network, destination)).sort((a, b) => b.prefix - a.prefix)[0];
+  const [best] = matching.filter((route) => own === undefined || own.prefix < (route.destination?.prefix ?? 0));
   if (best !== undefined) return { type: "taken", service: best.service.service, route: best.route };
   if (own !== undefined)
     return ignored(
@@ -58,7 +54,7 @@ export function routeText({ source_cidr, dest_cidr }: PlanRoute): string {
 }
 
 function covers(side: Cidr | undefined, address: Packet["source"]): boolean {
-  return side === undefined ? true : cidrContains(side, address);
+  return side === undefined ? true : isInCidr(side, address);
 }
 
 function ignored(reason: string): Prediction {

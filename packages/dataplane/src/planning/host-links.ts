@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type Cidr, cidrContains, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { type Cidr, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
 import { ALIAS_PREFIX } from "./names.ts";
 
 /** A network link of the host. Includes the links that the data plane created. */
@@ -89,8 +89,8 @@ export function linkHolding(links: readonly HostLink[], addressText: string): Ho
     if (link.isOurs || link.isLoopback) continue;
     for (const own of link.addresses) {
       const network = networkOf(own.cidr);
-      if (network === undefined || !cidrContains(network, address)) continue;
-      if (best === undefined || network.prefixLength > best.network.prefixLength) best = { link, network };
+      if (network === undefined || !isInCidr(network, address)) continue;
+      if (best === undefined || network.prefix > best.network.prefix) best = { link, network };
     }
   }
   return best?.link;

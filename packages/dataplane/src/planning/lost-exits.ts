@@ -1,4 +1,4 @@
-import { type Cidr, cidrContains, networkOf, parseCidr } from "../addresses/cidr.ts";
+import { type Cidr, isInCidr, networkOf, parseCidr } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { ServiceFault } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
@@ -27,7 +27,7 @@ function lostLinkTo(destination: Cidr, links: readonly HostLink[]): HostLink | u
     addresses.some(({ cidr }) => {
       const network = networkOf(cidr);
       const first = { family: destination.family, value: destination.network };
-      return network !== undefined && network.prefixLength <= destination.prefixLength && cidrContains(network, first);
+      return network !== undefined && network.prefix <= destination.prefix && isInCidr(network, first);
     }),
   );
   return inside.some(({ isUp, hasCarrier }) => isUp && hasCarrier) ? undefined : inside[0];

@@ -72,7 +72,7 @@ type Candidate = Pick<RankedRoute<MarkedService>, "service" | "family" | "class"
 /** Adds the candidate to the map for its prefix lengths, unless that map already has an element with the same key. */
 function add(builders: Map<string, Builder>, group: "route" | "interface", candidate: Candidate): void {
   const { service, family, source, destination, mark } = candidate;
-  const lengths = { sourceLength: source?.prefixLength, destinationLength: destination?.prefixLength };
+  const lengths = { sourceLength: source?.prefix, destinationLength: destination?.prefix };
   const name = [group, family, lengths.destinationLength, lengths.sourceLength].join(" ");
   const builder = builders.get(name) ?? {
     head: { family, class: candidate.class, ...lengths },

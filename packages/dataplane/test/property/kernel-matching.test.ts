@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { cidrContains, formatCidr, type IpAddress, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
+import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
 import { slotNumber } from "../../src/contract/client-shares.ts";
 import { matchRoute } from "../../src/contract/match.ts";
 import { allocate, NO_ALLOCATIONS } from "../../src/planning/allocation.ts";
@@ -13,9 +13,7 @@ const ipv4 = fc
   .map((low): IpAddress => ({ family: 4, value: 0x0a000000n + ((BigInt(low) << 24n) >> 4n) }));
 const cidr = fc
   .tuple(ipv4, fc.integer({ min: 4, max: 12 }))
-  .map(([address, prefixLength]) =>
-    formatCidr({ family: 4, network: maskAddress(address, prefixLength), prefixLength }),
-  );
+  .map(([address, prefix]) => formatCidr({ family: 4, network: maskAddress(address, prefix), prefix }));
 const side = fc.option(cidr, { nil: undefined });
 const route = fc
   .tuple(side, side, fc.integer({ min: 0, max: 2 }), fc.option(fc.integer({ min: 1, max: 3 }), { nil: undefined }))
@@ -82,7 +80,7 @@ test("ids keep their numbers, and no two share one", () => {
 function lookUp({ maps, sharedMarks }: MatchMaps, source: IpAddress, destination: IpAddress): number | undefined {
   const holds = (text: string | undefined, address: IpAddress): boolean => {
     const network = text === undefined ? undefined : parseCidr(text);
-    return text === undefined || (network !== undefined && cidrContains(network, address));
+    return text === undefined || (network !== undefined && isInCidr(network, address));
   };
   for (const { elements } of maps) {
     const found = elements.find((element) => holds(element.source, source) && holds(element.destination, destination));

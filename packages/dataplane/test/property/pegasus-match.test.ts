@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { cidrContains, formatCidr, type IpAddress, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
+import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
 import { matchRoute, type Packet, type RoutedService, rankRoutes } from "../../src/contract/match.ts";
 import type { PlanRoute } from "../../src/contract/plan.ts";
 
@@ -12,8 +12,8 @@ const address = (family: 4 | 6): fc.Arbitrary<IpAddress> =>
 
 const cidr = (family: 4 | 6): fc.Arbitrary<string> =>
   fc.tuple(address(family), fc.integer({ min: 0, max: 8 })).map(([inside, short]) => {
-    const prefixLength = (family === 4 ? 32 : 128) - short;
-    return formatCidr({ family, network: maskAddress(inside, prefixLength), prefixLength });
+    const prefix = (family === 4 ? 32 : 128) - short;
+    return formatCidr({ family, network: maskAddress(inside, prefix), prefix });
   });
 
 const side = (family: 4 | 6) =>
@@ -47,7 +47,7 @@ function naiveMatch(all: readonly RoutedService[], { source, destination }: Pack
   let candidates = all.flatMap((service) => service.routes.map((one) => ({ service, one })));
   const covers = (text: string | undefined, at: IpAddress) => {
     const parsed = text === undefined ? undefined : parseCidr(text);
-    return text === undefined || (parsed !== undefined && cidrContains(parsed, at));
+    return text === undefined || (parsed !== undefined && isInCidr(parsed, at));
   };
   candidates = candidates.filter(
     ({ one }) =>
@@ -91,8 +91,8 @@ test("the first ranked route that covers a packet is the one that matches it", (
       const first = rankRoutes(all).find(
         ({ family: of, source, destination }) =>
           of === one.source.family &&
-          (source === undefined || cidrContains(source, one.source)) &&
-          (destination === undefined || cidrContains(destination, one.destination)),
+          (source === undefined || isInCidr(source, one.source)) &&
+          (destination === undefined || isInCidr(destination, one.destination)),
       );
       expect(matchRoute(all, one)?.route).toBe(first?.route);
     }),

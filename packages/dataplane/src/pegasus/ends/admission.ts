@@ -1,4 +1,4 @@
-import { type Cidr, cidrContains, formatAddress, type IpAddress, parseCidr } from "../../addresses/cidr.ts";
+import { type Cidr, formatAddress, type IpAddress, isInCidr, parseCidr } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
@@ -123,13 +123,13 @@ function coverageOf(service: PegasusService): readonly Coverage[] {
 
 const sideOf = (cidr: string | undefined): Side | undefined => (cidr === undefined ? "any" : parseCidr(cidr));
 
-const covers = (side: Side, address: IpAddress): boolean => side === "any" || cidrContains(side, address);
+const covers = (side: Side, address: IpAddress): boolean => side === "any" || isInCidr(side, address);
 
 /** A missing CIDR covers every address; a malformed one covers none. */
 function isIn(cidr: string | undefined, address: IpAddress): boolean {
   if (cidr === undefined) return true;
   const parsed = parseCidr(cidr);
-  return parsed !== undefined && cidrContains(parsed, address);
+  return parsed !== undefined && isInCidr(parsed, address);
 }
 
 function placeObjection(

@@ -1,9 +1,9 @@
 import { networkInterfaces } from "node:os";
 import {
   type Cidr,
-  cidrContains,
   formatAddress,
   type IpAddress,
+  isInCidr,
   networkOf,
   parseSocketAddress,
 } from "../../addresses/cidr.ts";
@@ -46,7 +46,7 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
     },
     isNeighbour: (address) => {
       refresh();
-      return networks.some((network) => cidrContains(network, address));
+      return networks.some((network) => isInCidr(network, address));
     },
   };
 }
@@ -60,8 +60,8 @@ function readInterfaces(): { own: Set<string>; networks: Cidr[] } {
     const network = cidr === null ? undefined : networkOf(cidr);
     if (network === undefined) continue;
     networks.push(network);
-    if (network.family !== 4 || network.prefixLength >= 31) continue;
-    const hosts = (1n << BigInt(32 - network.prefixLength)) - 1n;
+    if (network.family !== 4 || network.prefix >= 31) continue;
+    const hosts = (1n << BigInt(32 - network.prefix)) - 1n;
     own.add(formatAddress({ family: 4, value: network.network | hosts }));
   }
   return { own, networks };

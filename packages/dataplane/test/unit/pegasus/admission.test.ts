@@ -170,7 +170,7 @@ describe("the exit denies", () => {
     ["ff02::1", "multicast"],
     ["255.255.255.255", "broadcast"],
     ["240.0.0.1", "reserved"],
-    ["::7f00:1", "an IPv4 address in an IPv6 dress"],
+    ["::7f00:1", "an IPv4-mapped address"],
     ["64:ff9b::127.0.0.1", "loopback, wrapped in IPv6"],
     ["64:ff9b::169.254.169.254", "a metadata address, wrapped in IPv6"],
     ["64:ff9b::168.63.129.16", "a metadata address, wrapped in IPv6"],
@@ -189,9 +189,7 @@ describe("the exit denies", () => {
 
   test("an IPv4-mapped destination, which a dual-stack socket would dial as IPv4", () => {
     expect(parseSocketAddress("::ffff:127.0.0.1")).toEqual(parseAddress("127.0.0.1"));
-    expect(forbiddenKindOf({ family: 6, value: (0xffffn << 32n) | 0x7f000001n })).toBe(
-      "an IPv4 address in an IPv6 dress",
-    );
+    expect(forbiddenKindOf({ family: 6, value: (0xffffn << 32n) | 0x7f000001n })).toBe("an IPv4-mapped address");
   });
 });
 

@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import {
   addressFromBytes,
   addressToBytes,
-  cidrContains,
   formatAddress,
   formatCidr,
+  isInCidr,
   networkOf,
   parseAddress,
   parseCidr,
@@ -86,7 +86,7 @@ describe("a network", () => {
     const cidr = parseCidr("10.71.3.0/24");
     const contains = (text: string) => {
       const address = parseAddress(text);
-      return cidr !== undefined && address !== undefined && cidrContains(cidr, address);
+      return cidr !== undefined && address !== undefined && isInCidr(cidr, address);
     };
     expect(["10.71.3.0", "10.71.3.255"].every(contains)).toBe(true);
     expect(["10.71.2.255", "10.71.4.0", "::a47:300"].some(contains)).toBe(false);
