@@ -1,6 +1,10 @@
+/**
+ * A strict JSON parser (RFC 8259). `JSON.parse` reads only the strings. It hides duplicate keys and the spelling of numbers, and in
+ * Node 24 it confuses keys with escapes: after `{"\\r":1}` it reads `{"\r\r":1}` as `{"\\r":1}`.
+ */
+
 import * as LIMITS from "../base/limits.ts";
 import type { JsonValue } from "./json.ts";
-import { readJson } from "./read-json.ts";
 import { isWellFormed, textFromUtf8 } from "./utf8.ts";
 
 /**
@@ -12,86 +16,94 @@ export function parseJson(input: string | Uint8Array): JsonValue {
   const text = typeof input === "string" ? input : textFromUtf8(input);
   if (text === undefined) throw new SyntaxError("the JSON is not valid UTF-8");
   if (text.charCodeAt(0) === 0xfeff) throw new SyntaxError("the JSON begins with a byte order mark");
-  if (!isWellFormed(text)) throw new SyntaxError("the JSON holds a lone surrogate");
-  const { members, hasEscapedKey } = scan(text);
-  const value = hasEscapedKey ? readJson(text) : (JSON.parse(text) as JsonValue);
-  // JSON.parse keeps the last of two equal keys, so fewer members in the value than in the text mean a duplicate.
-  if (countMembers(value) !== members) throw new SyntaxError("the JSON has a duplicate key");
+  const reader = { text: wellFormed(text), at: 0 };
+  const value = readValue(reader, 0);
+  if (peek(reader) !== "") throw unexpected(reader);
   return value;
 }
 
-/** Walks the text once before the parser sees it: counts members, looks for keys with escapes, bounds the nesting, checks the numbers. */
-function scan(text: string): { members: number; hasEscapedKey: boolean } {
-  let depth = 0;
-  let members = 0;
-  let hasEscapedKey = false;
-  let lastString = { from: 0, to: 0 };
-  const hasEscapes = text.includes("\\");
-  for (let index = 0; index < text.length; index += 1) {
-    const code = text.charCodeAt(index);
-    if (code === QUOTE) {
-      const end = endOfString(text, index);
-      if (hasEscapes) lastString = { from: index, to: end };
-      index = end;
-    } else if (code === COLON) {
-      members += 1;
-      hasEscapedKey ||= hasEscapes && text.slice(lastString.from, lastString.to).includes("\\");
-    } else if (code === OPEN_BRACE || code === OPEN_BRACKET) {
-      depth += 1;
-      if (depth > LIMITS.parseDepth) throw new SyntaxError(`the JSON is nested more than ${LIMITS.parseDepth} deep`);
-    } else if (code === CLOSE_BRACE || code === CLOSE_BRACKET) depth -= 1;
-    else if (code === MINUS || (code >= ZERO && code <= NINE)) index = endOfNumber(text, index);
-  }
-  return { members, hasEscapedKey };
+interface Reader {
+  readonly text: string;
+  at: number;
 }
 
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const COLON = 0x3a;
-const OPEN_BRACE = 0x7b;
-const CLOSE_BRACE = 0x7d;
-const OPEN_BRACKET = 0x5b;
-const CLOSE_BRACKET = 0x5d;
-const MINUS = 0x2d;
-const ZERO = 0x30;
-const NINE = 0x39;
-
-function endOfString(text: string, start: number): number {
-  let end = text.indexOf('"', start + 1);
-  while (end > 0 && isEscaped(text, end)) end = text.indexOf('"', end + 1);
-  return end < 0 ? text.length : end;
+function readValue(reader: Reader, depth: number): JsonValue {
+  const first = peek(reader);
+  if (first === '"') return readString(reader);
+  if (first !== "{" && first !== "[") return readLiteral(reader);
+  if (depth === LIMITS.parseDepth) throw new SyntaxError(`the JSON is nested more than ${LIMITS.parseDepth} deep`);
+  reader.at += 1;
+  return first === "{" ? readObject(reader, depth + 1) : readArray(reader, depth + 1);
 }
 
-function isEscaped(text: string, at: number): boolean {
-  let backslashes = 0;
-  while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes += 1;
-  return backslashes % 2 === 1;
-}
-
-const NUMBER = /-?[0-9][0-9.eE+-]*/y;
-
-function endOfNumber(text: string, start: number): number {
-  NUMBER.lastIndex = start;
-  const token = NUMBER.exec(text)?.[0] ?? text.charAt(start);
-  const value = Number(token);
-  if (!Number.isFinite(value) || String(value) !== token)
-    throw new SyntaxError(`the JSON has a number that is not in its canonical form: ${token.slice(0, 32)}`);
-  return start + token.length - 1;
-}
-
-function countMembers(value: JsonValue): number {
-  if (typeof value === "string") {
-    // An escape such as \ud800 is well-formed text but not a well-formed string.
-    if (!isWellFormed(value)) throw new SyntaxError("the JSON holds a lone surrogate");
-    return 0;
-  }
-  if (typeof value !== "object" || value === null) return 0;
-  if (Array.isArray(value)) return value.reduce((sum: number, item: JsonValue) => sum + countMembers(item), 0);
-  let members = 0;
-  for (const [key, item] of Object.entries(value)) {
+function readObject(reader: Reader, depth: number): JsonValue {
+  const object: Record<string, JsonValue> = {};
+  for (let isFirst = true; !accept(reader, "}"); isFirst = false) {
+    if (!isFirst) expect(reader, ",");
+    const key = readString(reader);
     if (key === "__proto__") throw new SyntaxError("the JSON has a __proto__ key");
-    if (!isWellFormed(key)) throw new SyntaxError("the JSON holds a lone surrogate");
-    members += 1 + countMembers(item);
+    if (Object.hasOwn(object, key)) throw new SyntaxError("the JSON has a duplicate key");
+    expect(reader, ":");
+    object[key] = readValue(reader, depth);
   }
-  return members;
+  return object;
+}
+
+function readArray(reader: Reader, depth: number): JsonValue {
+  const list: JsonValue[] = [];
+  while (!accept(reader, "]")) {
+    if (list.length > 0) expect(reader, ",");
+    list.push(readValue(reader, depth));
+  }
+  return list;
+}
+
+function readString(reader: Reader): string {
+  expect(reader, '"');
+  const { text, at: start } = reader;
+  let end = start;
+  while (end < text.length && text[end] !== '"') end += text[end] === "\\" ? 2 : 1;
+  reader.at = end + 1;
+  // An escape such as \ud800 is well-formed text but not a well-formed string.
+  return wellFormed(JSON.parse(text.slice(start - 1, end + 1)) as string);
+}
+
+const LITERAL = /(-?[0-9][0-9.eE+-]*)|true|false|null/y;
+
+function readLiteral(reader: Reader): JsonValue {
+  LITERAL.lastIndex = reader.at;
+  const [token, digits] = LITERAL.exec(reader.text) ?? [];
+  if (token === undefined) throw unexpected(reader);
+  reader.at += token.length;
+  if (digits === undefined) return token === "null" ? null : token === "true";
+  if (String(Number(digits)) !== digits)
+    throw new SyntaxError(`the JSON has a number that is not in its canonical form: ${digits.slice(0, 32)}`);
+  return Number(digits);
+}
+
+/** Skips white space and returns the next character, or "" at the end. */
+function peek(reader: Reader): string {
+  for (; ; reader.at += 1) {
+    const next = reader.text.charAt(reader.at);
+    if (next !== " " && next !== "\t" && next !== "\r" && next !== "\n") return next;
+  }
+}
+
+function accept(reader: Reader, character: string): boolean {
+  if (peek(reader) !== character) return false;
+  reader.at += 1;
+  return true;
+}
+
+function expect(reader: Reader, character: string): void {
+  if (!accept(reader, character)) throw unexpected(reader);
+}
+
+function wellFormed(text: string): string {
+  if (!isWellFormed(text)) throw new SyntaxError("the JSON holds a lone surrogate");
+  return text;
+}
+
+function unexpected(reader: Reader): SyntaxError {
+  return new SyntaxError(`the JSON is not well-formed at character ${reader.at}`);
 }
