@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { parseAddress, parseCidr } from "./addresses/cidr.ts";
-import type { ExitPolicy } from "./contract/exit-policy.ts";
+import type { ExitPolicy } from "./contract/plan.ts";
 
 /** All settings of `arctic-dataplane`. A flag wins over the environment, and that over the default. `--help` prints this table. */
 export const SETTINGS = [

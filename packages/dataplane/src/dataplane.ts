@@ -4,7 +4,7 @@ import { type DataplaneIdentity, type NetworkPlan, networkPlanSchema, type Obser
 import type { ControlHandler } from "./control/control-server.ts";
 import type { DataplaneOptions } from "./dataplane-options.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
-import { ConflictMonitor } from "./diagnose/conflict-monitor.ts";
+import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
 import { ExitMonitor } from "./exit-monitor.ts";
 import { commandLogger } from "./linux/log.ts";
 import type { Pegasus } from "./pegasus/contract.ts";

@@ -2,26 +2,23 @@
 import { readFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
-import { checkHost } from "./check-host.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, refuseSecond, serveControl } from "./control/control-server.ts";
 import { type Dataplane, startDataplane } from "./dataplane.ts";
 import type { DataplaneOptions } from "./dataplane-options.ts";
-import { createInspector, type Inspector } from "./inspection.ts";
-import { missingCapabilities } from "./linux/capabilities.ts";
-import { requireKernel } from "./linux/kernel-version.ts";
+import { checkHost, createInspector, type Inspector } from "./inspection.ts";
 import { createLog, type Log, RecentLines } from "./linux/log.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
 import { kernelClassUse } from "./linux/netlink/class-use.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { openPacketLog } from "./linux/netlink/packet-log.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
+import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { createRunner } from "./linux/runner.ts";
 import { tellReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { procSysctls } from "./linux/sysctl.ts";
-import { isInUserNamespace } from "./linux/user-namespace.ts";
 import { endWorkers, startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { PEGASUS_FOLDER, removeEverything } from "./reconcile/removal.ts";
 

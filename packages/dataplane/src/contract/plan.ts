@@ -85,6 +85,16 @@ export type PlanPeer = NetworkPlan["peers"][number];
 export type PlanService = NetworkPlan["services"][number];
 export type PlanRoute = PlanService["routes"][number];
 
+/** The host owner's restrictions on what exits may reach. They come from the settings, and no plan overrides them. */
+export interface ExitPolicy {
+  /** Own addresses of the host that exits may reach. By default they may reach none. */
+  readonly allowHost: readonly { readonly cidr: string; readonly protocol?: string; readonly port?: number }[];
+  /** If not empty, the only allowed destinations. */
+  readonly allow: readonly string[];
+  /** If not empty, the only allowed sources. */
+  readonly sources: readonly string[];
+}
+
 /** The public keys of the data plane. The agent publishes them in its signed peer record. */
 export const dataplaneIdentitySchema = z.strictObject({
   version: z.string(),

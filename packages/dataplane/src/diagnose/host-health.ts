@@ -1,3 +1,8 @@
+import { statfs } from "node:fs/promises";
+import koffi from "koffi";
+import { missingCapabilities } from "../linux/prerequisites.ts";
+import type { Runner } from "../linux/runner.ts";
+import type { Sysctls } from "../linux/sysctl.ts";
 import type { Finding } from "./conflict-findings.ts";
 
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
@@ -53,4 +58,54 @@ function tableFinding(what: string, { count, most }: { count: number; most: numb
     part: "tcp",
     text: `this host's ${what} is nearly full (${count} of ${most}), and new connections fail when it is: sysctl -w ${setting}=${most * 4}`,
   };
+}
+
+export interface HealthOptions {
+  readonly runner: Runner;
+  readonly sysctls: Sysctls;
+  /** The folder of the data plane's state. */
+  readonly folder: string;
+}
+
+/** Reads the host's resources. Never throws: what cannot be read is absent. */
+export async function readHostHealth(options: HealthOptions): Promise<HostHealth> {
+  const { runner, sysctls, folder } = options;
+  const [tracked, neighbours, free, capabilities] = await Promise.all([
+    fillOf(sysctls, "net/netfilter/nf_conntrack_max", () => sysctls.read("net/netfilter/nf_conntrack_count")),
+    fillOf(sysctls, "net/ipv4/neigh/default/gc_thresh3", () => countLines(runner, ["ip", "-4", "neigh", "show"])),
+    statfs(folder).then(
+      ({ bavail, bsize }) => bavail * bsize,
+      () => undefined,
+    ),
+    missingCapabilities().catch(() => []),
+  ]);
+  const isKept = isClockSynchronized();
+  return {
+    ...(tracked === undefined ? {} : { trackedConnections: tracked }),
+    ...(neighbours === undefined ? {} : { neighbours }),
+    ...(free === undefined ? {} : { freeBytes: free }),
+    ...(isKept === undefined ? {} : { isClockKept: isKept }),
+    missingCapabilities: capabilities,
+  };
+}
+
+async function fillOf(sysctls: Sysctls, limit: string, read: () => Promise<string | undefined>) {
+  const [most, count] = await Promise.all([sysctls.read(limit), read()]).catch(() => []);
+  return most === undefined || count === undefined ? undefined : { count: Number(count), most: Number(most) };
+}
+
+async function countLines(runner: Runner, argv: readonly string[]): Promise<string | undefined> {
+  const { code, stdout } = await runner.run(argv);
+  return code === 0 ? String(stdout.split("\n").length - 1) : undefined;
+}
+
+/** More than `struct timex` of any Linux. */
+const TIMEX_BYTES = 256;
+const TIME_ERROR = 5;
+
+/** Whether a time service keeps the kernel's clock (adjtimex(2)). Undefined if the kernel does not say. */
+function isClockSynchronized(): boolean | undefined {
+  // With no mode set, the call only reads.
+  const state = koffi.load(null).func("int adjtimex(void *buffer)")(Buffer.alloc(TIMEX_BYTES)) as number;
+  return state < 0 ? undefined : state !== TIME_ERROR;
 }

@@ -1,7 +1,6 @@
 import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
-import type { ExitPolicy } from "../contract/exit-policy.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
-import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
+import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
 import { admit } from "../pegasus/ends/admission.ts";

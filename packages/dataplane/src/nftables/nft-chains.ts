@@ -13,8 +13,16 @@ import {
 } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
 import type { MatchMap, Ruleset, SharedMark } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
-import { exitMapsWithPrefix, FAMILIES, FAMILY, familyOf, keyExpression, mapName, outermostOf } from "./nft-maps.ts";
+import {
+  type Chain,
+  exitMapsWithPrefix,
+  FAMILIES,
+  FAMILY,
+  familyOf,
+  keyExpression,
+  mapName,
+  outermostOf,
+} from "./nft-objects.ts";
 import { ownAnswerRule, ownConnectionRule, ownTrafficChain, ownTrafficRules } from "./own-traffic.ts";
 import {
   connectedChain,

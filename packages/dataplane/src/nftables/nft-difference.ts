@@ -1,7 +1,6 @@
 import { NFT_TABLE } from "../planning/names.ts";
-import type { Chain } from "./chain.ts";
 import type { TableParts } from "./nft.ts";
-import { elementsText, type NftElement, type NftSet, setText } from "./nft-maps.ts";
+import { type Chain, elementsText, type NftElement, type NftSet, setText } from "./nft-objects.ts";
 
 /**
  * Builds one transaction for `nft -f -` that changes only what differs between two tables. Returns an empty text if nothing

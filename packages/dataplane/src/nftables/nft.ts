@@ -2,9 +2,9 @@ import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
 import { chains } from "./nft-chains.ts";
 import {
+  type Chain,
   exitMapsWithPrefix,
   FAMILIES,
   FAMILY,
@@ -14,7 +14,7 @@ import {
   type NftSet,
   outermostOf,
   setText,
-} from "./nft-maps.ts";
+} from "./nft-objects.ts";
 import { ANSWERED_FOR } from "./pegasus-chains.ts";
 import { ANSWER_MAPS } from "./udp-answers.ts";
 

@@ -1,8 +1,7 @@
 import { ENTRY_ROLE, markText, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
 import { VXLAN_PREFIX, WORKER_UID } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
-import { FAMILIES, FAMILY, keyExpression, mapName } from "./nft-maps.ts";
+import { type Chain, FAMILIES, FAMILY, keyExpression, mapName } from "./nft-objects.ts";
 
 /**
  * Lets programs on an entry's own host use its services. TCP takes a detour through the loopback interface, because TPROXY

@@ -1,8 +1,7 @@
 import { markText, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
-import { FAMILIES, FAMILY } from "./nft-maps.ts";
+import { type Chain, FAMILIES, FAMILY } from "./nft-objects.ts";
 
 /**
  * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last minute. Else it

@@ -1,8 +1,7 @@
 import { ENTRY_ROLE, markText } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
-import type { NftSet } from "./nft-maps.ts";
+import type { Chain, NftSet } from "./nft-objects.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.

@@ -1,7 +1,6 @@
 import type { Connects } from "../contract/connect-outcomes.ts";
-import type { ExitPolicy } from "../contract/exit-policy.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
-import type { PlanRoute } from "../contract/plan.ts";
+import type { ExitPolicy, PlanRoute } from "../contract/plan.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
 import type { OpenRequest, ResetCode } from "./flows/frame.ts";
 

@@ -3,11 +3,10 @@ import { exitStateOf } from "../contract/exit-report.ts";
 import type { NetworkPlan, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
+import { lostExits, routeFaults, tcpFaults } from "./faults.ts";
 import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
-import type { HostConfig, HostInfo, NumberedService } from "./host-info.ts";
-import { capturedFamiliesOf, familiesOf } from "./ipv6.ts";
-import { lostExits } from "./lost-exits.ts";
+import { capturedFamiliesOf, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
@@ -103,42 +102,6 @@ function numberedService(
   const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;
   const mark = serviceMark(serviceIndex, peerIndex, service.refuse === undefined ? role : role | REFUSE_ROLE);
   return { service, serviceIndex, peerIndex, mark, ...(capturePort === undefined ? {} : { capturePort }) };
-}
-
-function tcpFaults(plan: NetworkPlan): ServiceFault[] {
-  const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
-  return plan.services.flatMap((service): ServiceFault[] => {
-    const peer = peersById.get(service.peer_id);
-    const fault = (reason: string): ServiceFault[] => [{ serviceId: service.service_id, part: "tcp", reason }];
-    if (peer === undefined) return fault(`nothing is known about its other end, ${service.peer_id}`);
-    if (peer.pegasus === undefined)
-      return fault(`${peer.name} has not announced its Pegasus port: is its data plane running?`);
-    return [];
-  });
-}
-
-/** Routes to networks that this host is connected to itself. Packets to them are not captured. */
-function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
-  const linkByNetwork = new Map(
-    links
-      .filter((link) => !link.isOurs && !link.isLoopback)
-      .flatMap(({ name, addresses }) => addresses.map(({ cidr }) => [connectedNetwork(cidr), name])),
-  );
-  return plan.services
-    .filter(({ role }) => role === "entry")
-    .flatMap((service) =>
-      service.routes.flatMap(({ dest_cidr: destination }): ServiceFault[] => {
-        const link = destination === undefined ? undefined : linkByNetwork.get(connectedNetwork(destination));
-        if (link === undefined) return [];
-        const reason = `its route to ${destination} has no effect, because this host is in that network itself, by ${link}`;
-        return [{ serviceId: service.service_id, part: "route", reason }];
-      }),
-    );
-}
-
-function connectedNetwork(cidr: string): string | undefined {
-  const network = networkOf(cidr);
-  return network === undefined ? undefined : formatCidr(network);
 }
 
 /** A server may be silent for two minutes before it speaks to a UDP client again (RFC 4787). Linux forgets some clients earlier. */

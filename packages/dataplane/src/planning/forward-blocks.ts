@@ -1,7 +1,6 @@
 import { formatCidr, networkOf, parseCidr } from "../addresses/cidr.ts";
 import type { PlanService } from "../contract/plan.ts";
-import type { HostInfo } from "./host-info.ts";
-import { familiesOf } from "./ipv6.ts";
+import { familiesOf, type HostInfo } from "./host-info.ts";
 
 /**
  * A second safeguard besides nftables: XFRM policies (ip-xfrm(8)) with the action `block`. The nftables table marks every

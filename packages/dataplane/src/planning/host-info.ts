@@ -1,6 +1,5 @@
-import type { ExitPolicy } from "../contract/exit-policy.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
-import type { PlanService } from "../contract/plan.ts";
+import type { ExitPolicy, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { HostLink } from "./host-links.ts";
 
@@ -45,4 +44,16 @@ export interface NumberedService {
   readonly peerIndex: number;
   readonly mark: number;
   readonly capturePort?: number;
+}
+
+export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/disable_ipv6`;
+
+/** The address families of the kernel. One that was booted with `ipv6.disable=1` has no IPv6 settings. */
+export function familiesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
+  return baseSysctl(disableIpv6Path("all")) === undefined ? [4] : [4, 6];
+}
+
+/** The families whose connections Pegasus can take. TPROXY delivers them through the loopback link. */
+export function capturedFamiliesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
+  return baseSysctl(disableIpv6Path("lo")) === "0" ? [4, 6] : [4];
 }

@@ -1,5 +1,5 @@
-import type { ExitPolicy } from "../contract/exit-policy.ts";
 import type { RouteClass } from "../contract/match.ts";
+import type { ExitPolicy } from "../contract/plan.ts";
 
 /** The contents of the nftables table, as data. `nft.ts` converts it to text. */
 export interface Ruleset {

@@ -10,8 +10,7 @@ import type {
   DesiredTunnel,
   ServiceFault,
 } from "./desired.ts";
-import type { HostConfig, HostInfo } from "./host-info.ts";
-import { disableIpv6Path, familiesOf, MISSING_IPV6 } from "./ipv6.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./host-info.ts";
 import { ALIAS_PREFIX, tunnelTable, vxlanName } from "./names.ts";
 
 /** A peer with a tunnel. */
@@ -39,6 +38,10 @@ export const TUNNEL_MTU = INNER_MTU + VXLAN_OVERHEAD;
 
 /** No packet contains this address. See {@link isReversePathFiltered}. */
 const UNFILTERED_ADDRESS = "169.254.77.2";
+
+const MISSING_IPV6 =
+  "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. " +
+  "The setting net.ipv6.conf.all.disable_ipv6=1 keeps IPv6 off on the host's own links";
 
 /** The owner of objects that all tunnels share. */
 export const TUNNEL_OWNER = "tunnel";

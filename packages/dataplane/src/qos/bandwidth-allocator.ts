@@ -2,7 +2,6 @@ import type { NetworkPlan } from "../contract/plan.ts";
 import type { ClassUse } from "../linux/netlink/class-use.ts";
 import type { LimitedUse } from "../pegasus/contract.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
-import { type RateSplit, splitRate } from "./rate-split.ts";
 
 /** The bandwidth limit of a service on this host. */
 export interface BandwidthLimit extends DesiredLimit {
@@ -16,6 +15,21 @@ export interface BandwidthAllocatorOptions {
   /** Sets the rate of the HTB class. Resolves when the kernel has accepted it. */
   setTunnelRate(limit: DesiredLimit, bitsPerSecond: number): Promise<void>;
   nowMs(): number;
+}
+
+/** The rates of a service's TCP (Pegasus) and of its tunnel, in bits per second. */
+export interface RateSplit {
+  readonly tcp: number;
+  readonly tunnel: number;
+}
+
+/** Each side may use what the other leaves, and at least half. */
+export function splitRate(limit: number, used: RateSplit): RateSplit {
+  const half = limit / 2;
+  return {
+    tcp: Math.min(limit, Math.max(half, limit - used.tunnel)),
+    tunnel: Math.min(limit, Math.max(half, limit - used.tcp)),
+  };
 }
 
 interface Allocation {

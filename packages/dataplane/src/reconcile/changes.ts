@@ -1,10 +1,14 @@
-import type { DesiredKernel, DesiredLink, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import type { DesiredKernel, DesiredLimit, DesiredLink, DesiredRoute, DesiredRule } from "../planning/desired.ts";
 import { addBlock, blockKey, type ForwardBlock } from "../planning/forward-blocks.ts";
 import type { HostLink } from "../planning/host-links.ts";
-import { ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
-import type { Change } from "./change.ts";
-import { limitChanges } from "./limits.ts";
-import type { ObservedKernel, ObservedRoute, ObservedRule } from "./observed.ts";
+import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
+import type { ObservedKernel, ObservedLimit, ObservedRoute, ObservedRule } from "./observed.ts";
+
+/** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
+export interface Change {
+  readonly line: string;
+  readonly owner: string;
+}
 
 export interface Changes {
   /** Links to delete or to create again. First, so that no link remains without its rules. */
@@ -277,3 +281,44 @@ function deleteRule({ family, priority, table, source, mark, mask }: ObservedRul
 }
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
+
+/** Twenty milliseconds at the full rate, but at least some full packets. */
+const BURST_S = 0.02;
+const MIN_BURST_BYTES = 15_000;
+/** `tc` prints rounded rates. */
+const ROUNDING = 0.002;
+
+/**
+ * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by `meta priority`.
+ * Links in `lost` are created again and have no queues yet.
+ */
+function limitChanges(desired: DesiredKernel, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
+  return desired.links
+    .filter((link) => link.kind === "vxlan")
+    .flatMap(({ name, owner }) => {
+      const wanted = desired.limits.filter((limit) => limit.link === name);
+      const isKept = !lost.has(name) && observed.links.some((link) => link.name === name && link.qdisc === "htb");
+      const held = isKept ? observed.limits.filter((limit) => limit.link === name) : [];
+      if (wanted.length === 0) return isKept ? [{ line: `qdisc delete dev ${name} root`, owner }] : [];
+      return [
+        ...(isKept ? [] : [{ line: `qdisc replace dev ${name} root handle 1: htb default 0`, owner }]),
+        ...wanted.filter((limit) => !held.some((found) => isSameLimit(limit, found))).map(classChange),
+        ...held
+          .filter((found) => !wanted.some((limit) => limit.serviceIndex === found.serviceIndex))
+          .map((found) => ({ line: `class delete dev ${name} classid ${classId(found.serviceIndex)}`, owner })),
+      ];
+    });
+}
+
+export function classChange({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change {
+  const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * BURST_S));
+  return {
+    line: `class replace dev ${link} parent 1: classid ${classId(serviceIndex)} htb rate ${bitsPerSecond}bit burst ${burst}b cburst ${burst}b quantum 15140`,
+    owner,
+  };
+}
+
+function isSameLimit(limit: DesiredLimit, found: ObservedLimit): boolean {
+  const isRateSame = Math.abs(limit.bitsPerSecond - found.bitsPerSecond) <= limit.bitsPerSecond * ROUNDING;
+  return limit.serviceIndex === found.serviceIndex && isRateSame;
+}

@@ -1,12 +1,20 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
+import { formatCidr, parseCidr } from "../addresses/cidr.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
+import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
-import type { ForwardBlock } from "../planning/forward-blocks.ts";
+import { type ForwardBlock, OUR_BLOCKS } from "../planning/forward-blocks.ts";
+import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
 import { type HostLink, linksFromIp } from "../planning/host-links.ts";
-import { NFT_TABLE, ROUTE_PROTOCOL } from "../planning/names.ts";
-import { observeForwardBlocks } from "./observed-forward-blocks.ts";
-import { type ObservedLimit, observeLimits } from "./observed-limits.ts";
+import {
+  BRIDGE_FILTERS,
+  NFT_TABLE,
+  ROUTE_PROTOCOL,
+  TCP_MIGRATION,
+  TCP_MTU_PROBING,
+  UDP_TIMEOUT,
+} from "../planning/names.ts";
 
 /** The state of the kernel without the nftables table: all links of the host, and the data plane's own routes, rules and policies. */
 export interface ObservedKernel {
@@ -50,6 +58,12 @@ export interface ObservedRule {
   readonly source: string;
   readonly mark: number | undefined;
   readonly mask: number | undefined;
+}
+
+export interface ObservedLimit {
+  readonly link: string;
+  readonly serviceIndex: number;
+  readonly bitsPerSecond: number;
 }
 
 /** Reads the current state. Throws if a program fails. */
@@ -243,4 +257,61 @@ function listFrom<T extends z.ZodType>(schema: T, json: string): z.infer<T>[] {
   if (json.trim() === "") return [];
   const entries = z.array(z.looseObject({})).parse(JSON.parse(json));
   return entries.filter((entry) => Object.keys(entry).length > 0).map((entry) => schema.parse(entry));
+}
+
+/** Reads the HTB classes of one device. `tc` prints them only as text. */
+async function observeLimits(runner: Runner, link: string): Promise<ObservedLimit[]> {
+  return limitsFromTc(link, await runOrThrow(runner, ["tc", "class", "show", "dev", link]));
+}
+
+export function limitsFromTc(link: string, text: string): ObservedLimit[] {
+  return text.split("\n").flatMap((line) => {
+    const found = /^class htb 1:([0-9a-f]+) .*\brate ([0-9.]+)([KMGT]?)bit\b/.exec(line);
+    if (found === null) return [];
+    const [, minor = "", rate = "", unit = ""] = found;
+    return [{ link, serviceIndex: Number.parseInt(minor, 16), bitsPerSecond: Number(rate) * (UNITS[unit] ?? 1) }];
+  });
+}
+
+const UNITS: Readonly<Record<string, number>> = { "": 1, K: 1e3, M: 1e6, G: 1e9, T: 1e12 };
+
+/** Returns undefined on a kernel without XFRM. */
+async function observeForwardBlocks(runner: Runner): Promise<ForwardBlock[] | undefined> {
+  const { code, stdout, stderr } = await runner.run(["ip", "xfrm", "policy", "list", ...OUR_BLOCKS.split(" ")]);
+  if (code !== 0 && /not supported/i.test(stderr)) return undefined;
+  if (code !== 0) throw new Error(`ip cannot list XFRM policies: ${stderr.trim()}`);
+  return [...stdout.matchAll(/^src (\S+) dst (\S+)/gm)].map(([, source = "", destination = ""]) => ({
+    source: canonical(source),
+    destination: canonical(destination),
+  }));
+}
+
+function canonical(text: string): string {
+  const cidr = parseCidr(text);
+  return cidr === undefined ? text : formatCidr(cidr);
+}
+
+/** Reads the values that the settings would have without the data plane. */
+export async function readBaseSysctls(
+  sysctls: Sysctls,
+  journal: SysctlJournal,
+  links: readonly HostLink[],
+): Promise<HostInfo["baseSysctl"]> {
+  const names = ["all", "default", ...links.map((link) => link.name)];
+  const ofLinks = names.flatMap((name) => [
+    `net/ipv4/conf/${name}/forwarding`,
+    `net/ipv4/conf/${name}/rp_filter`,
+    `net/ipv6/conf/${name}/forwarding`,
+    `net/ipv6/conf/${name}/force_forwarding`,
+    `net/ipv6/conf/${name}/accept_ra`,
+  ]);
+  const switches = ["all", "default", "lo"].map(disableIpv6Path);
+  const paths = [...switches, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT, ...BRIDGE_FILTERS, ...ofLinks];
+  const values = new Map<string, string | undefined>();
+  for (const path of paths) {
+    const entry = journal[path];
+    const isOurs = entry !== undefined && (await isStillOurs(sysctls, path, entry));
+    values.set(path, isOurs ? entry.before : await sysctls.read(path));
+  }
+  return (path) => values.get(path);
 }

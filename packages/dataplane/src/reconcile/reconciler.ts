@@ -27,11 +27,8 @@ import { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { TunnelKey } from "../tempest/tunnel-key.ts";
 import type { Wireguard, WireguardPeerStatus } from "../tempest/wireguard.ts";
 import { findAddressOwners } from "./address-owners.ts";
-import type { Change } from "./change.ts";
-import { type Changes, changesBetween } from "./changes.ts";
-import { classChange } from "./limits.ts";
-import { NO_READING, type ObservedKernel, observeKernel, readDefaultLink } from "./observed.ts";
-import { readBaseSysctls } from "./sysctl-base.ts";
+import { type Change, type Changes, changesBetween, classChange } from "./changes.ts";
+import { NO_READING, type ObservedKernel, observeKernel, readBaseSysctls, readDefaultLink } from "./observed.ts";
 import { TableWriter } from "./table-writer.ts";
 
 export interface ReconcilerOptions {

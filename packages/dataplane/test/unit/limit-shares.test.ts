@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { sharesOf } from "../../src/pegasus/workers/rate-shares.ts";
-import { BandwidthAllocator, type BandwidthLimit } from "../../src/qos/bandwidth-allocator.ts";
-import { splitRate } from "../../src/qos/rate-split.ts";
+import { BandwidthAllocator, type BandwidthLimit, splitRate } from "../../src/qos/bandwidth-allocator.ts";
 
 const LIMIT = 20_000_000;
 

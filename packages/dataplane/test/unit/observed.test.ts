@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { linkHolding, linksFromIp } from "../../src/planning/host-links.ts";
-import { observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
-import { limitsFromTc } from "../../src/reconcile/observed-limits.ts";
+import { limitsFromTc, observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
 import { batchErrors } from "../../src/reconcile/reconciler.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { link } from "./support/example.ts";

@@ -1,5 +1,4 @@
-import { NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
-import { drainNetlink, listenNetlink } from "./netlink-listener.ts";
+import { drainNetlink, listenNetlink, NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
 
 /**
  * Tells whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have

@@ -1,6 +1,6 @@
-import { libc, SOCK_CLOEXEC, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
+import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
 
-/** Requests to the kernel by netlink. They take microseconds, while starting a program takes milliseconds. */
+/** Requests to the kernel and its notifications, by netlink(7). A request takes microseconds, while starting a program takes milliseconds. */
 
 export const NETLINK_ROUTE = 0;
 export const NETLINK_XFRM = 6;
@@ -30,7 +30,7 @@ const NLA_F_NESTED = 0x8000;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
-/** Limits a dump, in case the kernel never sends DONE. */
+/** Limits a dump, in case the kernel never sends DONE. Notifications beyond it count as lost. */
 const MOST_DATAGRAMS = 1000;
 
 /** Sends one request on a new socket. Returns undefined if the kernel refuses or does not answer within a second. */
@@ -141,7 +141,40 @@ function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   return undefined;
 }
 
-export const AF_NETLINK = 16;
+const AF_NETLINK = 16;
 const SO_RCVTIMEO = 20;
 /** struct timeval. */
 const ONE_SECOND = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+
+const SOCKADDR_BYTES = 12;
+
+/** Subscribes to notifications: `groups` is a mask of the first 32. The caller polls the socket. Returns undefined if the kernel refuses. */
+export function listenNetlink(family: number, groups = 0): number | undefined {
+  const fd = libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, family);
+  if (fd < 0) return undefined;
+  const address = Buffer.alloc(SOCKADDR_BYTES);
+  address.writeUInt16LE(AF_NETLINK, 0);
+  address.writeUInt32LE(groups, 8);
+  if (libc().bind(fd, address, address.length) === 0) return fd;
+  libc().close(fd);
+  return undefined;
+}
+
+/** Shared by all sockets, because each datagram is processed before the next is read. */
+let drainBuffer: Buffer | undefined;
+
+/** Reads all waiting datagrams. A datagram is valid only during the call. Returns false if some were lost. */
+export function drainNetlink(fd: number, take: (datagram: Buffer) => void): boolean {
+  drainBuffer ??= Buffer.allocUnsafeSlow(RECEIVE_BYTES);
+  let isWhole = true;
+  for (let datagrams = 0; datagrams < MOST_DATAGRAMS; datagrams += 1) {
+    const length = Number(libc().recv(fd, drainBuffer, drainBuffer.length, 0));
+    if (length >= 0) take(drainBuffer.subarray(0, length));
+    else if (NOTHING_THERE.has(lastError("recv", "a netlink socket").code)) return isWhole;
+    else isWhole = false;
+  }
+  return false;
+}
+
+/** Two names for the same number. */
+const NOTHING_THERE: ReadonlySet<string> = new Set(["EAGAIN", "EWOULDBLOCK"]);

@@ -1,7 +1,14 @@
 import { PACKET_LOG_GROUPS } from "../../planning/names.ts";
 import { lastError, libc } from "../libc.ts";
-import { attribute, attributesFrom, messagesFrom, NETLINK_NETFILTER, NLM_F_REQUEST } from "./netlink.ts";
-import { drainNetlink, listenNetlink } from "./netlink-listener.ts";
+import {
+  attribute,
+  attributesFrom,
+  drainNetlink,
+  listenNetlink,
+  messagesFrom,
+  NETLINK_NETFILTER,
+  NLM_F_REQUEST,
+} from "./netlink.ts";
 
 /**
  * Receives packets that nftables logs to a group (NFLOG). The first packets of TCP connections arrive here, before the kernel

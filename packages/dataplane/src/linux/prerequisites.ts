@@ -1,4 +1,7 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+
+/** Checks the privileges and the kernel that the data plane needs. */
 
 /** The data plane's use of each capability (capabilities(7)). The number is its bit. */
 const NEEDED = [
@@ -27,4 +30,32 @@ export async function missingCapabilities(statusPath = "/proc/self/status"): Pro
     name,
     without,
   }));
+}
+
+/** The oldest kernel that has all that the data plane uses. */
+const LEAST = [5, 10] as const;
+
+/** @param release as `uname -r` prints it. @throws Error if the kernel is too old. */
+export function requireKernel(release: string): void {
+  const [major = 0, minor = 0] = release.split(/[.-]/).map(Number);
+  if (major > LEAST[0] || (major === LEAST[0] && minor >= LEAST[1])) return;
+  throw new Error(
+    `this host runs Linux ${release}, and Arctic needs ${LEAST.join(".")} or later: upgrade the kernel, and restart the host`,
+  );
+}
+
+/** All user ids: only the first user namespace has them under their own numbers (user_namespaces(7)). */
+const ALL_IDS = /^\s*0\s+0\s+4294967295\s*$/;
+
+/**
+ * Whether this process is in an unprivileged container. There, newer kernels refuse nftables rules that rewrite packets, even
+ * to root.
+ */
+export function isInUserNamespace(path = "/proc/self/uid_map"): boolean {
+  try {
+    return !ALL_IDS.test(readFileSync(path, "utf8"));
+  } catch {
+    // A kernel without user namespaces.
+    return false;
+  }
 }

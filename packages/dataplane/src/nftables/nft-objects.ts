@@ -2,16 +2,19 @@ import { formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "..
 import { markText } from "../planning/mark.ts";
 import type { MatchElement, MatchMap } from "../planning/ruleset.ts";
 
-/**
- * Writes match maps for nft. All elements of a map have the same prefix lengths, so a rule masks the packet's address and looks
- * it up directly. Maps of intervals become slower to change as they grow.
- */
+/** The chains, sets and maps that the table consists of, and their text for nft. */
 
 export const FAMILY = {
   4: { nf: "ipv4", ip: "ip", type: "ipv4_addr", bits: 32, icmp: "icmp" },
   6: { nf: "ipv6", ip: "ip6", type: "ipv6_addr", bits: 128, icmp: "icmpv6" },
 } as const;
 export const FAMILIES = [4, 6] as const;
+
+/** A chain of the table, with its rules in nft's language. */
+export interface Chain {
+  readonly name: string;
+  readonly rules: readonly string[];
+}
 
 /** A named set or map. */
 export interface NftSet {
@@ -28,7 +31,10 @@ export interface NftElement {
   readonly value?: string;
 }
 
-/** Converts a match map to an nft map. */
+/**
+ * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
+ * looks it up directly. Maps of intervals become slower to change as they grow.
+ */
 export function matchMap(prefix: string, map: MatchMap): NftSet {
   const types = [
     ...(prefix.startsWith("exit") ? ["ifname"] : []),
