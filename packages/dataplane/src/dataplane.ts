@@ -22,7 +22,7 @@ import type { PegasusReport } from "./report/service-state.ts";
 import { findWireguard } from "./tempest/find-wireguard.ts";
 import { kernelWireguard } from "./tempest/kernel-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
-import { userspaceWireguard } from "./tempest/userspace-wireguard.ts";
+import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
 import type { Wireguard } from "./tempest/wireguard.ts";
 
 /** The complete data plane of a host. It executes one operation at a time. */
@@ -328,7 +328,7 @@ class RunningDataplane implements Dataplane {
       case "kernel":
         return kernelWireguard({ name, runner, configPath: join(state.path, "wireguard.conf") });
       case "userspace":
-        return userspaceWireguard({
+        return new UserspaceWireguard({
           name,
           runner,
           onLost: (reason) => {

@@ -10,29 +10,18 @@ export interface Sysctls {
   write(path: string, value: string): Promise<void>;
 }
 
-export function procSysctls(root = "/proc/sys"): Sysctls {
+export function procSysctls(): Sysctls {
   return {
     read: async (path) => {
       try {
         // Synchronous, because the kernel answers at once and there are hundreds of settings.
-        return readFileSync(`${root}/${path}`, "utf8").trim();
+        return readFileSync(`/proc/sys/${path}`, "utf8").trim();
       } catch (error) {
         if (isMissing(error)) return undefined;
         throw error;
       }
     },
-    write: (path, value) => writeFile(`${root}/${path}`, `${value}\n`),
-  };
-}
-
-export function memorySysctls(values: Record<string, string>): Sysctls & { readonly values: Record<string, string> } {
-  return {
-    values,
-    read: async (path) => values[path],
-    write: async (path, value) => {
-      if (!(path in values)) throw Object.assign(new Error(`no setting ${path}`), { code: "ENOENT" });
-      values[path] = value;
-    },
+    write: (path, value) => writeFile(`/proc/sys/${path}`, `${value}\n`),
   };
 }
 

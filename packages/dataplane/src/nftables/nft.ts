@@ -26,7 +26,6 @@ export const COUNTED = "counted";
 
 /** The names of the table's objects, as read back from the kernel. */
 export interface ObservedTable {
-  readonly exists: boolean;
   readonly chains: readonly string[];
   readonly sets: readonly string[];
   readonly maps: readonly string[];

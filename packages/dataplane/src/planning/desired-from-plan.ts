@@ -15,7 +15,7 @@ import {
   RULE_PRIORITY,
   TCP_MIGRATION,
   TCP_MTU_PROBING,
-  tproxyTable,
+  TPROXY_TABLE,
   tunnelTable,
   UDP_TIMEOUT,
   vxlanName,
@@ -125,7 +125,7 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
   return {
     routes: families.map((family) => ({
       family,
-      table: tproxyTable(),
+      table: TPROXY_TABLE,
       type: "local",
       destination: "default",
       link: "lo",
@@ -134,7 +134,7 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
     rules: families.map((family) => ({
       family,
       priority: RULE_PRIORITY.tproxy,
-      table: tproxyTable(),
+      table: TPROXY_TABLE,
       selector: { type: "mark", mark: TPROXY_MARK, mask: 0xf },
       owner: "host",
     })),

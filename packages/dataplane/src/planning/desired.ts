@@ -105,7 +105,6 @@ export interface DesiredRoute {
   readonly destination: string;
   readonly link?: string;
   readonly gateway?: string;
-  readonly source?: string;
   readonly metric?: number;
   readonly owner: string;
 }

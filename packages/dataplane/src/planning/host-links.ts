@@ -28,7 +28,6 @@ export interface HostLink {
 export interface HostAddress {
   /** The address with its prefix length. */
   readonly cidr: string;
-  readonly metric: number;
   readonly dadFailed: boolean;
   /** The kernel or a router advertisement created it. */
   readonly isAutomatic: boolean;
@@ -64,7 +63,6 @@ const linkSchema = z.object({
         family: z.string().optional(),
         local: z.string().optional(),
         prefixlen: z.int().optional(),
-        metric: z.int().optional(),
         dadfailed: z.boolean().optional(),
         dynamic: z.boolean().optional(),
         protocol: z.string().optional(),
@@ -133,7 +131,6 @@ function linkFrom(raw: z.infer<typeof linkSchema>): HostLink {
         : [
             {
               cidr: `${entry.local}/${entry.prefixlen}`,
-              metric: entry.metric ?? 0,
               dadFailed: entry.dadfailed === true,
               isAutomatic: entry.dynamic === true || (entry.protocol ?? "").startsWith("kernel"),
             },

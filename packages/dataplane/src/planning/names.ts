@@ -20,11 +20,10 @@ export const ALIAS_PREFIX = "arctic:";
  */
 export const RULE_PRIORITY = { tproxy: 1, tunnel: 2, service: 3 } as const;
 
-const TPROXY_TABLE = 61_000;
 const SERVICE_TABLES_FROM = 66_000;
 
 /** Delivers packets for Pegasus to the host itself. */
-export const tproxyTable = (): number => TPROXY_TABLE;
+export const TPROXY_TABLE = 61_000;
 /** Leads into one peer's tunnel. The index is between 1 and 4095. */
 export const tunnelTable = (peerIndex: number): number => TPROXY_TABLE + peerIndex;
 /** Sends packets with a service interface's own address through that interface. */

@@ -38,7 +38,8 @@ interface Allocation {
   classBytes: number | undefined;
   /** Moving average. */
   used: RateSplit;
-  granted: RateSplit;
+  /** The present rate of the HTB class. */
+  tunnelRate: number;
 }
 
 const EVERY_MS = 100;
@@ -66,8 +67,10 @@ export class BandwidthAllocator {
       limits.map((limit) => {
         const allocation = before.get(limit.owner);
         if (allocation !== undefined && isSame(allocation.limit, limit)) return [limit.owner, allocation];
-        const full = { tcp: limit.bitsPerSecond, tunnel: limit.bitsPerSecond };
-        return [limit.owner, { limit, classBytes: undefined, used: { tcp: 0, tunnel: 0 }, granted: full }];
+        return [
+          limit.owner,
+          { limit, classBytes: undefined, used: { tcp: 0, tunnel: 0 }, tunnelRate: limit.bitsPerSecond },
+        ];
       }),
     );
     this.#tickedAt = this.#options.nowMs();
@@ -102,13 +105,12 @@ export class BandwidthAllocator {
   }
 
   #grant(serviceId: string, allocation: Allocation, wanted: RateSplit): void {
-    const { limit, granted } = allocation;
-    const isFar = Math.abs(wanted.tunnel - granted.tunnel) > limit.bitsPerSecond * SLACK;
-    const isBack = wanted.tunnel === limit.bitsPerSecond && granted.tunnel !== wanted.tunnel;
-    const sets = (isFar || isBack) && !this.#isSetting;
+    const { limit, tunnelRate } = allocation;
+    const isFar = Math.abs(wanted.tunnel - tunnelRate) > limit.bitsPerSecond * SLACK;
+    const isBack = wanted.tunnel === limit.bitsPerSecond && tunnelRate !== wanted.tunnel;
     this.#options.setTcpRate({ serviceId, role: limit.role }, wanted.tcp);
-    allocation.granted = { tcp: wanted.tcp, tunnel: sets ? wanted.tunnel : granted.tunnel };
-    if (!sets) return;
+    if (!(isFar || isBack) || this.#isSetting) return;
+    allocation.tunnelRate = wanted.tunnel;
     this.#isSetting = true;
     void this.#options.setTunnelRate(limit, wanted.tunnel).finally(() => {
       this.#isSetting = false;

@@ -136,7 +136,7 @@ export async function observeCounts(runner: Runner): Promise<Counts> {
 
 /** The reading of a host without the table. */
 export const NO_READING: TableReading = {
-  table: { exists: false, chains: [], sets: [], maps: [], counters: [] },
+  table: { chains: [], sets: [], maps: [], counters: [] },
   tableDigest: undefined,
   counts: new Map(),
 };
@@ -164,7 +164,7 @@ export function tableFromNft(json: string): TableReading {
   const named = (kind: string): string[] =>
     nftables.flatMap((entry) => (kind in entry ? [namedSchema.parse(entry[kind]).name] : []));
   return {
-    table: { exists: true, chains: named("chain"), sets: named("set"), maps: named("map"), counters: named("counter") },
+    table: { chains: named("chain"), sets: named("set"), maps: named("map"), counters: named("counter") },
     tableDigest: createHash("sha256")
       .update(JSON.stringify(nftables.map(withoutWaiting), withoutVolatile))
       .digest("hex"),

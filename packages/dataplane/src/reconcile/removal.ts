@@ -3,7 +3,7 @@ import { commandLogger, type Log } from "../linux/log.ts";
 import { runOrThrow } from "../linux/runner.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import type { TunnelKey } from "../tempest/tunnel-key.ts";
-import { userspaceWireguard } from "../tempest/userspace-wireguard.ts";
+import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
 import { Reconciler, type ReconcilerOptions } from "./reconciler.ts";
 
 export const PLAN_FILE = "plan.json";
@@ -22,7 +22,7 @@ export async function removeEverything(
 ): Promise<void> {
   const { state, runner, host } = options;
   const tunnelKey: TunnelKey = { privateKey: new Uint8Array(32), publicKey: "" };
-  const userspace = userspaceWireguard({ name: host.tunnelInterface, runner, onLost: () => {} });
+  const userspace = new UserspaceWireguard({ name: host.tunnelInterface, runner, onLost: () => {} });
   const reconciler = new Reconciler({
     ...options,
     config: host,

@@ -24,7 +24,6 @@ export function kernelWireguard({ name, runner, configPath }: KernelOptions): Wi
   let planned: ReadonlyMap<string, string> = new Map();
   const exists = async (): Promise<boolean> => (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
   return {
-    backend: "kernel",
     up: async () => {
       if (!(await exists())) await runOrThrow(runner, ["ip", "link", "add", "name", name, "type", "wireguard"]);
     },

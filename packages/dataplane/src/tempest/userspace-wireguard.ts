@@ -18,12 +18,7 @@ export interface UserspaceOptions {
 }
 
 /** Runs `wireguard-go` in the foreground. It ends with this process, even if that is killed. */
-export function userspaceWireguard(options: UserspaceOptions): Wireguard {
-  return new UserspaceWireguard(options);
-}
-
-class UserspaceWireguard implements Wireguard {
-  readonly backend = "userspace";
+export class UserspaceWireguard implements Wireguard {
   readonly #options: UserspaceOptions;
   readonly #socketPath: string;
   #child: ChildProcess | undefined;

@@ -6,7 +6,6 @@ export interface WireguardEndpoint {
 
 /** A WireGuard interface, of the kernel or of `wireguard-go`. The reconciler sets its address, MTU, alias and state. */
 export interface Wireguard {
-  readonly backend: "kernel" | "userspace";
   /** Creates the interface, or uses the existing one. Idempotent. */
   up(): Promise<void>;
   /** Sets the key, port and peers. Sessions of unchanged peers continue. Needs `up`. */

@@ -7,13 +7,10 @@ import { networkPlanSchema } from "../../src/contract/plan.ts";
 import { type Dataplane, startDataplane } from "../../src/dataplane.ts";
 import type { DataplaneOptions } from "../../src/dataplane-options.ts";
 import { createLog } from "../../src/linux/log.ts";
-import { ALWAYS_CHANGED } from "../../src/linux/netlink/change-watch.ts";
-import { NO_GENERATION } from "../../src/linux/netlink/nft-generation.ts";
-import { NO_UDP_GRO } from "../../src/linux/netlink/udp-gro.ts";
 import { openStateDir } from "../../src/linux/state-dir.ts";
-import { memorySysctls } from "../../src/linux/sysctl.ts";
 import type { PegasusPlan, StartPegasus } from "../../src/pegasus/contract.ts";
 import { createMemoryRunner, type MemoryRunner } from "../support/memory-runner.ts";
+import { memorySysctls } from "../support/memory-sysctls.ts";
 import { CONFIG, onLan, plan, ROUTED, routed } from "./support/example.ts";
 
 /** A host without WireGuard. Its kernel accepts all changes and reports nothing. */
@@ -59,11 +56,11 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     version: "0.0.0",
     state: await openStateDir(join(folder, "state")),
     runner,
-    generation: NO_GENERATION,
-    changeWatch: ALWAYS_CHANGED,
+    generation: { read: () => undefined, hasTable: () => undefined },
+    changeWatch: { hasChanged: () => true },
     classUse: { read: () => new Map() },
     sysctls: memorySysctls({}),
-    udpGro: NO_UDP_GRO,
+    udpGro: { enable: () => {} },
     startPegasus,
     log: createLog({ format: "json", level: "error", write: () => {} }),
     host: CONFIG,

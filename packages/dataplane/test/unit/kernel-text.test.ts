@@ -87,7 +87,7 @@ test("an existing table is replaced in one transaction, and its counters continu
   const desired = desiredFor(routed("entry"));
   const transaction = nftTransaction(
     desired.ruleset,
-    { exists: true, chains: ["capture"], sets: ["counted"], maps: ["limited"], counters: ["theirs"] },
+    { chains: ["capture"], sets: ["counted"], maps: ["limited"], counters: ["theirs"] },
     new Map([
       ["original 65554", { packets: 5, bytes: 500 }],
       ["reply 131090", { packets: 6, bytes: 600 }],

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
 import { classCountsFrom } from "../../src/linux/netlink/class-use.ts";
 import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
-import { generationFrom, NO_GENERATION } from "../../src/linux/netlink/nft-generation.ts";
+import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
 import { tableParts } from "../../src/nftables/nft.ts";
 import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
@@ -56,7 +56,7 @@ function kernel() {
   });
   const keeper = new TableWriter({
     runner,
-    generation: { ...NO_GENERATION, read: () => generation },
+    generation: { hasTable: () => undefined, read: () => generation },
     onCommand: () => {},
   });
   const others = (touches: boolean): void => {

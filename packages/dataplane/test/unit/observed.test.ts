@@ -85,7 +85,7 @@ test("only the data plane's own rules and routes are observed", async () => {
     },
   ]);
   expect(observed.limits).toEqual([{ link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000 }]);
-  expect((await observeTable(runner)).table.exists).toBe(false);
+  expect((await observeTable(runner)).tableDigest).toBeUndefined();
 });
 
 test("a tool that fails is an error, not an empty kernel", async () => {
@@ -128,7 +128,7 @@ test("the table's digest depends on its rules, not on handles or counters", () =
   expect(table(1, 1, "drop").tableDigest).toBe(table(2, 2, "drop").tableDigest);
   expect(table(1, 1, "drop").tableDigest).not.toBe(table(1, 1, "accept").tableDigest);
   expect(table(7, 1, "drop").counts.get("reply 65554")).toEqual({ packets: 7, bytes: 700 });
-  expect(table(1, 1, "drop").table).toMatchObject({ exists: true, chains: ["capture"], sets: ["counted", "empty"] });
+  expect(table(1, 1, "drop").table).toMatchObject({ chains: ["capture"], sets: ["counted", "empty"] });
 });
 
 test("errors of a batch are assigned to their lines", () => {

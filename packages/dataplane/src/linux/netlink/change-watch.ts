@@ -10,9 +10,6 @@ export interface ChangeWatch {
   hasChanged(): boolean;
 }
 
-/** For tests, and for kernels without such reports. */
-export const ALWAYS_CHANGED: ChangeWatch = { hasChanged: () => true };
-
 export function kernelChangeWatch(): ChangeWatch {
   let route: number | undefined;
   // A kernel without XFRM has no such socket.

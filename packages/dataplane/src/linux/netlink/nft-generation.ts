@@ -20,8 +20,6 @@ export interface NftGeneration {
   hasTable(name: string): boolean | undefined;
 }
 
-export const NO_GENERATION: NftGeneration = { read: () => undefined, hasTable: () => undefined };
-
 /** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
 export function kernelGeneration(): NftGeneration {
   let asking: number | undefined;

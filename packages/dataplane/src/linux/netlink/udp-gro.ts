@@ -11,8 +11,6 @@ export interface UdpGro {
   enable(link: string, tunnel: string): void;
 }
 
-export const NO_UDP_GRO: UdpGro = { enable: () => {} };
-
 export const kernelUdpGro = (): UdpGro => ({
   enable: (link, tunnel) => {
     try {

@@ -89,7 +89,7 @@ test("an address of another host on the LAN is not given to a service", () => {
 test("a duplicate IPv6 address is reported", () => {
   const of = plan([service(ON_LAN, "entry", { interface: { ipv6_cidr: "fd71:1::50/64" } })]);
   const held = link("svc-EVGEMMVR2", [], { isOurs: true, kind: "macvlan" });
-  const addresses = [{ cidr: "fd71:1::50/64", metric: 0, dadFailed: true, isAutomatic: false }];
+  const addresses = [{ cidr: "fd71:1::50/64", dadFailed: true, isAutomatic: false }];
   expect(faultsOf(of, { links: [...LINKS, { ...held, addresses }] })).toEqual([
     "interface: fd71:1::50 belongs to another host on the LAN: give its interface another",
   ]);

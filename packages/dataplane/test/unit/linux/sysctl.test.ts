@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { applySysctls, commandFor, memorySysctls, type SysctlJournal } from "../../../src/linux/sysctl.ts";
+import { applySysctls, commandFor, type SysctlJournal } from "../../../src/linux/sysctl.ts";
 import type { DesiredSysctl } from "../../../src/planning/desired.ts";
 import { readBaseSysctls } from "../../../src/reconcile/observed.ts";
+import { memorySysctls } from "../../support/memory-sysctls.ts";
 import { link } from "../support/example.ts";
 
 const LAN = "net/ipv4/conf/lan0/forwarding";

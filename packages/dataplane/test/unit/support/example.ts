@@ -97,7 +97,7 @@ export function link(name: string, addresses: string[], more: Partial<HostLink> 
     qdisc: "noqueue",
     isOurs: false,
     alias: "",
-    addresses: addresses.map((cidr) => ({ cidr, metric: 0, dadFailed: false, isAutomatic: false })),
+    addresses: addresses.map((cidr) => ({ cidr, dadFailed: false, isAutomatic: false })),
     ...more,
   };
 }
