@@ -1,3 +1,4 @@
+import * as z from "zod";
 import { parseCidr } from "../addresses/cidr.ts";
 import { type NetworkPlan, networkPlanSchema } from "./plan.ts";
 
@@ -11,7 +12,7 @@ export function checkPlan(value: unknown): PlanCheck {
   const parsed = networkPlanSchema.safeParse(value);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    const path = issue === undefined ? "" : pathText(issue.path);
+    const path = z.core.toDotPath(issue?.path ?? []);
     return { ok: false, problem: `${path || "plan"}: ${issue?.message ?? "malformed"}` };
   }
   const problem = planProblem(parsed.data);
@@ -51,11 +52,4 @@ function findRouteProblem(sourceText: string | undefined, destinationText: strin
     return ": source_cidr and dest_cidr are of two families";
   }
   return undefined;
-}
-
-function pathText(path: readonly PropertyKey[]): string {
-  return path
-    .map((part) => (typeof part === "number" ? `[${part}]` : `.${String(part)}`))
-    .join("")
-    .replace(/^\./, "");
 }

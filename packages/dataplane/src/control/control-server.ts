@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { chmod, chown, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
@@ -143,13 +144,12 @@ function idOf(value: unknown): number {
 async function listen(server: Server, path: string, group: number | undefined): Promise<void> {
   const mask = process.umask(0o177);
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(path, () => resolve());
-    });
+    await once(server.listen(path), "listening");
   } finally {
     process.umask(mask);
   }
+  // A failed accept affects only that client, which connects again.
+  server.on("error", () => {});
   if (group !== undefined) await chown(path, process.getuid?.() ?? 0, group);
   await chmod(path, group === undefined ? 0o600 : 0o660);
 }

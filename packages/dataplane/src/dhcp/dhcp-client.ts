@@ -1,6 +1,6 @@
-import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
-import { type Runner, startProcess } from "../linux/runner.ts";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 
 /**
  * Runs one `udhcpc` (BusyBox), a DHCP client (RFC 2131), on a link. It probes an offered address by ARP, declines one that
@@ -41,21 +41,16 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   let isOurEnd = false;
   let lastError = "";
   let hasStarted = false;
-  let rest = "";
-  child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
-    for (const text of chunk.trim().split("\n")) onMessage(text);
-    lastError = chunk.trim().split("\n").at(-1) ?? lastError;
+  onLines(child.stderr, (line) => {
+    onMessage(line);
+    lastError = line;
   });
-  child.stdout?.setEncoding("utf8").on("data", (chunk: string) => {
-    const lines = (rest + chunk).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) {
-      const [event, cidr] = line.split(" ");
-      if (event === "bound" || event === "renew") onLease(cidr);
-      // The first event asks for a link without addresses. The previous address stays until the server has answered.
-      else if (event === "leasefail" || (event === "deconfig" && hasStarted)) onLease(undefined);
-      hasStarted = true;
-    }
+  onLines(child.stdout, (line) => {
+    const [event, cidr] = line.split(" ");
+    if (event === "bound" || event === "renew") onLease(cidr);
+    // The first event asks for a link without addresses. The previous address stays until the server has answered.
+    else if (event === "leasefail" || (event === "deconfig" && hasStarted)) onLease(undefined);
+    hasStarted = true;
   });
   const ended = (reason: string): void => {
     if (!isOurEnd) onEnd(reason);
@@ -66,7 +61,7 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   return {
     release: async () => {
       isOurEnd = true;
-      await end(child);
+      await endProcess(child, RELEASE_LIMIT_MS);
     },
     kill: () => {
       isOurEnd = true;
@@ -75,13 +70,8 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   };
 }
 
-async function end(child: ChildProcess): Promise<void> {
-  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  const exited = once(child, "exit");
-  child.kill("SIGTERM");
-  const timer = setTimeout(() => child.kill("SIGKILL"), RELEASE_LIMIT_MS);
-  await exited;
-  clearTimeout(timer);
+function onLines(input: Readable | null, onLine: (line: string) => void): void {
+  if (input) createInterface({ input }).on("line", onLine);
 }
 
 /** Says what to install if this host has no DHCP client. */

@@ -1,4 +1,5 @@
-import { type ChildProcess, type ChildProcessWithoutNullStreams, type StdioOptions, spawn } from "node:child_process";
+import { type ChildProcess, execFile, type StdioOptions, spawn } from "node:child_process";
+import { once } from "node:events";
 
 /** Starts all processes of the data plane, without a shell. Input goes through standard input. */
 
@@ -25,10 +26,20 @@ export interface StartOptions {
 /** Starts a long-running process. The caller handles `error` and `exit`, and ends it. */
 export function startProcess(command: string, args: readonly string[], options: StartOptions = {}): ChildProcess {
   return spawn(command, [...args], {
-    ...(options.env === undefined ? {} : { env: options.env }),
+    env: options.env,
     stdio: stdioWithIpc(options.stdio ?? ["ignore", "pipe", "pipe"], options.ipc === true),
     ...(options.ipc === true ? { serialization: "advanced" as const } : {}),
   });
+}
+
+/** Sends SIGTERM, and SIGKILL after the limit. Resolves when the process has exited. */
+export async function endProcess(child: ChildProcess, limitMs: number): Promise<void> {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  const exited = once(child, "exit");
+  child.kill("SIGTERM");
+  const timer = setTimeout(() => child.kill("SIGKILL"), limitMs);
+  await exited;
+  clearTimeout(timer);
 }
 
 /** Ends programs that hang. On a busy host the first ruleset takes minutes, because the kernel loads its modules for it. */
@@ -40,7 +51,19 @@ export function createRunner(limitMs: number = DEFAULT_LIMIT_MS): Runner {
   return {
     run: ([command, ...args], stdin) => {
       if (command === undefined) return Promise.resolve({ code: 127, stdout: "", stderr: "no program was named" });
-      return toEnd(spawn(command, args, { stdio: ["pipe", "pipe", "pipe"] }), stdin, limitMs);
+      return new Promise((resolve) => {
+        const limits = { timeout: limitMs, maxBuffer: MAX_OUTPUT_BYTES, killSignal: "SIGKILL" } as const;
+        const child = execFile(command, args, limits, (error, stdout, stderr) => {
+          const finish = (code: number, note = "") => resolve({ code, stdout, stderr: stderr + note });
+          if (error === null) finish(0);
+          else if (error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") finish(124, "ended: too much output");
+          else if (error.killed === true) finish(124, `ended after ${limitMs} ms`);
+          else if (typeof error.code === "string") finish(127, error.message);
+          else finish(error.code ?? 1);
+        });
+        // A program may exit without reading its input. Its exit code decides.
+        child.stdin?.on("error", () => {}).end(stdin ?? "");
+      });
     },
   };
 }
@@ -50,37 +73,6 @@ export async function runOrThrow(runner: Runner, argv: readonly string[], stdin?
   const result = await runner.run(argv, stdin);
   if (result.code === 0) return result.stdout;
   throw new Error(`${argv.join(" ")} failed with code ${result.code}: ${result.stderr.trim() || "no message"}`);
-}
-
-function toEnd(child: ChildProcessWithoutNullStreams, stdin: string | undefined, limitMs: number): Promise<RunResult> {
-  return new Promise((resolve) => {
-    const stdout: Buffer[] = [];
-    const stderr: Buffer[] = [];
-    let size = 0;
-    let cut: string | undefined;
-    const end = (reason: string): void => {
-      cut = reason;
-      child.kill("SIGKILL");
-    };
-    const timer = setTimeout(() => end(`ended after ${limitMs} ms`), limitMs);
-    const collect = (into: Buffer[]) => (chunk: Buffer) => {
-      size += chunk.length;
-      if (size > MAX_OUTPUT_BYTES) end("ended: too much output");
-      else into.push(chunk);
-    };
-    child.stdout.on("data", collect(stdout));
-    child.stderr.on("data", collect(stderr));
-    const finish = (code: number, note: string): void => {
-      clearTimeout(timer);
-      const text = Buffer.concat(stderr).toString("utf8");
-      resolve({ code, stdout: Buffer.concat(stdout).toString("utf8"), stderr: note === "" ? text : `${text}${note}` });
-    };
-    child.on("error", (error) => finish(127, error.message));
-    child.on("close", (code) => (cut === undefined ? finish(code ?? 1, "") : finish(124, cut)));
-    // A program may exit without reading its input. Its exit code decides.
-    child.stdin.on("error", () => {});
-    child.stdin.end(stdin ?? "");
-  });
 }
 
 function stdioWithIpc(stdio: StdioOptions, ipc: boolean): StdioOptions {

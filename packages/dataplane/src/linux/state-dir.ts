@@ -1,4 +1,4 @@
-import { chmod, mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { chmod, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type * as z from "zod";
 
@@ -18,13 +18,7 @@ export async function openStateDir(path: string): Promise<StateDir> {
   await chmod(path, 0o700);
   const writeText = async (name: string, text: string) => {
     const target = join(path, name);
-    const file = await open(`${target}.new`, "w", 0o600);
-    try {
-      await file.writeFile(text);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await writeFile(`${target}.new`, text, { mode: 0o600, flush: true });
     await rename(`${target}.new`, target);
   };
   return {

@@ -29,8 +29,8 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
   const stops = (part: "tcp" | "tunnel" | "speed") =>
     conflicts.filter((one) => one.part === part).map(({ text }) => text);
   const [stopsTcp, stopsTunnel, slow] = [stops("tcp"), stops("tunnel"), stops("speed")];
-  const pendingByOwner = grouped(kernel.pending, ({ owner }) => owner);
-  const faultsByService = grouped(kernel.desired.faults, ({ serviceId }) => serviceId);
+  const pendingByOwner = Map.groupBy(kernel.pending, ({ owner }) => owner);
+  const faultsByService = Map.groupBy(kernel.desired.faults, ({ serviceId }) => serviceId);
   const pendingFaults = (owner: string): string[] => pendingText(pendingByOwner.get(owner) ?? []);
   const hostFaults = [...tableFaults(kernel), ...pendingFaults("host")];
   const pegasusFaults = perPeer((peerId) => linkFaults(observed, peerId));
@@ -52,16 +52,6 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
       return slow.length === 0 ? { state: "active" } : { state: "active", reason: slow.join("; ") };
     return { state: tcp.length > 0 && tunnel.length > 0 ? "inactive" : "degraded", reason: reasons.join("; ") };
   };
-}
-
-function grouped<T>(items: readonly T[], keyOf: (item: T) => string): ReadonlyMap<string, readonly T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const group = groups.get(keyOf(item));
-    if (group === undefined) groups.set(keyOf(item), [item]);
-    else group.push(item);
-  }
-  return groups;
 }
 
 /** Calls the function once for each peer. */

@@ -5,6 +5,7 @@ import {
   endpointText,
   KEEPALIVE_S,
   keyFromBase64,
+  linkExists,
   plannedEndpoints,
   type Wireguard,
   type WireguardConfig,
@@ -22,10 +23,10 @@ export interface KernelOptions {
 export function kernelWireguard({ name, runner, configPath }: KernelOptions): Wireguard {
   /** Each peer's endpoint in the last configuration, by public key. A peer that has roamed keeps its present one. */
   let planned: ReadonlyMap<string, string> = new Map();
-  const exists = async (): Promise<boolean> => (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
   return {
     up: async () => {
-      if (!(await exists())) await runOrThrow(runner, ["ip", "link", "add", "name", name, "type", "wireguard"]);
+      if (!(await linkExists(runner, name)))
+        await runOrThrow(runner, ["ip", "link", "add", "name", name, "type", "wireguard"]);
     },
     configure: async (config) => {
       await writeFile(configPath, wireguardConfigText(config, planned), { mode: 0o600 });
@@ -42,7 +43,7 @@ export function kernelWireguard({ name, runner, configPath }: KernelOptions): Wi
     },
     down: async () => {
       planned = new Map();
-      if (await exists()) await runOrThrow(runner, ["ip", "link", "delete", "dev", name]);
+      if (await linkExists(runner, name)) await runOrThrow(runner, ["ip", "link", "delete", "dev", name]);
     },
   };
 }

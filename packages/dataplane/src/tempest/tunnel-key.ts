@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
-import { chmod, lstat, open, readFile } from "node:fs/promises";
+import { chmod, lstat, readFile, writeFile } from "node:fs/promises";
 
 export interface TunnelKey {
   /** 32 bytes, clamped as for X25519. WireGuard reports keys in this form. */
@@ -44,13 +44,7 @@ async function readKeyFile(path: string): Promise<string | undefined> {
 async function createKeyFile(path: string): Promise<string> {
   const { d } = generateKeyPairSync("x25519").privateKey.export({ format: "jwk" });
   if (d === undefined) throw new Error("X25519 gave no private key");
-  const file = await open(path, "wx", 0o600);
-  try {
-    await file.writeFile(`${d}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await writeFile(path, `${d}\n`, { flag: "wx", mode: 0o600, flush: true });
   await chmod(path, 0o600);
   return d;
 }

@@ -53,22 +53,34 @@ export function uapiRequest(path: string, request: string): Promise<string[]> {
   });
 }
 
+/** Parses the answer to `get=1`: the device's lines, then a section for each peer that begins with its public key. */
 export function uapiDeviceFrom(lines: readonly string[]): UapiDevice {
-  let listenPort = 0;
-  let privateKey = "";
-  const peers: PeerDraft[] = [];
-  for (const line of lines) {
-    const at = line.indexOf("=");
-    const key = line.slice(0, at);
-    const value = line.slice(at + 1);
-    const peer = peers.at(-1);
-    if (key === "public_key") peers.push(newPeer(value));
-    else if (key === "listen_port") listenPort = Number(value);
-    else if (key === "private_key") privateKey = value;
-    else if (peer !== undefined) readPeerLine(peer, key, value);
-  }
-  return { listenPort, privateKey, peers: peers.map(finish) };
+  const [device = "", ...peers] = ["", ...lines].join("\n").split(/\n(?=public_key=)/);
+  return {
+    listenPort: numberOf(device, "listen_port"),
+    privateKey: valuesOf(device, "private_key")[0] ?? "",
+    peers: peers.map(peerFrom),
+  };
 }
+
+function peerFrom(section: string): UapiPeer {
+  const seconds = numberOf(section, "last_handshake_time_sec");
+  const nanoseconds = numberOf(section, "last_handshake_time_nsec");
+  return {
+    publicKey: Buffer.from(valuesOf(section, "public_key")[0] ?? "", "hex").toString("base64url"),
+    allowedIps: valuesOf(section, "allowed_ip"),
+    endpoint: valuesOf(section, "endpoint")[0],
+    handshakeAt: seconds * 1000 + Math.floor(nanoseconds / 1_000_000) || undefined,
+    bytesIn: numberOf(section, "rx_bytes"),
+    bytesOut: numberOf(section, "tx_bytes"),
+    keepaliveS: numberOf(section, "persistent_keepalive_interval"),
+  };
+}
+
+const valuesOf = (section: string, key: string): string[] =>
+  section.split("\n").flatMap((line) => (line.startsWith(`${key}=`) ? [line.slice(key.length + 1)] : []));
+
+const numberOf = (section: string, key: string): number => Number(valuesOf(section, key)[0] ?? 0);
 
 /**
  * Builds the request that leads from the current device to the configuration. Returns undefined if nothing differs. Sets an
@@ -115,40 +127,6 @@ function standbyLines(publicKey: string, found: UapiPeer | undefined): string[] 
     ...(found.allowedIps.length === 0 ? [] : ["replace_allowed_ips=true"]),
   ];
   return lines.length === 0 ? [] : [`public_key=${hexKey(publicKey)}`, ...lines];
-}
-
-interface PeerDraft {
-  readonly publicKey: string;
-  readonly allowedIps: string[];
-  endpoint: string | undefined;
-  handshakeAtMs: number;
-  bytesIn: number;
-  bytesOut: number;
-  keepaliveS: number;
-}
-
-const newPeer = (hex: string): PeerDraft => ({
-  publicKey: Buffer.from(hex, "hex").toString("base64url"),
-  allowedIps: [],
-  endpoint: undefined,
-  handshakeAtMs: 0,
-  bytesIn: 0,
-  bytesOut: 0,
-  keepaliveS: 0,
-});
-
-function readPeerLine(peer: PeerDraft, key: string, value: string): void {
-  if (key === "allowed_ip") peer.allowedIps.push(value);
-  else if (key === "endpoint") peer.endpoint = value;
-  else if (key === "rx_bytes") peer.bytesIn = Number(value);
-  else if (key === "tx_bytes") peer.bytesOut = Number(value);
-  else if (key === "persistent_keepalive_interval") peer.keepaliveS = Number(value);
-  else if (key === "last_handshake_time_sec") peer.handshakeAtMs += Number(value) * 1000;
-  else if (key === "last_handshake_time_nsec") peer.handshakeAtMs += Math.floor(Number(value) / 1_000_000);
-}
-
-function finish({ handshakeAtMs, ...peer }: PeerDraft): UapiPeer {
-  return { ...peer, handshakeAt: handshakeAtMs === 0 ? undefined : handshakeAtMs };
 }
 
 const hexKey = (key: string): string => Buffer.from(key, "base64url").toString("hex");

@@ -1,10 +1,15 @@
 import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Runner, startProcess } from "../linux/runner.ts";
+import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
-import { plannedEndpoints, type Wireguard, type WireguardConfig, type WireguardPeerStatus } from "./wireguard.ts";
+import {
+  linkExists,
+  plannedEndpoints,
+  type Wireguard,
+  type WireguardConfig,
+  type WireguardPeerStatus,
+} from "./wireguard.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
@@ -81,7 +86,7 @@ export class UserspaceWireguard implements Wireguard {
     const child = this.#child;
     this.#child = undefined;
     this.#plannedEndpoints = new Map();
-    if (child !== undefined) await endChild(child);
+    if (child !== undefined) await endProcess(child, STOP_LIMIT_MS);
     await this.#removeLeftover();
   }
 
@@ -131,17 +136,4 @@ async function pidOfWireguard(name: string): Promise<number | undefined> {
 
 function networkNamespaceOf(pid: string): Promise<string> {
   return readlink(`/proc/${pid}/ns/net`).catch(() => "");
-}
-
-async function linkExists(runner: Runner, name: string): Promise<boolean> {
-  return (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
-}
-
-async function endChild(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const ended = once(child, "exit");
-  child.kill("SIGTERM");
-  const timer = setTimeout(() => child.kill("SIGKILL"), STOP_LIMIT_MS);
-  await ended;
-  clearTimeout(timer);
 }

@@ -1,3 +1,5 @@
+import type { Runner } from "../linux/runner.ts";
+
 /** The address and UDP port of a WireGuard peer. */
 export interface WireguardEndpoint {
   readonly address: string;
@@ -64,4 +66,8 @@ export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string
   return new Map(
     peers.flatMap((peer) => (peer.type === "carrying" ? [[peer.publicKey, endpointText(peer.endpoint)] as const] : [])),
   );
+}
+
+export async function linkExists(runner: Runner, name: string): Promise<boolean> {
+  return (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
 }

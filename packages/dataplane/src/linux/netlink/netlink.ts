@@ -58,13 +58,17 @@ export function closeNetlink(fd: number): void {
 
 /** Like {@link askNetlink}, on an open socket. */
 export function askOn(fd: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
-  const question = Buffer.alloc(HEADER_BYTES + body.length);
-  question.writeUInt32LE(question.length, 0);
-  question.writeUInt16LE(type, 4);
-  question.writeUInt16LE(flags, 6);
-  question.set(body, HEADER_BYTES);
-  if (Number(libc().send(fd, question, question.length, 0)) !== question.length) return undefined;
-  return receiveAll(fd, (flags & NLM_F_DUMP) === NLM_F_DUMP);
+  return sendRequest(fd, type, flags, body) ? receiveAll(fd, (flags & NLM_F_DUMP) === NLM_F_DUMP) : undefined;
+}
+
+/** Returns whether the request was sent. Does not wait for an answer. */
+export function sendRequest(fd: number, type: number, flags: number, body: Buffer): boolean {
+  const request = Buffer.alloc(HEADER_BYTES + body.length);
+  request.writeUInt32LE(request.length, 0);
+  request.writeUInt16LE(type, 4);
+  request.writeUInt16LE(flags, 6);
+  request.set(body, HEADER_BYTES);
+  return Number(libc().send(fd, request, request.length, 0)) === request.length;
 }
 
 /**
@@ -78,8 +82,8 @@ export function askGeneric(family: string, command: number, body: Buffer): Netli
   const attributes = attributesFrom(found?.[0]?.body.subarray(GENERIC_HEADER_BYTES) ?? Buffer.alloc(0));
   const id = attributes.find(({ type, value }) => type === CTRL_ATTR_FAMILY_ID && value.length === 2)?.value;
   if (id === undefined) return undefined;
-  const question = Buffer.concat([genericHeader(command), body]);
-  return askNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, question);
+  const request = Buffer.concat([genericHeader(command), body]);
+  return askNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, request);
 }
 
 /** Encodes an attribute that contains others. */

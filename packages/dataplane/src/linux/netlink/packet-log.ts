@@ -8,6 +8,7 @@ import {
   messagesFrom,
   NETLINK_NETFILTER,
   NLM_F_REQUEST,
+  sendRequest,
 } from "./netlink.ts";
 
 /**
@@ -38,7 +39,6 @@ const NFULA_MARK = 2;
 const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
 const NFGENMSG_BYTES = 4;
-const NETLINK_HEADER_BYTES = 16;
 
 /** Undefined if the kernel has no NFLOG, or all groups are taken. */
 export function openPacketLog(): PacketLog | undefined {
@@ -88,12 +88,7 @@ function readPackets(fd: number, take: (packet: LoggedPacket) => void): void {
 function bindGroup(fd: number, group: number): boolean {
   const header = Buffer.from([0, 0, group >> 8, group & 0xff]);
   const body = Buffer.concat([header, attribute(NFULA_CFG_CMD, Buffer.from([NFULNL_CFG_CMD_BIND]))]);
-  const request = Buffer.alloc(NETLINK_HEADER_BYTES + body.length);
-  request.writeUInt32LE(request.length, 0);
-  request.writeUInt16LE(NFULNL_MSG_CONFIG, 4);
-  request.writeUInt16LE(NLM_F_REQUEST, 6);
-  request.set(body, NETLINK_HEADER_BYTES);
-  if (Number(libc().send(fd, request, request.length, 0)) !== request.length) return false;
+  if (!sendRequest(fd, NFULNL_MSG_CONFIG, NLM_F_REQUEST, body)) return false;
   let isRefused = false;
   drainNetlink(fd, () => {
     isRefused = true;
