@@ -96,6 +96,8 @@ export const SETTINGS = [
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
 ] as const;
 
+type Flag = (typeof SETTINGS)[number]["flag"];
+
 const SWITCHES = [
   {
     flag: "remove-on-stop",
@@ -136,37 +138,37 @@ export interface Config {
 
 /** Throws an error that names the flag and its allowed values. */
 export function readConfig(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): Config {
-  const given = flagsFrom(argv);
-  const text = (name: (typeof SETTINGS)[number]["flag"]): string => {
-    const setting = SETTINGS.find(({ flag }) => flag === name);
-    const value = given.texts.get(name);
-    return value ?? (setting === undefined ? undefined : env[setting.env]) ?? setting?.fallback ?? "";
+  const given = parseFlags(argv);
+  const text = (flag: Flag): string => {
+    const setting = SETTINGS.find((one) => one.flag === flag);
+    return String(given.values[flag] ?? (setting && (env[setting.env] ?? setting.fallback)));
   };
+  const integer = (flag: Flag, least: number, most: number) => whole(flag, text(flag), least, most);
   return {
     stateDir: text("state-dir"),
     controlSocket: text("control-socket"),
     controlGroup: text("control-group") || undefined,
     tunnelInterface: linkName(text("tunnel-interface")),
-    tunnelPort: whole("tunnel-port", text("tunnel-port"), 1, 65_535),
-    pegasusPort: whole("pegasus-port", text("pegasus-port"), 1, 65_535),
-    capturePort: whole("capture-port", text("capture-port"), 1, 65_535),
-    workers: whole("workers", text("workers"), 1, 64),
+    tunnelPort: integer("tunnel-port", 1, 65_535),
+    pegasusPort: integer("pegasus-port", 1, 65_535),
+    capturePort: integer("capture-port", 1, 65_535),
+    workers: integer("workers", 1, 64),
     exitPolicy: {
       allowHost: list(text("exit-allow-host")).map(hostAllowance),
       allow: list(text("exit-allow")).map((cidr) => network("exit-allow", cidr)),
       sources: list(text("exit-sources")).map((cidr) => network("exit-sources", cidr)),
     },
     takesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
-    reconcileEveryMs: whole("reconcile-interval", text("reconcile-interval"), 1, 3_600) * 1_000,
-    agentSilenceLimitMs: whole("agent-silence-limit", text("agent-silence-limit"), 1, 8_760) * 3_600_000,
-    drainLimitMs: whole("drain-limit", text("drain-limit"), 0, 8_760) * 3_600_000,
-    tunnelKeyLifetimeMs: whole("tunnel-key-lifetime", text("tunnel-key-lifetime"), 0, 3_650) * 86_400_000 || undefined,
-    tunnelKeyOverlapMs: whole("tunnel-key-overlap", text("tunnel-key-overlap"), 1, 86_400) * 1_000,
+    reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
+    agentSilenceLimitMs: integer("agent-silence-limit", 1, 8_760) * 3_600_000,
+    drainLimitMs: integer("drain-limit", 0, 8_760) * 3_600_000,
+    tunnelKeyLifetimeMs: integer("tunnel-key-lifetime", 0, 3_650) * 86_400_000 || undefined,
+    tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
     flowLog: oneOf("flow-log", text("flow-log"), ["on", "off"]) === "on",
     logFormat: oneOf("log-format", text("log-format"), ["json", "text"]),
     logLevel: oneOf("log-level", text("log-level"), ["debug", "info", "warn", "error"]),
     action: actionFrom(given),
-    removeOnStop: given.switches.has("remove-on-stop") || env.ARCTIC_REMOVE_ON_STOP === "1",
+    removeOnStop: given.values["remove-on-stop"] === true || env.ARCTIC_REMOVE_ON_STOP === "1",
     notifySocket: env.NOTIFY_SOCKET || undefined,
   };
 }
@@ -193,32 +195,16 @@ export function helpText(): string {
   ].join("\n");
 }
 
-interface Given {
-  readonly verb: string | undefined;
-  readonly texts: ReadonlyMap<string, string>;
-  readonly switches: ReadonlySet<string>;
-}
-
-function actionFrom({ verb, switches }: Given): Config["action"] {
-  if (switches.has("help")) return "help";
-  if (switches.has("version")) return "version";
-  if (verb === undefined) return switches.has("cleanup") ? "cleanup" : "run";
+function actionFrom({ values, positionals }: ReturnType<typeof parseFlags>): Config["action"] {
+  if (values.help) return "help";
+  if (values.version) return "version";
+  if (positionals.length === 0) return values.cleanup ? "cleanup" : "run";
+  const verb = positionals.join(" ");
   if (verb === "check" || verb === "rotate-tunnel-key") return verb;
   throw new Error(`arctic-dataplane has no verb ${verb}: use check, rotate-tunnel-key, or none to run`);
 }
 
-function flagsFrom(argv: readonly string[]): Given {
-  const { values, positionals } = parsed(argv);
-  const texts = new Map<string, string>();
-  const switches = new Set<string>();
-  for (const [flag, value] of Object.entries(values)) {
-    if (typeof value === "string") texts.set(flag, value);
-    else if (value === true) switches.add(flag);
-  }
-  return { verb: positionals.length > 1 ? positionals.join(" ") : positionals[0], texts, switches };
-}
-
-function parsed(argv: readonly string[]) {
+function parseFlags(argv: readonly string[]) {
   const options = Object.fromEntries<{ type: "string" | "boolean" }>([
     ...SETTINGS.map(({ flag }) => [flag, { type: "string" }] as const),
     ...SWITCHES.map(({ flag }) => [flag, { type: "boolean" }] as const),

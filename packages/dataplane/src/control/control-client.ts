@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import type * as z from "zod";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
-import { ControlError, createLineReader, replySchema, resultSchemas } from "./control-protocol.ts";
+import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
 /** The agent's end of the control socket. Calls reject with `ControlError` if refused, and with `Error` if the connection is lost. */
 export interface DataplaneClient {
@@ -28,7 +28,18 @@ const ANSWER_LIMIT_MS = 6 * 60_000;
 /** Connects to a running data plane. Rejects if none answers at the path. */
 export async function connectDataplane(path: string): Promise<DataplaneClient> {
   const socket = await open(path);
-  return new SocketClient(socket, path);
+  const connection = new Connection(socket, path);
+  return {
+    ping: async () => void (await connection.call("ping")),
+    identity: () => connection.call("identity"),
+    apply: (plan) => connection.call("apply", { plan }),
+    observe: () => connection.call("observe"),
+    rotateTunnelKey: () => connection.call("rotate_tunnel_key"),
+    trace: (request) => connection.call("trace", request),
+    inspect: (withTexts) => connection.call("inspect", { with_texts: withTexts }),
+    onClose: (listener) => connection.onClose(listener),
+    close: () => void socket.destroy(),
+  };
 }
 
 interface Waiting {
@@ -38,7 +49,8 @@ interface Waiting {
   readonly timer: NodeJS.Timeout;
 }
 
-class SocketClient implements DataplaneClient {
+/** Sends requests, and assigns the replies to them by id. */
+class Connection {
   readonly #socket: Socket;
   readonly #path: string;
   readonly #waitingById = new Map<number, Waiting>();
@@ -49,44 +61,8 @@ class SocketClient implements DataplaneClient {
   constructor(socket: Socket, path: string) {
     this.#socket = socket;
     this.#path = path;
-    const read = createLineReader((line) => this.#receive(line));
-    socket.on("data", (chunk) => {
-      try {
-        read(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
-      } catch {
-        socket.destroy();
-      }
-    });
-    socket.on("error", () => socket.destroy());
+    receiveLines(socket, (line) => this.#receive(line));
     socket.on("close", () => this.#ended());
-  }
-
-  async ping(): Promise<void> {
-    await this.#call("ping");
-  }
-
-  identity(): Promise<DataplaneIdentity> {
-    return this.#call("identity");
-  }
-
-  apply(plan: NetworkPlan): Promise<Observation> {
-    return this.#call("apply", { plan });
-  }
-
-  observe(): Promise<Observation> {
-    return this.#call("observe");
-  }
-
-  rotateTunnelKey(): Promise<DataplaneIdentity> {
-    return this.#call("rotate_tunnel_key");
-  }
-
-  trace(request: TraceRequest): Promise<Trace> {
-    return this.#call("trace", request);
-  }
-
-  inspect(withTexts: boolean): Promise<Inspection> {
-    return this.#call("inspect", { with_texts: withTexts });
   }
 
   onClose(listener: () => void): void {
@@ -94,14 +70,7 @@ class SocketClient implements DataplaneClient {
     else this.#listeners.push(listener);
   }
 
-  close(): void {
-    this.#socket.destroy();
-  }
-
-  #call<M extends keyof typeof resultSchemas>(
-    method: M,
-    params?: unknown,
-  ): Promise<z.infer<(typeof resultSchemas)[M]>> {
+  call<M extends keyof typeof resultSchemas>(method: M, params?: unknown): Promise<z.infer<(typeof resultSchemas)[M]>> {
     if (this.#isClosed) return Promise.reject(this.#lost());
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
@@ -110,7 +79,7 @@ class SocketClient implements DataplaneClient {
         reject(new Error(`the data plane did not answer ${method} within ${ANSWER_LIMIT_MS / 1000} s`));
       }, ANSWER_LIMIT_MS);
       this.#waitingById.set(id, { method, timer, reject, resolve: resolve as (value: unknown) => void });
-      this.#socket.write(`${JSON.stringify(params === undefined ? { id, method } : { id, method, params })}\n`);
+      this.#socket.write(`${JSON.stringify({ id, method, params })}\n`);
     });
   }
 

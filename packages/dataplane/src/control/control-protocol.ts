@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import * as z from "zod";
 import { inspectionSchema, inspectRequestSchema, traceRequestSchema, traceSchema } from "../contract/inspection.ts";
 import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
@@ -48,6 +49,19 @@ export class ControlError extends Error {
     this.name = "ControlError";
     this.code = code;
   }
+}
+
+/** Calls `onLine` for each line. Closes the socket after an error, if a line is too long, or if `onLine` throws. */
+export function receiveLines(socket: Socket, onLine: (line: string) => void): void {
+  const read = createLineReader(onLine);
+  socket.on("error", () => socket.destroy());
+  socket.on("data", (chunk: Buffer) => {
+    try {
+      read(chunk);
+    } catch {
+      socket.destroy();
+    }
+  });
 }
 
 /** Splits a stream into lines. Throws if a line exceeds the limit. The caller then closes the connection. */

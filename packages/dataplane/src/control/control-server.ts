@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
-import { type ControlErrorBody, type ControlReply, createLineReader, requestSchema } from "./control-protocol.ts";
+import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
 export interface ControlServer {
   close(): Promise<void>;
@@ -57,7 +57,10 @@ export async function serveControl(path: string, dataplane: ControlHandler, grou
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    serveSocket(socket, dataplane);
+    receiveLines(
+      socket,
+      (line) => void answer(line, dataplane).then((reply) => socket.write(`${JSON.stringify(reply)}\n`)),
+    );
   });
   await listen(server, path, group);
   return {
@@ -67,21 +70,6 @@ export async function serveControl(path: string, dataplane: ControlHandler, grou
       await rm(path, { force: true });
     },
   };
-}
-
-function serveSocket(socket: Socket, dataplane: ControlHandler): void {
-  const read = createLineReader(
-    (line) => void answer(line, dataplane).then((reply) => socket.write(`${JSON.stringify(reply)}\n`)),
-  );
-  // The client closed the connection before the reply.
-  socket.on("error", () => socket.destroy());
-  socket.on("data", (chunk) => {
-    try {
-      read(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
-    } catch {
-      socket.destroy();
-    }
-  });
 }
 
 async function answer(line: string, dataplane: ControlHandler): Promise<ControlReply> {
