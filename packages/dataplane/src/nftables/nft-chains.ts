@@ -12,16 +12,16 @@ import {
   TPROXY_MARK,
 } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import type { MatchMap, Ruleset, SharedMark } from "../planning/ruleset.ts";
+import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import {
   type Chain,
+  entryLookup,
   exitMapsWithPrefix,
   FAMILIES,
   FAMILY,
   familyOf,
   keyExpression,
   mapName,
-  outermostOf,
 } from "./nft-objects.ts";
 import { ownAnswerRule, ownConnectionRule, ownTrafficChain, ownTrafficRules } from "./own-traffic.ts";
 import {
@@ -251,24 +251,10 @@ function prerouting(ruleset: Ruleset): Chain[] {
           (family) => `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} return`,
         ),
         "fib daddr type { local, broadcast, anycast, multicast } return",
-        ...ruleset.entryMaps.map((map) =>
-          [
-            ...notConnected(ruleset, map),
-            `meta mark set ${keyExpression(map)} map @${mapName("entry", map)} goto captured`,
-          ].join(" "),
-        ),
+        ...ruleset.entryMaps.map((map) => `${entryLookup(ruleset, map)} goto captured`),
       ],
     },
   ];
-}
-
-/**
- * As in a routing table, a network that the host is connected to wins against a service's route, unless the route is more
- * specific.
- */
-function notConnected({ connectedNetworks }: Ruleset, { family, destinationLength = 0 }: MatchMap): string[] {
-  const winning = connectedNetworks[family].filter((network) => Number(network.split("/")[1]) >= destinationLength);
-  return winning.length === 0 ? [] : [`${FAMILY[family].ip} daddr != { ${outermostOf(winning).join(", ")} }`];
 }
 
 function afterRouting(ruleset: Ruleset): Chain[] {
@@ -372,7 +358,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
           return `${answer} meta mark set ${ip} daddr map @refused${family} delete @refused${family} { ${ip} daddr : ${markText(0)} } accept`;
         }),
         "ct direction reply ct mark @exit_flows goto answers",
-        ...ownTrafficRules(ruleset, (map) => notConnected(ruleset, map)),
+        ...ownTrafficRules(ruleset),
       ],
     },
     ...exitAnswerChains(ruleset),

@@ -1,6 +1,6 @@
 import { formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../addresses/cidr.ts";
 import { markText } from "../planning/mark.ts";
-import type { MatchElement, MatchMap } from "../planning/ruleset.ts";
+import type { MatchElement, MatchMap, Ruleset } from "../planning/ruleset.ts";
 
 /** The chains, sets and maps that the table consists of, and their text for nft. */
 
@@ -59,6 +59,17 @@ function element({ link, source, destination, mark }: MatchElement): NftElement 
 }
 
 const networkAddress = (cidr: string): string => cidr.slice(0, cidr.indexOf("/"));
+
+/**
+ * The part of a rule that gives a packet the mark of its entry service. As in a routing table, a network that the host is
+ * connected to wins against a service's route, unless the route is more specific.
+ */
+export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): string {
+  const { family, destinationLength = 0 } = map;
+  const winning = connectedNetworks[family].filter((network) => Number(network.split("/")[1]) >= destinationLength);
+  const except = winning.length === 0 ? "" : `${FAMILY[family].ip} daddr != { ${outermostOf(winning).join(", ")} } `;
+  return `${except}meta mark set ${keyExpression(map)} map @${mapName("entry", map)}`;
+}
 
 /** The expression that a rule looks up in the map. */
 export function keyExpression(map: MatchMap): string {

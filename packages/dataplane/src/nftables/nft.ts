@@ -49,7 +49,7 @@ export const countKey = (direction: CountedDirection, mark: number): string => `
  * Builds one transaction for `nft -f -` that replaces the table's contents by the ruleset. Counters continue from `counts` for
  * marks that remain.
  */
-export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts: Counts = new Map()): string {
+export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts?: Counts): string {
   return [
     `add table inet ${NFT_TABLE}`,
     `flush table inet ${NFT_TABLE}`,
@@ -71,47 +71,36 @@ export interface TableParts {
   readonly chains: readonly Chain[];
 }
 
-export function tableParts(ruleset: Ruleset): TableParts {
-  return { sets: sets(ruleset), chains: chains(ruleset) };
+/** The counters start with `counts`, or at zero. */
+export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
+  return { sets: sets(ruleset, counts), chains: chains(ruleset) };
 }
 
-/** The table as text. Its counters start with `counts`. */
-export function nftTable(ruleset: Ruleset, counts: Counts = new Map()): string {
-  const parts = tableParts(ruleset);
+/** The table as text. */
+export function nftTable(ruleset: Ruleset, counts?: Counts): string {
+  const parts = tableParts(ruleset, counts);
   return [
     `table inet ${NFT_TABLE} {`,
-    ...parts.sets.map((one) => `  ${setText(one.name === COUNTED ? continued(one, ruleset, counts) : one)}`),
+    ...parts.sets.map((set) => `  ${setText(set)}`),
     ...parts.chains.flatMap(({ name, rules }) => [`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), "  }"]),
     "}",
   ].join("\n");
 }
 
-/** Adds the previous counts to the elements of {@link COUNTED}. */
-function continued(counted: NftSet, ruleset: Ruleset, counts: Counts): NftSet {
-  const valueByElement = new Map(
-    countedElements(ruleset).map(({ direction, mark, key }) => [key, counts.get(countKey(direction, mark))]),
-  );
-  const elements = counted.elements.map(({ key }) => {
-    const value = valueByElement.get(key);
-    return { key: value === undefined ? key : `${key} counter packets ${value.packets} bytes ${value.bytes}` };
-  });
-  return { ...counted, elements };
-}
-
-function countedElements(ruleset: Ruleset) {
-  return ruleset.countedMarks.flatMap((mark) =>
-    (["original", "reply"] as const).map((direction) => ({
-      direction,
-      mark,
-      key: `${direction} . ${markText(mark)}`,
-    })),
+function countedElements({ countedMarks }: Ruleset, counts: Counts | undefined): string[] {
+  return countedMarks.flatMap((mark) =>
+    (["original", "reply"] as const).map((direction) => {
+      const key = `${direction} . ${markText(mark)}`;
+      const value = counts?.get(countKey(direction, mark));
+      return value === undefined ? key : `${key} counter packets ${value.packets} bytes ${value.bytes}`;
+    }),
   );
 }
 
 const openedLinks = ({ openedLinks: opened }: Ruleset, family: 4 | 6): readonly string[] =>
   opened[family] === "all" ? [] : opened[family];
 
-function sets(ruleset: Ruleset): NftSet[] {
+function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
   const set = (name: string, type: string, keys: readonly string[]): NftSet => ({
     kind: "set",
     name,
@@ -125,11 +114,7 @@ function sets(ruleset: Ruleset): NftSet[] {
     elements,
   });
   return [
-    set(
-      COUNTED,
-      "ct_dir . mark; counter",
-      countedElements(ruleset).map(({ key }) => key),
-    ),
+    set(COUNTED, "ct_dir . mark; counter", countedElements(ruleset, counts)),
     set(
       "tunnel_flows",
       "ifname . mark",

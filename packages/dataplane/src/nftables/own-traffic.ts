@@ -1,7 +1,7 @@
 import { ENTRY_ROLE, markText, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
 import { VXLAN_PREFIX, WORKER_UID } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import { type Chain, FAMILIES, FAMILY, keyExpression, mapName } from "./nft-objects.ts";
+import { type Chain, entryLookup, FAMILIES, FAMILY } from "./nft-objects.ts";
 
 /**
  * Lets programs on an entry's own host use its services. TCP takes a detour through the loopback interface, because TPROXY
@@ -9,10 +9,7 @@ import { type Chain, FAMILIES, FAMILY, keyExpression, mapName } from "./nft-obje
  */
 
 /** For the end of the output hook's chain. */
-export function ownTrafficRules(
-  ruleset: Ruleset,
-  notConnected: (map: Ruleset["entryMaps"][number]) => string[],
-): string[] {
+export function ownTrafficRules(ruleset: Ruleset): string[] {
   if (!ruleset.takesOwnTraffic) return [];
   // A service for all addresses would otherwise take what the host needs to reach its peers, its name server and its operator.
   const maps = ruleset.entryMaps.filter(
@@ -29,12 +26,7 @@ export function ownTrafficRules(
       `${FAMILY[family].ip} daddr @forbidden${family} return`,
       `${FAMILY[family].ip} daddr @peers${family} return`,
     ]),
-    ...maps.map((map) =>
-      [
-        ...notConnected(map),
-        `meta mark set ${keyExpression(map)} map @${mapName("entry", map)} goto own_captured`,
-      ].join(" "),
-    ),
+    ...maps.map((map) => `${entryLookup(ruleset, map)} goto own_captured`),
   ];
 }
 

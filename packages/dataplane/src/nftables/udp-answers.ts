@@ -47,30 +47,20 @@ export const returnAnswers = ({ exitFlows }: Pick<Ruleset, "exitFlows">): string
 export function exitAnswerChains({ exitFlows, masqueraded }: Pick<Ruleset, "exitFlows" | "masqueraded">): Chain[] {
   if (exitFlows.length === 0) return [];
   const toServer = `oifname != "${VXLAN_PREFIX}*" ct state new meta l4proto udp`;
-  const [asker, toAsker] =
-    masqueraded.length === 0
-      ? [[], []]
-      : [
-          [`${toServer} ct mark @masqueraded update @askers { ${ASKED} : ct original ip saddr }`],
-          [
-            {
-              name: "answers_to_askers",
-              rules: [
-                "type nat hook prerouting priority dstnat; policy accept;",
-                `meta l4proto udp ct mark @masqueraded dnat ip to ${ANSWERING} map @askers`,
-              ],
-            },
-          ],
-        ];
+  const remember = [
+    "type filter hook postrouting priority srcnat + 1; policy accept;",
+    `${toServer} ct mark @exit_flows update @ways_back { ${ASKED} : ct mark }`,
+  ];
+  if (masqueraded.length === 0) return [{ name: "asked_servers", rules: remember }];
+  const rememberClient = `${toServer} ct mark @masqueraded update @askers { ${ASKED} : ct original ip saddr }`;
   return [
+    { name: "asked_servers", rules: [...remember, rememberClient] },
     {
-      name: "asked_servers",
+      name: "answers_to_askers",
       rules: [
-        "type filter hook postrouting priority srcnat + 1; policy accept;",
-        `${toServer} ct mark @exit_flows update @ways_back { ${ASKED} : ct mark }`,
-        ...asker,
+        "type nat hook prerouting priority dstnat; policy accept;",
+        `meta l4proto udp ct mark @masqueraded dnat ip to ${ANSWERING} map @askers`,
       ],
     },
-    ...toAsker,
   ];
 }

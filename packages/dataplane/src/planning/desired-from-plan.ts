@@ -135,7 +135,8 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
       family,
       priority: RULE_PRIORITY.tproxy,
       table: TPROXY_TABLE,
-      selector: { type: "mark", mark: TPROXY_MARK, mask: 0xf },
+      mark: TPROXY_MARK,
+      mask: 0xf,
       owner: "host",
     })),
   };
@@ -156,7 +157,8 @@ function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: Desired
         family,
         priority: RULE_PRIORITY.tunnel,
         table,
-        selector: { type: "mark", mark: peerMark(index), mask: PEER_MASK },
+        mark: peerMark(index),
+        mask: PEER_MASK,
         owner: peerId,
       });
     }

@@ -113,9 +113,10 @@ export interface DesiredRule {
   readonly family: 4 | 6;
   readonly priority: number;
   readonly table: number;
-  readonly selector:
-    | { readonly type: "mark"; readonly mark: number; readonly mask: number }
-    | { readonly type: "source"; readonly address: string };
+  /** A rule selects packets by their source address, or by their mark under a mask. */
+  readonly source?: string;
+  readonly mark?: number;
+  readonly mask?: number;
   readonly owner: string;
 }
 

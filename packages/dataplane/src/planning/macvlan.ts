@@ -177,7 +177,7 @@ function partsOf(
       family: cidr.includes(":") ? (6 as const) : (4 as const),
       priority: RULE_PRIORITY.service,
       table,
-      selector: { type: "source" as const, address: cidr.split("/")[0] ?? "" },
+      source: cidr.split("/")[0] ?? "",
       owner,
     })),
   };

@@ -1,8 +1,15 @@
-import type { DesiredKernel, DesiredLimit, DesiredLink, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import type {
+  DesiredKernel,
+  DesiredLimit,
+  DesiredLink,
+  DesiredNeighbour,
+  DesiredRoute,
+  DesiredRule,
+} from "../planning/desired.ts";
 import { addBlock, blockKey, type ForwardBlock } from "../planning/forward-blocks.ts";
 import type { HostLink } from "../planning/host-links.ts";
 import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
-import type { ObservedKernel, ObservedLimit, ObservedRoute, ObservedRule } from "./observed.ts";
+import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
 
 /** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
 export interface Change {
@@ -41,41 +48,44 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
     (link) => surplusAddresses(link, linksByName.get(link.name), desired.addresses).length > 0,
   );
   const unrouted = new Set([...lost, ...readdressed.map(nameOf)]);
-  const held = {
-    routes: observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link)),
-    neighbours: observed.neighbours.filter((neighbour) => !lost.has(neighbour.link)),
-  };
+  const routes = observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link));
+  const neighbours = observed.neighbours.filter((neighbour) => !lost.has(neighbour.link));
+  // On a kernel without XFRM, no policy is added or deleted.
+  const blocks = observed.forwardBlocks ?? desired.forwardBlocks;
+  const missingRoutes = without(desired.routes, routes, routeKey);
   return {
     linkRemovals: [
-      ...gone.map((link) => ({ line: `link delete dev ${link.name}`, owner: "host" })),
+      ...gone.map((link) => ofHost(`link delete dev ${link.name}`)),
       ...desired.links
         .filter((link) => remade.has(link.name) && linksByName.has(link.name))
         .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
     ],
     foundations: [
-      ...missingBlocks(desired, observed),
-      ...missing(desired.routes.filter(isFoundation), held.routes, routeKey, observedRouteKey, addRoute),
-      ...missing(desired.rules, observed.rules, ruleKey, observedRuleKey, addRule),
+      ...without(desired.forwardBlocks, blocks, blockKey).map(addBlock).map(ofHost),
+      ...missingRoutes.filter(isFoundation).map(addRoute),
+      ...without(desired.rules, observed.rules, ruleKey).map(addRule),
     ],
     additions: [
       ...desired.links.flatMap((link) => linkChanges(link, remade.has(link.name), linksByName.get(link.name), desired)),
-      ...missingNeighbours(desired, held.neighbours),
-      ...missing(
-        desired.routes.filter((route) => !isFoundation(route)),
-        held.routes,
-        routeKey,
-        observedRouteKey,
-        addRoute,
-      ),
+      ...without(desired.neighbours, neighbours, neighbourKey).map(addNeighbour),
+      ...missingRoutes.filter((route) => !isFoundation(route)).map(addRoute),
     ],
     limits: limitChanges(desired, observed, lost),
     removals: [
-      ...surplus(desired.rules, observed.rules, ruleKey, observedRuleKey, deleteRule),
-      ...surplus(desired.routes, held.routes, routeKey, observedRouteKey, deleteRoute),
-    ],
-    surplusBlocks: surplusBlocks(desired, observed),
+      ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleLine("delete", rule)),
+      ...without(routes, desired.routes, routeKey).map(deleteRoute),
+    ].map(ofHost),
+    surplusBlocks: without(blocks, desired.forwardBlocks, blockKey),
   };
 }
+
+/** Returns the items whose key none of the others has. */
+function without<A, B>(items: readonly A[], others: readonly B[], keyOf: (item: NoInfer<A | B>) => string): A[] {
+  const keys = new Set(others.map(keyOf));
+  return items.filter((item) => !keys.has(keyOf(item)));
+}
+
+const ofHost = (line: string): Change => ({ line, owner: "host" });
 
 const isFoundation = (route: DesiredRoute): boolean => route.link === undefined || route.link === "lo";
 
@@ -158,79 +168,25 @@ function surplusAddresses(
     .map((own) => `address delete ${own.cidr} dev ${link.name}`);
 }
 
-function missingNeighbours(desired: DesiredKernel, held: ObservedKernel["neighbours"]): Change[] {
-  const known = new Set(held.map(({ link, address, mac }) => `${link} ${address} ${mac}`));
-  return desired.neighbours
-    .filter(({ link, address, mac }) => !known.has(`${link} ${address} ${mac}`))
-    .map(({ link, address, mac, owner }) => ({
-      line: `neighbour replace ${address} lladdr ${mac} dev ${link} nud permanent`,
-      owner,
-    }));
-}
+const neighbourKey = ({ link, address, mac }: ObservedNeighbour): string => `${link} ${address} ${mac}`;
 
-function missing<D extends { readonly owner: string }, O>(
-  desired: readonly D[],
-  observed: readonly O[],
-  keyOf: (item: D) => string,
-  observedKeyOf: (item: O) => string,
-  line: (item: D) => string,
-): Change[] {
-  const known = new Set(observed.map(observedKeyOf));
-  return desired.filter((item) => !known.has(keyOf(item))).map((item) => ({ line: line(item), owner: item.owner }));
-}
-
-function surplus<D, O>(
-  desired: readonly D[],
-  observed: readonly O[],
-  keyOf: (item: D) => string,
-  observedKeyOf: (item: O) => string,
-  line: (item: O) => string,
-): Change[] {
-  const wanted = new Set(desired.map(keyOf));
-  return observed
-    .filter((item) => !wanted.has(observedKeyOf(item)))
-    .map((item) => ({ line: line(item), owner: "host" }));
-}
-
-/** Empty if the kernel has no XFRM. */
-function missingBlocks({ forwardBlocks }: DesiredKernel, observed: ObservedKernel): Change[] {
-  const held = new Set((observed.forwardBlocks ?? forwardBlocks).map(blockKey));
-  return forwardBlocks
-    .filter((block) => !held.has(blockKey(block)))
-    .map((block) => ({ line: addBlock(block), owner: "host" }));
-}
-
-function surplusBlocks({ forwardBlocks }: DesiredKernel, observed: ObservedKernel): ForwardBlock[] {
-  const wanted = new Set(forwardBlocks.map(blockKey));
-  return (observed.forwardBlocks ?? []).filter((block) => !wanted.has(blockKey(block)));
+function addNeighbour({ link, address, mac, owner }: DesiredNeighbour): Change {
+  return { line: `neighbour replace ${address} lladdr ${mac} dev ${link} nud permanent`, owner };
 }
 
 /** The kernel's default metrics. */
 const DEFAULT_METRIC = { 4: 0, 6: 1024 } as const;
 
-function routeKey(route: DesiredRoute): string {
-  return keyOfRoute({
-    family: route.family,
-    table: route.table === undefined ? "main" : String(route.table),
-    type: route.type,
-    destination: route.destination,
-    link: route.link,
-    gateway: route.gateway,
-    metric: route.metric ?? DEFAULT_METRIC[route.family],
-  });
-}
-
-const observedRouteKey = (route: ObservedRoute): string => keyOfRoute(route);
-
-function keyOfRoute(route: ObservedRoute): string {
+function routeKey(route: DesiredRoute | ObservedRoute): string {
+  const { family, table = "main", type, destination, gateway, metric = DEFAULT_METRIC[family] } = route;
   // The kernel reports `lo` for unreachable IPv6 routes.
-  const link = route.type === "unreachable" || route.type === "throw" ? undefined : route.link;
-  return [route.family, route.table, route.type, route.destination, link, route.gateway, route.metric].join(" ");
+  const link = type === "unreachable" || type === "throw" ? undefined : route.link;
+  return [family, table, type, destination, link, gateway, metric].join(" ");
 }
 
-function addRoute(route: DesiredRoute): string {
-  const { type, destination, gateway, link, metric, table } = route;
-  return [
+function addRoute(route: DesiredRoute): Change {
+  const { type, destination, gateway, link, metric, table, owner } = route;
+  const line = [
     `-${route.family} route replace`,
     ...(type === "unicast" ? [] : [type]),
     destination,
@@ -241,6 +197,7 @@ function addRoute(route: DesiredRoute): string {
     ...(table === undefined ? [] : [`table ${table}`]),
     `proto ${ROUTE_PROTOCOL}`,
   ].join(" ");
+  return { line, owner };
 }
 
 function deleteRoute(route: ObservedRoute): string {
@@ -258,26 +215,16 @@ function deleteRoute(route: ObservedRoute): string {
   ].join(" ");
 }
 
-function ruleKey({ family, priority, table, selector }: DesiredRule): string {
-  return selector.type === "mark"
-    ? keyOfRule({ family, priority, table: String(table), source: "all", mark: selector.mark, mask: selector.mask })
-    : keyOfRule({ family, priority, table: String(table), source: selector.address, mark: undefined, mask: undefined });
+function ruleKey({ family, priority, table, source = "all", mark, mask }: DesiredRule | ObservedRule): string {
+  return [family, priority, table, source, mark, mask].join(" ");
 }
 
-const observedRuleKey = (rule: ObservedRule): string => keyOfRule(rule);
+const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
 
-function keyOfRule(rule: ObservedRule): string {
-  return [rule.family, rule.priority, rule.table, rule.source, rule.mark, rule.mask].join(" ");
-}
-
-function addRule({ family, priority, table, selector }: DesiredRule): string {
-  const match = selector.type === "mark" ? markMatch(selector.mark, selector.mask) : `from ${selector.address}`;
-  return `-${family} rule add ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
-}
-
-function deleteRule({ family, priority, table, source, mark, mask }: ObservedRule): string {
+function ruleLine(verb: "add" | "delete", rule: DesiredRule | ObservedRule): string {
+  const { family, priority, table, source, mark, mask } = rule;
   const match = mark === undefined || mask === undefined ? `from ${source}` : markMatch(mark, mask);
-  return `-${family} rule delete ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
+  return `-${family} rule ${verb} ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
 }
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;

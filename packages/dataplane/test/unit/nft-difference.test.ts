@@ -33,7 +33,9 @@ test("a changed service changes only its own elements", () => {
 });
 
 test("references are deleted before their targets and created after them", () => {
-  const [bare, full] = [rulesetFor(to("10.71.3.0/24")), rulesetFor(to("10.71.3.0/25"), onLan("entry"))].map(tableParts);
+  const [bare, full] = [rulesetFor(to("10.71.3.0/24")), rulesetFor(to("10.71.3.0/25"), onLan("entry"))].map((ruleset) =>
+    tableParts(ruleset),
+  );
   if (bare === undefined || full === undefined) throw new Error("two were made");
   const place = (text: string, line: RegExp): number => text.split("\n").findIndex((one) => line.test(one));
   const added = nftDifference(bare, full);

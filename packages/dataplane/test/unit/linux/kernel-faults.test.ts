@@ -37,7 +37,7 @@ test("an interface without an address gets one by DHCP on the link of the defaul
   const desired = desiredFromPlan(of, leased, CONFIG);
   expect(desired.faults).toEqual([]);
   expect(desired.addresses.at(-1)).toMatchObject({ link: "svc-EVGEMMVR2", cidr: "10.71.2.77/24" });
-  expect(desired.rules.at(-1)).toMatchObject({ selector: { type: "source", address: "10.71.2.77" } });
+  expect(desired.rules.at(-1)).toMatchObject({ source: "10.71.2.77" });
 });
 
 test("an interface with DHCP needs a named parent on a host with several links and no default route", () => {
