@@ -56,7 +56,7 @@ export function createInspector(dataplane: Dataplane, options: DataplaneOptions,
     },
     async inspect(withTexts) {
       const [plan, findings] = await Promise.all([readPlan(), checkHost(options)]);
-      const health = healthFindings(await readHostHealth({ runner, sysctls, folder: state.path }));
+      const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
       return {
         findings: [...findings, ...health].map(({ part, text }) => ({ part, text })),
         texts: withTexts

@@ -36,8 +36,8 @@ interface RouteNetworks {
   readonly place: number;
   /** The network addresses as text. */
   readonly key: string;
-  readonly source?: Cidr;
-  readonly destination?: Cidr;
+  readonly source?: Cidr | undefined;
+  readonly destination?: Cidr | undefined;
 }
 
 /** From the most to the least specific. */
@@ -146,8 +146,8 @@ function networksOf(route: PlanRoute): RouteNetworks | undefined {
     class: routeClass,
     place: placeOf(routeClass, source, destination),
     key: keyText(destination?.network, source?.network),
-    ...(source === undefined ? {} : { source }),
-    ...(destination === undefined ? {} : { destination }),
+    source,
+    destination,
   };
 }
 

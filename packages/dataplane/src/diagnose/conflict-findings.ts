@@ -132,12 +132,7 @@ function found(
     const dropped = input.links.map((link) => {
       const inLink = pattern.inLink ?? link;
       const outLink = pattern.outLink ?? (hook === "forward" ? link : undefined);
-      return dropperOf(input.chains, hook, {
-        ...pattern,
-        family,
-        inLink,
-        ...(outLink === undefined ? {} : { outLink }),
-      });
+      return dropperOf(input.chains, hook, { ...pattern, family, inLink, outLink });
     });
     const first = dropped[0];
     return first === undefined || dropped.includes(undefined) ? [] : [first];

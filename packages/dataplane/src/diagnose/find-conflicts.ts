@@ -7,7 +7,7 @@ import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
 import type { DesiredKernel } from "../planning/desired.ts";
 import type { HostConfig } from "../planning/host-info.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { type HostLink, isForeignLink, isTunnelLink } from "../planning/host-links.ts";
 import { BRIDGE_FILTERS, NFT_TABLE } from "../planning/names.ts";
 import { type Finding, findingsFrom } from "./conflict-findings.ts";
 import { chainsFrom, type ForeignChain, tablesFrom } from "./foreign-ruleset.ts";
@@ -70,7 +70,7 @@ export async function findConflicts(
   const { runner, sysctls, config, pegasusPort } = options;
   const live = plan.services.filter((service) => service.refuse === undefined);
   if (live.length === 0) return [];
-  const foreign = links.filter((link) => link.isUp && !link.isOurs && !link.isLoopback);
+  const foreign = links.filter((link) => link.isUp && isForeignLink(link));
   const outward = foreign.filter(mayLeadOutward);
   const settings = await settingsFiles();
   return findingsFrom({
@@ -97,8 +97,8 @@ export async function findConflicts(
 const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
 
 /** Rules for containers' own links say nothing about other hosts. A port of a bridge forwards nothing itself. */
-function mayLeadOutward({ kind, name, master }: HostLink): boolean {
-  return kind !== "tun" && kind !== "wireguard" && master === undefined && !CONTAINER_LINKS.test(name);
+function mayLeadOutward(link: HostLink): boolean {
+  return !isTunnelLink(link) && link.master === undefined && !CONTAINER_LINKS.test(link.name);
 }
 
 async function activeBridgeFilters(sysctls: Sysctls): Promise<string[]> {

@@ -6,7 +6,7 @@ export interface Probe {
   readonly family: 4 | 6;
   readonly inLink: string;
   /** Undefined if the packet is delivered to the host itself. */
-  readonly outLink?: string;
+  readonly outLink?: string | undefined;
   readonly protocol: "tcp" | "udp" | "icmp";
   /** Undefined if the packet may have any port. A rule for one port then does not match. */
   readonly port?: number;

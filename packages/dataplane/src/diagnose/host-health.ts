@@ -8,13 +8,13 @@ import type { Finding } from "./conflict-findings.ts";
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
 export interface HostHealth {
   /** Entries of the connection tracking table, and its size. */
-  readonly trackedConnections?: { readonly count: number; readonly most: number };
+  readonly trackedConnections?: { readonly count: number; readonly most: number } | undefined;
   /** Entries of the neighbour table (ARP), and its size. */
-  readonly neighbours?: { readonly count: number; readonly most: number };
+  readonly neighbours?: { readonly count: number; readonly most: number } | undefined;
   /** Whether a time service keeps the clock. */
-  readonly isClockKept?: boolean;
+  readonly isClockKept?: boolean | undefined;
   /** Free space where the data plane keeps its state. */
-  readonly freeBytes?: number;
+  readonly freeBytes?: number | undefined;
   /** Capabilities that the data plane lacks, and the consequence of each. */
   readonly missingCapabilities: readonly { readonly name: string; readonly without: string }[];
 }
@@ -60,32 +60,17 @@ function tableFinding(what: string, { count, most }: { count: number; most: numb
   };
 }
 
-export interface HealthOptions {
-  readonly runner: Runner;
-  readonly sysctls: Sysctls;
-  /** The folder of the data plane's state. */
-  readonly folder: string;
-}
-
-/** Reads the host's resources. Never throws: what cannot be read is absent. */
-export async function readHostHealth(options: HealthOptions): Promise<HostHealth> {
-  const { runner, sysctls, folder } = options;
-  const [tracked, neighbours, free, capabilities] = await Promise.all([
-    fillOf(sysctls, "net/netfilter/nf_conntrack_max", () => sysctls.read("net/netfilter/nf_conntrack_count")),
-    fillOf(sysctls, "net/ipv4/neigh/default/gc_thresh3", () => countLines(runner, ["ip", "-4", "neigh", "show"])),
-    statfs(folder).then(
-      ({ bavail, bsize }) => bavail * bsize,
-      () => undefined,
-    ),
-    missingCapabilities().catch(() => []),
-  ]);
-  const isKept = isClockSynchronized();
+/** Reads the host's resources. `folder` contains the data plane's state. Never throws: unreadable values are undefined. */
+export async function readHostHealth(runner: Runner, sysctls: Sysctls, folder: string): Promise<HostHealth> {
+  const countTracked = () => sysctls.read("net/netfilter/nf_conntrack_count");
+  const countNeighbours = () => countLines(runner, ["ip", "-4", "neigh", "show"]);
+  const disk = await statfs(folder).catch(() => undefined);
   return {
-    ...(tracked === undefined ? {} : { trackedConnections: tracked }),
-    ...(neighbours === undefined ? {} : { neighbours }),
-    ...(free === undefined ? {} : { freeBytes: free }),
-    ...(isKept === undefined ? {} : { isClockKept: isKept }),
-    missingCapabilities: capabilities,
+    trackedConnections: await fillOf(sysctls, "net/netfilter/nf_conntrack_max", countTracked),
+    neighbours: await fillOf(sysctls, "net/ipv4/neigh/default/gc_thresh3", countNeighbours),
+    freeBytes: disk && disk.bavail * disk.bsize,
+    isClockKept: isClockSynchronized(),
+    missingCapabilities: await missingCapabilities().catch(() => []),
   };
 }
 

@@ -1,4 +1,4 @@
-import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import type { Runner } from "../linux/runner.ts";
@@ -6,7 +6,7 @@ import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
 import { admit } from "../pegasus/ends/admission.ts";
 import type { HostAddresses } from "../pegasus/ends/host-addresses.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { connectedNetworksOf, type HostLink, isForeignLink } from "../planning/host-links.ts";
 import { vxlanName } from "../planning/names.ts";
 import { predictService, routeText } from "./predict-service.ts";
 
@@ -46,9 +46,7 @@ export async function traceHere(request: TraceRequest, means: TraceMeans): Promi
     return { hops: [failing("service", `the service ${request.service_id} has no end on this host`)] };
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
-  const connected = means.links
-    .filter((link) => !link.isOurs && !link.isLoopback)
-    .flatMap(({ addresses }) => addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []));
+  const connected = connectedNetworksOf(means.links).map(({ network }) => network);
   const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected);
   const candidates = sourcesFor(request, destination, means.links);
   const source = candidates.find((one) => predict(one).type === "taken") ?? candidates[0];
@@ -80,7 +78,7 @@ function sourcesFor(request: TraceRequest, destination: IpAddress, links: readon
   const given = request.source === undefined ? undefined : parseAddress(request.source);
   if (given !== undefined) return [given];
   return links
-    .filter((link) => link.isUp && !link.isOurs && !link.isLoopback)
+    .filter((link) => link.isUp && isForeignLink(link))
     .flatMap(({ addresses }) => addresses.flatMap(({ cidr }) => parseAddress(cidr.split("/")[0] ?? "") ?? []))
     .filter(({ family }) => family === destination.family);
 }

@@ -59,12 +59,12 @@ export async function applySysctls(
 ): Promise<{ journal: SysctlJournal; failures: SysctlFailure[] }> {
   const next: SysctlJournal = {};
   const wanted = new Map(desired.map((setting) => [setting.path, setting]));
-  const restore: [path: string, value: string][] = [];
+  const restore: SysctlJournal = {};
   for (const [path, entry] of Object.entries(journal)) {
     const isOurs = await isStillOurs(sysctls, path, entry);
     const setting = wanted.get(path);
     if (isOurs && setting !== undefined) next[path] = { ...entry, ours: setting.value };
-    else if (isOurs) restore.push([path, entry.before]);
+    else if (isOurs) restore[path] = entry;
   }
   const writes: DesiredSysctl[] = [];
   for (const setting of wanted.values()) {
@@ -74,8 +74,8 @@ export async function applySysctls(
     if (setting.isForeign) next[setting.path] ??= await entryFor(sysctls, setting, current);
   }
   const failures: SysctlFailure[] = [];
-  await save({ ...next, ...pending(restore, journal) });
-  for (const [path, value] of restore) await sysctls.write(path, value).catch(() => {});
+  await save({ ...next, ...restore });
+  for (const [path, { before }] of Object.entries(restore)) await sysctls.write(path, before).catch(() => {});
   for (const setting of writes) {
     try {
       await sysctls.write(setting.path, setting.value);
@@ -96,15 +96,6 @@ async function entryFor(sysctls: Sysctls, setting: DesiredSysctl, before: string
 
 export const commandFor = ({ path, value }: Pick<DesiredSysctl, "path" | "value">): string =>
   `sysctl -w ${path}=${value}`;
-
-function pending(restore: readonly [string, string][], journal: SysctlJournal): SysctlJournal {
-  return Object.fromEntries(
-    restore.flatMap(([path]) => {
-      const entry = journal[path];
-      return entry === undefined ? [] : [[path, entry]];
-    }),
-  );
-}
 
 function isMissing(error: unknown): boolean {
   return error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR");

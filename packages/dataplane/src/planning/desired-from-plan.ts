@@ -1,12 +1,13 @@
-import { formatCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { formatCidr, parseAddress } from "../addresses/cidr.ts";
 import { exitStateOf } from "../contract/exit-report.ts";
-import type { NetworkPlan, PlanService } from "../contract/plan.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
 import { lostExits, routeFaults, tcpFaults } from "./faults.ts";
 import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { capturedFamiliesOf, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
+import { connectedNetworksOf } from "./host-links.ts";
 import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
@@ -38,7 +39,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   const tproxy = services.length > 0 ? tproxyParts(capturedFamiliesOf(hostInfo)) : { routes: [], rules: [] };
   const refusing = refusingParts(plan, hostInfo);
   return {
-    ...(tunnel.tunnel === undefined ? {} : { tunnel: tunnel.tunnel }),
+    tunnel: tunnel.tunnel,
     links: [...tunnel.links, ...interfaces.links],
     addresses: [...tunnel.addresses, ...interfaces.addresses],
     neighbours: tunnel.neighbours,
@@ -53,10 +54,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
       ...tcpSysctls(plan, hostInfo),
       ...udpSysctls(plan, hostInfo),
     ],
-    ruleset: {
-      ...rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
-      connectedNetworks: connectedNetworksOf(hostInfo.links),
-    },
+    ruleset: rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
       ...numbered.faults,
@@ -88,20 +86,11 @@ function numberServices(
       });
       return [];
     }
-    return [numberedService(service, serviceIndex, peerIndex, capturePort)];
+    const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;
+    const mark = serviceMark(serviceIndex, peerIndex, service.refuse === undefined ? role : role | REFUSE_ROLE);
+    return [{ service, serviceIndex, peerIndex, mark, capturePort }];
   });
   return { services, faults };
-}
-
-function numberedService(
-  service: PlanService,
-  serviceIndex: number,
-  peerIndex: number,
-  capturePort: number | undefined,
-): NumberedService {
-  const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;
-  const mark = serviceMark(serviceIndex, peerIndex, service.refuse === undefined ? role : role | REFUSE_ROLE);
-  return { service, serviceIndex, peerIndex, mark, ...(capturePort === undefined ? {} : { capturePort }) };
 }
 
 /** A server may be silent for two minutes before it speaks to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
@@ -174,7 +163,7 @@ function rulesetFrom(
   openedLinks: Ruleset["openedLinks"],
   hostInfo: HostInfo,
   config: HostConfig,
-): Omit<Ruleset, "connectedNetworks"> {
+): Ruleset {
   const linksByPeer = new Map(tunnelled.map((peer) => [peer.peerId, peer.link]));
   const entries = services.filter(({ service }) => service.role === "entry");
   const exits = services.filter(({ service }) => service.role === "exit" && service.refuse === undefined);
@@ -206,6 +195,7 @@ function rulesetFrom(
       return parsed === undefined ? [] : [{ family: parsed.family, address, port }];
     }),
     openedLinks,
+    connectedNetworks: networksByFamily(hostInfo),
     takesOwnTraffic: config.takesOwnTraffic,
     peerAddresses: [
       ...new Set([
@@ -223,10 +213,8 @@ function rulesetFrom(
   };
 }
 
-function connectedNetworksOf(links: HostInfo["links"]): Ruleset["connectedNetworks"] {
-  const networks = links
-    .filter((link) => !link.isOurs && !link.isLoopback)
-    .flatMap((link) => link.addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []));
+function networksByFamily({ links }: HostInfo): Ruleset["connectedNetworks"] {
+  const networks = connectedNetworksOf(links).map(({ network }) => network);
   const of = (family: 4 | 6) => [...new Set(networks.filter((one) => one.family === family).map(formatCidr))];
   return { 4: of(4), 6: of(6) };
 }
@@ -256,6 +244,6 @@ function markedExit({ service, mark }: NumberedService): MarkedService {
     routes: service.routes,
     mark,
     link: vxlanName(service.peer_id),
-    interfaceNetworks: networks.filter((cidr) => networkOf(cidr) !== undefined),
+    interfaceNetworks: networks,
   };
 }

@@ -8,7 +8,7 @@ import type { Ruleset } from "./ruleset.ts";
  */
 export interface DesiredKernel {
   /** The WireGuard interface. Absent if no peer has a tunnel. */
-  readonly tunnel?: DesiredTunnel;
+  readonly tunnel?: DesiredTunnel | undefined;
   readonly links: readonly DesiredLink[];
   readonly addresses: readonly DesiredAddress[];
   readonly neighbours: readonly DesiredNeighbour[];

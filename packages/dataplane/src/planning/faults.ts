@@ -2,7 +2,7 @@ import { type Cidr, formatCidr, isInCidr, networkOf, parseCidr } from "../addres
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { ServiceFault } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
-import type { HostLink } from "./host-links.ts";
+import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 
 /** Faults of services that follow from the plan and the host's links alone. */
 
@@ -22,15 +22,14 @@ export function tcpFaults(plan: NetworkPlan): ServiceFault[] {
 /** Routes to networks that this host is connected to itself. Packets to them are not captured. */
 export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
   const linkByNetwork = new Map(
-    links
-      .filter((link) => !link.isOurs && !link.isLoopback)
-      .flatMap(({ name, addresses }) => addresses.map(({ cidr }) => [connectedNetwork(cidr), name])),
+    connectedNetworksOf(links).map(({ link, network }) => [formatCidr(network), link.name]),
   );
   return plan.services
     .filter(({ role }) => role === "entry")
     .flatMap((service) =>
       service.routes.flatMap(({ dest_cidr: destination }): ServiceFault[] => {
-        const link = destination === undefined ? undefined : linkByNetwork.get(connectedNetwork(destination));
+        const network = networkOf(destination ?? "");
+        const link = network && linkByNetwork.get(formatCidr(network));
         if (link === undefined) return [];
         const reason = `its route to ${destination} has no effect, because this host is in that network itself, by ${link}`;
         return [{ serviceId: service.service_id, part: "route", reason }];
@@ -38,21 +37,16 @@ export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFaul
     );
 }
 
-function connectedNetwork(cidr: string): string | undefined {
-  const network = networkOf(cidr);
-  return network === undefined ? undefined : formatCidr(network);
-}
-
 /**
  * The exit services whose networks this host cannot reach, because its links into them are down or have no carrier. Pegasus
  * tells the entries, which then use other exits.
  */
 export function lostExits({ services }: NetworkPlan, { links }: Pick<HostInfo, "links">): ServiceFault[] {
-  const foreign = links.filter((link) => !link.isOurs && !link.isLoopback);
+  const connected = connectedNetworksOf(links);
   return services.flatMap(({ service_id: serviceId, role, routes }): ServiceFault[] => {
     if (role !== "exit") return [];
     const destinations = routes.flatMap(({ dest_cidr }) => parseCidr(dest_cidr ?? "") ?? []);
-    const lost = destinations.map((destination) => lostLinkTo(destination, foreign));
+    const lost = destinations.map((destination) => lostLinkTo(destination, connected));
     const [first] = lost;
     if (first === undefined || lost.includes(undefined) || destinations.length < routes.length) return [];
     const remedy = first.isUp ? "has no carrier: check its cable or switch" : `is down: ip link set ${first.name} up`;
@@ -61,13 +55,10 @@ export function lostExits({ services }: NetworkPlan, { links }: Pick<HostInfo, "
 }
 
 /** Undefined if a working link leads there, or if no link is in that network: then a router may lead there. */
-function lostLinkTo(destination: Cidr, links: readonly HostLink[]): HostLink | undefined {
-  const inside = links.filter(({ addresses }) =>
-    addresses.some(({ cidr }) => {
-      const network = networkOf(cidr);
-      const first = { family: destination.family, value: destination.network };
-      return network !== undefined && network.prefix <= destination.prefix && isInCidr(network, first);
-    }),
-  );
+function lostLinkTo(destination: Cidr, connected: readonly { link: HostLink; network: Cidr }[]): HostLink | undefined {
+  const first = { family: destination.family, value: destination.network };
+  const inside = connected
+    .filter(({ network }) => network.prefix <= destination.prefix && isInCidr(network, first))
+    .map(({ link }) => link);
   return inside.some(({ isUp, hasCarrier }) => isUp && hasCarrier) ? undefined : inside[0];
 }

@@ -1,6 +1,6 @@
 import type { DesiredSysctl } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
-import type { HostLink } from "./host-links.ts";
+import { type HostLink, isForeignLink, mayBringTraffic } from "./host-links.ts";
 import type { ServiceInterface } from "./macvlan.ts";
 import type { Ruleset } from "./ruleset.ts";
 import type { TunnelledPeer } from "./tunnel.ts";
@@ -78,7 +78,7 @@ function ipv6Forwarding({ baseSysctl }: HostInfo): Ipv6Forwarding {
 
 /** For the links that accept router advertisements now, and for those that appear later. */
 function keepRouterAdvertisements({ links, baseSysctl }: HostInfo): DesiredSysctl[] {
-  const names = ["default", ...links.filter((link) => !link.isOurs && !link.isLoopback).map(({ name }) => name)];
+  const names = ["default", ...links.filter(isForeignLink).map(({ name }) => name)];
   return names
     .map((name) => `net/ipv6/conf/${name}/accept_ra`)
     .filter((path) => baseSysctl(path) === "1")
@@ -88,10 +88,6 @@ function keepRouterAdvertisements({ links, baseSysctl }: HostInfo): DesiredSysct
 /** Clients' addresses need no route through the tunnel in the main table, so the strict check would drop their packets. */
 function tunnelRpFilter(hostInfo: HostInfo): string {
   return hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") === "0" ? "0" : "2";
-}
-
-function mayBringTraffic(link: HostLink): boolean {
-  return link.isUp && !link.isOurs && !link.isLoopback && link.kind !== "tun" && link.kind !== "wireguard";
 }
 
 function hasFamily(link: HostLink, family: 4 | 6): boolean {

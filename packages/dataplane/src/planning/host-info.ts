@@ -43,7 +43,7 @@ export interface NumberedService {
   readonly serviceIndex: number;
   readonly peerIndex: number;
   readonly mark: number;
-  readonly capturePort?: number;
+  readonly capturePort?: number | undefined;
 }
 
 export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/disable_ipv6`;

@@ -18,9 +18,9 @@ export interface HostLink {
   readonly isOurs: boolean;
   readonly alias: string;
   /** The bridge or bond that this link is a port of. */
-  readonly master?: string;
+  readonly master?: string | undefined;
   /** The underlying link of a MACVLAN or VXLAN device. */
-  readonly lower?: string;
+  readonly lower?: string | undefined;
   readonly vxlan?: { readonly vni: number; readonly local: string; readonly remote: string; readonly port: number };
   readonly addresses: readonly HostAddress[];
 }
@@ -78,20 +78,30 @@ export function linksFromIp(json: string): HostLink[] {
   return parsed.filter((entry) => "ifname" in entry).map((entry) => linkFrom(linkSchema.parse(entry)));
 }
 
-/** Returns the link whose network contains the address. The narrowest network wins. Ignores loopback and the data plane's own links. */
+/** Whether the link belongs to the host's own networking: it is neither loopback nor created by the data plane. */
+export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.isLoopback;
+
+/** Whether the link is WireGuard or a TUN device, of any program. */
+export const isTunnelLink = ({ kind }: HostLink): boolean => kind === "tun" || kind === "wireguard";
+
+/** Whether clients or servers may be behind the link. */
+export const mayBringTraffic = (link: HostLink): boolean => link.isUp && isForeignLink(link) && !isTunnelLink(link);
+
+/** The networks that the host is connected to by its foreign links. */
+export function connectedNetworksOf(links: readonly HostLink[]): { link: HostLink; network: Cidr }[] {
+  return links.filter(isForeignLink).flatMap((link) => {
+    const networks = link.addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []);
+    return networks.map((network) => ({ link, network }));
+  });
+}
+
+/** Returns the foreign link whose network contains the address. The narrowest network wins. */
 export function linkHolding(links: readonly HostLink[], addressText: string): HostLink | undefined {
   const address = parseAddress(addressText);
   if (address === undefined) return undefined;
-  let best: { link: HostLink; network: Cidr } | undefined;
-  for (const link of links) {
-    if (link.isOurs || link.isLoopback) continue;
-    for (const own of link.addresses) {
-      const network = networkOf(own.cidr);
-      if (network === undefined || !isInCidr(network, address)) continue;
-      if (best === undefined || network.prefix > best.network.prefix) best = { link, network };
-    }
-  }
-  return best?.link;
+  return connectedNetworksOf(links)
+    .filter(({ network }) => isInCidr(network, address))
+    .sort((a, b) => b.network.prefix - a.network.prefix)[0]?.link;
 }
 
 /** The IPv4 address on each service's own interface, by service id. The link's alias contains the id. */
@@ -120,8 +130,8 @@ function linkFrom(raw: z.infer<typeof linkSchema>): HostLink {
     qdisc: raw.qdisc ?? "",
     isOurs: alias.startsWith(ALIAS_PREFIX),
     alias,
-    ...(raw.master === undefined ? {} : { master: raw.master }),
-    ...(lower === undefined ? {} : { lower }),
+    master: raw.master,
+    lower,
     ...(kind === "vxlan"
       ? { vxlan: { vni: data?.id ?? 0, local: data?.local6 ?? "", remote: data?.remote6 ?? "", port: data?.port ?? 0 } }
       : {}),

@@ -3,7 +3,7 @@ import { macFrom } from "../addresses/overlay.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
 import type { HostInfo, NumberedService } from "./host-info.ts";
-import { type HostLink, linkHolding } from "./host-links.ts";
+import { type HostLink, linkHolding, mayBringTraffic } from "./host-links.ts";
 import { ALIAS_PREFIX, RULE_PRIORITY, serviceLinkName, serviceTable } from "./names.ts";
 
 /** A service's own address on the LAN: a MACVLAN interface on the entry. */
@@ -126,9 +126,7 @@ function leasedParent(named: string | undefined, hostInfo: HostInfo): HostLink |
   if (named !== undefined || hostInfo.defaultLink !== undefined) {
     return parentOf(named ?? hostInfo.defaultLink, "", hostInfo.links);
   }
-  const candidates = hostInfo.links.filter(
-    (link) => link.isUp && !link.isOurs && !link.isLoopback && link.kind !== "tun" && link.kind !== "wireguard",
-  );
+  const candidates = hostInfo.links.filter(mayBringTraffic);
   const [only] = candidates;
   if (only !== undefined && candidates.length === 1) return only;
   return "its interface is to ask DHCP, and this host has no default route that says on which link: name the interface's parent";
@@ -186,12 +184,12 @@ function partsOf(
 /** Without these settings the parent answers ARP requests for the service's address, and the host drops packets that arrive on two links. */
 function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): DesiredSysctl[] {
   const settings: DesiredSysctl[] = [];
-  const owners = new Map<string, string>();
+  const parents = new Set<string>();
   for (const { numbered, link, parent } of made) {
     const owner = numbered.service.service_id;
     settings.push(...linkSysctls(link, false, owner, hostInfo));
-    if (!owners.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
-    owners.set(parent, owner);
+    if (!parents.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
+    parents.add(parent);
   }
   return settings;
 }

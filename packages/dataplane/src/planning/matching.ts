@@ -82,9 +82,9 @@ function add(builders: Map<string, Builder>, group: "route" | "interface", candi
   const key = [service.link, source?.network, destination?.network].join(" ");
   if (builder.elementsByKey.has(key)) return;
   builder.elementsByKey.set(key, {
-    ...(service.link === undefined ? {} : { link: service.link }),
-    ...(source === undefined ? {} : { source: formatCidr(source) }),
-    ...(destination === undefined ? {} : { destination: formatCidr(destination) }),
+    link: service.link,
+    source: source && formatCidr(source),
+    destination: destination && formatCidr(destination),
     mark,
   });
 }

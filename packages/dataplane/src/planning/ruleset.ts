@@ -61,9 +61,9 @@ export interface SharedMark {
 
 export interface MatchElement {
   /** At an exit: the VXLAN device. */
-  readonly link?: string;
-  readonly source?: string;
-  readonly destination?: string;
+  readonly link?: string | undefined;
+  readonly source?: string | undefined;
+  readonly destination?: string | undefined;
   readonly mark: number;
 }
 

@@ -8,22 +8,18 @@ import type {
   DesiredRoute,
   DesiredSysctl,
   DesiredTunnel,
+  DesiredTunnelPeer,
   ServiceFault,
 } from "./desired.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./host-info.ts";
+import { type HostLink, isTunnelLink } from "./host-links.ts";
 import { ALIAS_PREFIX, tunnelTable, vxlanName } from "./names.ts";
 
 /** A peer with a tunnel. */
-export interface TunnelledPeer {
-  readonly peerId: string;
+export interface TunnelledPeer extends DesiredTunnelPeer {
   readonly peerIndex: number;
   readonly link: string;
   readonly vni: number;
-  readonly overlayAddress: string;
-  /** 32 bytes, base64url. */
-  readonly publicKey: string;
-  readonly endpoint: { readonly address: string; readonly port: number };
-  readonly alternatives?: readonly { readonly address: string; readonly port: number }[];
 }
 
 /** VXLAN over IPv6: 40 bytes of IP, 8 of UDP, 8 of VXLAN, 14 of Ethernet. */
@@ -127,9 +123,7 @@ function tunnelledPeer(
   if (!familiesOf(hostInfo).includes(6)) return MISSING_IPV6;
   const link = vxlanName(peerId);
   for (const name of [link, config.tunnelInterface]) {
-    if (
-      hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found.kind, name, config))
-    ) {
+    if (hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found, config))) {
       return `a link named ${name} is there already and is not ours: remove it or give it another name`;
     }
   }
@@ -159,8 +153,8 @@ function tunnelledPeer(
 }
 
 /** The tunnel's interface has no alias yet when it was just created. */
-function isOwnTunnel(kind: string, name: string, config: HostConfig): boolean {
-  return name === config.tunnelInterface && (kind === "tun" || kind === "wireguard");
+function isOwnTunnel(link: HostLink, config: HostConfig): boolean {
+  return link.name === config.tunnelInterface && isTunnelLink(link);
 }
 
 function partsOfPeer(

@@ -7,7 +7,7 @@ import type {
   DesiredRule,
 } from "../planning/desired.ts";
 import { addBlock, blockKey, type ForwardBlock } from "../planning/forward-blocks.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { type HostLink, isTunnelLink } from "../planning/host-links.ts";
 import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
 import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
 
@@ -39,9 +39,7 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
   const linksByName = new Map(observed.links.map((link) => [link.name, link]));
   const remade = new Set(desired.links.filter((link) => mustRemake(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
-  const gone = observed.links.filter(
-    (link) => link.isOurs && link.kind !== "tun" && link.kind !== "wireguard" && !wantedNames.has(link.name),
-  );
+  const gone = observed.links.filter((link) => link.isOurs && !isTunnelLink(link) && !wantedNames.has(link.name));
   const lost = new Set([...remade, ...gone.map((link) => link.name)]);
   // When a link loses its last address, the kernel deletes all routes through it.
   const readdressed = desired.links.filter(

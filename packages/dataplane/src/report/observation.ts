@@ -3,7 +3,7 @@ import type { Finding } from "../diagnose/conflict-findings.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../nftables/nft.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";
-import { isCarried } from "../tempest/wireguard.ts";
+import { isCarried, type WireguardPeerStatus } from "../tempest/wireguard.ts";
 import { type PegasusReport, type ServiceState, serviceStates } from "./service-state.ts";
 
 /** Builds the report for the agent. A service is active only if everything that it needs was found in the kernel. */
@@ -24,34 +24,30 @@ export function observationFrom(
     services: plan.services.map((service) =>
       serviceObservation(service, kernel, flowsById.get(service.service_id), stateOf(service)),
     ),
-    peers: plan.peers.map((peer) => {
-      const status = peer.tunnel === undefined ? undefined : kernel.tunnelPeers.get(peer.tunnel.public_key);
-      const links = linksByPeer.get(peer.peer_id);
-      return {
-        peer_id: peer.peer_id,
-        links_open: links?.open ?? 0,
-        ...(links?.relayId === undefined ? {} : { relay_id: links.relayId }),
-        ...pathOf(links?.path),
-        ...(status === undefined
-          ? {}
-          : {
-              tunnel: {
-                ...(status.handshakeAt === undefined
-                  ? {}
-                  : { handshake_at: new Date(status.handshakeAt).toISOString() }),
-                bytes_in: status.bytesIn,
-                bytes_out: status.bytesOut,
-                ...(isCarried(status.endpoint) ? { over_links: true } : {}),
-              },
-            }),
-      };
-    }),
+    peers: plan.peers.map(({ peer_id, tunnel }) =>
+      peerObservation(peer_id, linksByPeer.get(peer_id), tunnel && kernel.tunnelPeers.get(tunnel.public_key)),
+    ),
   };
 }
 
-function pathOf(path: PegasusCounters["links"][number]["path"]): Pick<Observation["peers"][number], "path"> {
-  if (path === undefined) return {};
-  return { path: { rtt_ms: path.roundTripMs, segments_sent: path.sent, segments_resent: path.resent } };
+function peerObservation(
+  peerId: string,
+  links: PegasusCounters["links"][number] | undefined,
+  tunnel: WireguardPeerStatus | undefined,
+): Observation["peers"][number] {
+  const path = links?.path;
+  return {
+    peer_id: peerId,
+    links_open: links?.open ?? 0,
+    relay_id: links?.relayId,
+    path: path && { rtt_ms: path.roundTripMs, segments_sent: path.sent, segments_resent: path.resent },
+    tunnel: tunnel && {
+      handshake_at: tunnel.handshakeAt === undefined ? undefined : new Date(tunnel.handshakeAt).toISOString(),
+      bytes_in: tunnel.bytesIn,
+      bytes_out: tunnel.bytesOut,
+      over_links: isCarried(tunnel.endpoint) || undefined,
+    },
+  };
 }
 
 function serviceObservation(
