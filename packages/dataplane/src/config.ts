@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { parseAddress, parseCidr } from "./addresses/cidr.ts";
 import type { ExitPolicy } from "./contract/plan.ts";
+import type { HostConfig } from "./planning/host-info.ts";
 
 /** All settings of `arctic-dataplane`. A flag wins over the environment, and that over the default. `--help` prints this table. */
 export const SETTINGS = [
@@ -109,25 +110,29 @@ const SWITCHES = [
   { flag: "version", env: undefined, help: "print the version" },
 ] as const;
 
-export interface Config {
+/** The settings of a running data plane that do not affect the desired kernel state. */
+export interface RunSettings {
+  readonly pegasusPort: number;
+  readonly workers: number;
+  /** Log each TCP connection that enters here when it ends. */
+  readonly flowLog: boolean;
+  /** The interval between regular comparisons of the kernel with the plan. */
+  readonly reconcileEveryMs: number;
+  /** If the agent sends nothing for this long, all services refuse their traffic. */
+  readonly agentSilenceLimitMs: number;
+  /** How long open TCP flows may outlive this data plane. If 0, they end with it. */
+  readonly drainLimitMs: number;
+  /** The age at which the tunnel key is replaced. If undefined, it is replaced only on request. */
+  readonly tunnelKeyLifetimeMs: number | undefined;
+  /** The time between announcing the next tunnel key and using it. */
+  readonly tunnelKeyOverlapMs: number;
+}
+
+export interface Config extends RunSettings, HostConfig {
   readonly stateDir: string;
   readonly controlSocket: string;
   /** Name or number. If undefined, only the owner may use the socket. */
   readonly controlGroup: string | undefined;
-  readonly tunnelInterface: string;
-  readonly tunnelPort: number;
-  readonly pegasusPort: number;
-  readonly capturePort: number;
-  readonly workers: number;
-  readonly exitPolicy: ExitPolicy;
-  readonly takesOwnTraffic: boolean;
-  readonly reconcileEveryMs: number;
-  readonly agentSilenceLimitMs: number;
-  readonly drainLimitMs: number;
-  /** If undefined, the key changes only on request. */
-  readonly tunnelKeyLifetimeMs: number | undefined;
-  readonly tunnelKeyOverlapMs: number;
-  readonly flowLog: boolean;
   readonly logFormat: "json" | "text";
   readonly logLevel: "debug" | "info" | "warn" | "error";
   readonly action: "run" | "check" | "rotate-tunnel-key" | "cleanup" | "help" | "version";

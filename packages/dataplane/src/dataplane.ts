@@ -1,62 +1,60 @@
 import { join } from "node:path";
+import type { RunSettings } from "./config.ts";
 import type { ExitReport } from "./contract/exit-report.ts";
-import { type DataplaneIdentity, type NetworkPlan, networkPlanSchema, type Observation } from "./contract/plan.ts";
-import type { ControlHandler } from "./control/control-server.ts";
-import type { DataplaneOptions } from "./dataplane-options.ts";
+import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
-import { ExitMonitor } from "./exit-monitor.ts";
-import { commandLogger } from "./linux/log.ts";
-import type { Pegasus } from "./pegasus/contract.ts";
-import { pegasusPlanFrom } from "./pegasus-plan.ts";
-import type { Allocations } from "./planning/allocation.ts";
+import { messageOf } from "./linux/log.ts";
+import type { PacketLog } from "./linux/netlink/packet-log.ts";
+import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
+import { type ExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { asksDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
 import { observeKernel } from "./reconcile/observed.ts";
-import { type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
-import { emptyPlan, PEGASUS_FOLDER, PLACEHOLDER_PEER, PLAN_FILE } from "./reconcile/removal.ts";
+import { type HostAccess, type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
+import { EMPTY_PLAN, PEGASUS_FOLDER, PLAN_FILE, readPlan } from "./reconcile/state-files.ts";
 import { observationFrom } from "./report/observation.ts";
 import type { PegasusReport } from "./report/service-state.ts";
-import { findWireguard } from "./tempest/find-wireguard.ts";
-import { kernelWireguard } from "./tempest/kernel-wireguard.ts";
+import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
-import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
-import type { Wireguard } from "./tempest/wireguard.ts";
+import { TunnelController } from "./tempest/tunnel-controller.ts";
 
-/** The complete data plane of a host. It executes one operation at a time. */
-export interface Dataplane extends Omit<ControlHandler, "trace" | "inspect">, Pick<Pegasus, "probe"> {
-  /** This host's view of the exits. */
-  readonly exits: Pick<ExitMonitor, "reports" | "lostServiceIds">;
-  /** With `remove`, deletes everything that the data plane created. Otherwise the refusing rules stay. */
-  stop(remove: boolean): Promise<void>;
+export interface DataplaneOptions extends HostAccess, RunSettings {
+  readonly version: string;
+  readonly startPegasus: StartPegasus;
+  readonly packetLog?: PacketLog;
+  /** Called when the kernel has the stored plan's rules. From then on the network may start. */
+  readonly onKernelReady?: () => void;
 }
 
 const DRAIN_MS = 3_000;
-const NOT_STARTED = "the data plane has not started yet";
 
 /** First installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
 export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
-  const dataplane = new RunningDataplane(options);
+  const dataplane = new Dataplane(options, await findWireguard(options.runner));
   await dataplane.start();
   return dataplane;
 }
 
-class RunningDataplane implements Dataplane {
+/** The complete data plane of a host. It executes one operation at a time. */
+export class Dataplane {
   readonly #options: DataplaneOptions;
-  #identity: DataplaneIdentity | undefined;
-  #rotation: KeyRotation | undefined;
+  readonly #wireguard: FoundWireguard;
+  readonly #tunnel: TunnelController;
+  readonly #reconciler: Reconciler;
+  /** `start` sets it before anything else. */
+  #rotation!: KeyRotation;
   #followTimer: NodeJS.Timeout | undefined;
-  #reconciler: Reconciler | undefined;
   #pegasus: Pegasus | undefined;
   #pegasusError: string | undefined;
   readonly #limits: BandwidthAllocator;
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
   readonly #conflictMonitor: ConflictMonitor;
-  readonly exits = new ExitMonitor();
-  #plan: NetworkPlan = emptyPlan(PLACEHOLDER_PEER);
+  readonly exits: ExitStates = { reports: new Map(), lostServiceIds: new Set() };
+  #plan = EMPTY_PLAN;
   #queue: Promise<unknown> = Promise.resolve();
   /** The number of queued and running operations. */
   #tasks = 0;
@@ -65,18 +63,37 @@ class RunningDataplane implements Dataplane {
   #isSilenced = false;
   #isStopping = false;
 
-  constructor(options: DataplaneOptions) {
+  constructor(options: DataplaneOptions, found: FoundWireguard) {
+    const { state, runner, host, log } = options;
     this.#options = options;
-    this.#conflictMonitor = new ConflictMonitor({ ...options, config: options.host });
+    this.#wireguard = found;
+    const wireguard = openWireguard(found, {
+      name: host.tunnelInterface,
+      runner,
+      configPath: join(state.path, "wireguard.conf"),
+      onLost: (reason) => {
+        log.error({ reason }, "tunnel_process_lost");
+        if (!this.#isStopping) void this.#tick();
+      },
+    });
+    this.#tunnel = new TunnelController({ wireguard, state, tunnelKey: () => this.#rotation.current });
+    this.#reconciler = new Reconciler({
+      ...options,
+      tunnel: this.#tunnel,
+      missingWireguard: found.missing,
+      leasedCidrs: () => this.#leases.cidrs,
+      exitReports: () => this.exits.reports,
+    });
+    this.#conflictMonitor = new ConflictMonitor(options);
     this.#leases = new LeasedAddresses({
-      folder: options.state.path,
-      log: options.log,
+      folder: state.path,
+      log,
       onChange: () => void this.#enqueue(() => this.#makeCurrent(this.#plan)).catch(() => {}),
     });
     this.#guard = new KernelGuard({
       // During an operation the kernel's changes are the data plane's own.
-      mayHaveChanged: () => this.#isIdle && this.#running().mayHaveChanged(),
-      isUrgent: () => this.#isIdle && this.#running().isTableMissing(),
+      mayHaveChanged: () => this.#isIdle && this.#reconciler.mayHaveChanged(),
+      isUrgent: () => this.#isIdle && this.#reconciler.isTableMissing(),
       repair: () => this.#tick(),
     });
     this.#limits = new BandwidthAllocator({
@@ -84,40 +101,29 @@ class RunningDataplane implements Dataplane {
       takeTcpUse: () => this.#pegasus?.takeUse() ?? [],
       setTcpRate: (service, bitsPerSecond) => this.#pegasus?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
-        this.#enqueue(() => this.#running().setClassRate(limit, bitsPerSecond)).catch(() => {}),
+        this.#enqueue(() => this.#reconciler.setClassRate(limit, bitsPerSecond)).catch(() => {}),
       nowMs: () => performance.now(),
     });
   }
 
   get identity(): DataplaneIdentity {
-    if (this.#identity === undefined || this.#rotation === undefined) throw new Error(NOT_STARTED);
-    return { ...this.#identity, tunnel: { ...this.#identity.tunnel, public_key: this.#rotation.announced } };
+    if (this.#pegasus === undefined) throw new Error("the data plane has not started yet");
+    const { version, pegasusPort, host } = this.#options;
+    return {
+      version,
+      pegasus: { port: pegasusPort, tls_fingerprint: this.#pegasus.tlsFingerprint },
+      tunnel: { public_key: this.#rotation.announced, port: host.tunnelPort },
+      tunnel_backend: this.#wireguard.backend,
+      relay_engine: this.#pegasus.relayEngine,
+    };
   }
 
   async start(): Promise<void> {
-    const { state, runner, host, log, startPegasus, pegasusPort, workers, flowLog, version } = this.#options;
-    const rotation = await this.#openRotation();
-    this.#rotation = rotation;
-    const found = await findWireguard(runner);
-    if (found.backend === "none") log.error({ reason: found.missing }, "wireguard_missing");
-    this.#reconciler = new Reconciler({
-      runner,
-      generation: this.#options.generation,
-      changeWatch: this.#options.changeWatch,
-      classUse: this.#options.classUse,
-      sysctls: this.#options.sysctls,
-      udpGro: this.#options.udpGro,
-      state,
-      config: host,
-      wireguard: this.#wireguardOf(found.backend),
-      missingWireguard: found.backend === "none" ? found.missing : undefined,
-      tunnelKey: () => rotation.current,
-      leasedCidrs: () => this.#leases.cidrs,
-      exitReports: () => this.exits.reports,
-      onCommand: commandLogger(log),
-    });
-    const stored = await state.read(PLAN_FILE, networkPlanSchema);
-    if (stored !== undefined) this.#plan = stored;
+    const { state, runner, host, log, startPegasus, pegasusPort, workers, flowLog } = this.#options;
+    const { backend, missing } = this.#wireguard;
+    this.#rotation = await this.#openRotation();
+    if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
+    this.#plan = (await readPlan(state)) ?? EMPTY_PLAN;
     const { links } = await observeKernel(runner);
     await this.#leases.open(addressesByService(links));
     const report = await this.#reconciler.apply(this.#plan);
@@ -127,7 +133,7 @@ class RunningDataplane implements Dataplane {
         { reason: "this kernel has no XFRM: only nftables keeps services' traffic from leaving unencrypted" },
         "xfrm_missing",
       );
-    log.info({ services: this.#plan.services.length, tunnel_backend: found.backend }, "kernel_ready");
+    log.info({ services: this.#plan.services.length, tunnel_backend: backend }, "kernel_ready");
     this.#options.onKernelReady?.();
     this.#pegasus = await startPegasus({
       stateDir: join(state.path, PEGASUS_FOLDER),
@@ -140,15 +146,8 @@ class RunningDataplane implements Dataplane {
       ...(this.#options.packetLog === undefined ? {} : { packetLog: this.#options.packetLog }),
       onExits: (reports) => void this.#followExits(reports),
     });
-    this.exits.observe(report);
-    await this.#applyPegasus(this.#plan, await this.#reconciler.numbersFor(this.#plan));
-    this.#identity = {
-      version,
-      pegasus: { port: pegasusPort, tls_fingerprint: this.#pegasus.tlsFingerprint },
-      tunnel: { public_key: rotation.announced, port: host.tunnelPort },
-      tunnel_backend: found.backend,
-      relay_engine: this.#pegasus.relayEngine,
-    };
+    this.#updateLostExits(report);
+    await this.#applyPegasus(this.#plan);
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
     this.#followTunnel();
     this.#guard.start();
@@ -173,7 +172,7 @@ class RunningDataplane implements Dataplane {
   }
 
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
-    await this.#rotation?.begin();
+    await this.#rotation.begin();
     return this.identity;
   }
 
@@ -185,25 +184,25 @@ class RunningDataplane implements Dataplane {
     this.#agentSeenAt = performance.now();
   }
 
+  /** With `remove`, deletes everything that the data plane created. Otherwise the refusing rules stay. */
   async stop(remove: boolean): Promise<void> {
     this.#isStopping = true;
     clearInterval(this.#timer);
     clearTimeout(this.#followTimer);
     this.#guard.stop();
-    this.#rotation?.stop();
+    this.#rotation.stop();
     this.#limits.stop();
     await this.#queue.catch(() => {});
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
-    if (remove) await this.#reconciler?.apply(emptyPlan(this.#plan.peer_id));
-    else await this.#reconciler?.stopTunnel();
+    if (remove) await this.#reconciler.apply(EMPTY_PLAN);
+    else await this.#tunnel.stop();
   }
 
   async #makeCurrent(plan: NetworkPlan): Promise<Observation> {
-    const reconciler = this.#running();
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
-    await this.#applyPegasus(plan, await reconciler.numbersFor(plan));
+    await this.#applyPegasus(plan);
     this.#plan = plan;
     // The interface still needs its address while the client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(asksDhcp).map((service) => service.service_id)));
@@ -224,22 +223,30 @@ class RunningDataplane implements Dataplane {
   }
 
   async #program(plan: NetworkPlan): Promise<KernelReport> {
-    const report = await this.#running().apply(plan);
-    if (this.exits.observe(report)) await this.#applyPegasus(plan, await this.#running().numbersFor(plan));
+    const report = await this.#reconciler.apply(plan);
+    if (this.#updateLostExits(report)) await this.#applyPegasus(plan);
     return report;
+  }
+
+  /** Returns whether other services than before have lost their networks. */
+  #updateLostExits({ desired }: KernelReport): boolean {
+    const before = this.exits.lostServiceIds;
+    const lost = desired.faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : []));
+    this.exits.lostServiceIds = new Set(lost);
+    return before.size !== this.exits.lostServiceIds.size || lost.some((serviceId) => !before.has(serviceId));
   }
 
   /** Sends new traffic to other exits, first TCP. */
   async #followExits(reports: readonly ExitReport[]): Promise<void> {
-    this.exits.take(reports);
+    this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
     await this.#enqueue(async () => {
-      await this.#applyPegasus(this.#plan, await this.#running().numbersFor(this.#plan));
+      await this.#applyPegasus(this.#plan);
       await this.#program(this.#plan);
     }).catch(this.#failed("exits_not_followed"));
   }
 
   async #observe(): Promise<Observation> {
-    const report = await this.#running().report();
+    const report = await this.#reconciler.report();
     await this.#conflictMonitor.update({ plan: this.#plan, desired: report.desired, links: report.observed.links });
     return this.#observationOf(report);
   }
@@ -267,7 +274,8 @@ class RunningDataplane implements Dataplane {
     );
   }
 
-  async #applyPegasus(plan: NetworkPlan, numbers: Allocations): Promise<void> {
+  async #applyPegasus(plan: NetworkPlan): Promise<void> {
+    const numbers = await this.#reconciler.numbersFor(plan);
     try {
       await this.#pegasus?.apply(pegasusPlanFrom(plan, numbers, this.exits, this.#options));
       this.#pegasusError = undefined;
@@ -296,7 +304,7 @@ class RunningDataplane implements Dataplane {
       if (isSilent && !this.#isSilenced) log.warn({ silent_hours: Math.round(silentMs / 3_600_000) }, "agent_silent");
       if (isSilent !== this.#isSilenced) await this.#enqueue(() => this.#silence(isSilent));
       else await this.#enqueue(() => this.#repair());
-      await this.#rotation?.beginIfOld(Date.now());
+      await this.#rotation.beginIfOld(Date.now());
       this.#followTunnel();
     } catch (error) {
       this.#failed("reconcile_failed")(error);
@@ -304,8 +312,7 @@ class RunningDataplane implements Dataplane {
   }
 
   async #repair(): Promise<void> {
-    const reconciler = this.#running();
-    reconciler.forgetObserved();
+    this.#reconciler.forgetObserved();
     const { restored } = await this.#program(this.#plan);
     if (restored.length === 0) return;
     const reason = "these were missing in the kernel: another program removed them, or a link came up";
@@ -313,32 +320,12 @@ class RunningDataplane implements Dataplane {
   }
 
   async #silence(isSilent: boolean): Promise<void> {
-    const stored = await this.#options.state.read(PLAN_FILE, networkPlanSchema);
+    const stored = await readPlan(this.#options.state);
     if (stored === undefined) return;
     const refuse = "the agent of this host has not been heard of for too long: start arctic-agent";
     const services = stored.services.map((service) => ({ ...service, refuse: service.refuse ?? refuse }));
     await this.#makeCurrent(isSilent ? { ...stored, services } : stored);
     this.#isSilenced = isSilent;
-  }
-
-  #wireguardOf(backend: DataplaneIdentity["tunnel_backend"]): Wireguard | undefined {
-    const { runner, host, state, log } = this.#options;
-    const name = host.tunnelInterface;
-    switch (backend) {
-      case "kernel":
-        return kernelWireguard({ name, runner, configPath: join(state.path, "wireguard.conf") });
-      case "userspace":
-        return new UserspaceWireguard({
-          name,
-          runner,
-          onLost: (reason) => {
-            log.error({ reason }, "tunnel_process_lost");
-            if (!this.#isStopping) void this.#tick();
-          },
-        });
-      case "none":
-        return undefined;
-    }
   }
 
   #openRotation(): Promise<KeyRotation> {
@@ -348,7 +335,7 @@ class RunningDataplane implements Dataplane {
       overlapMs: tunnelKeyOverlapMs,
       lifetimeMs: tunnelKeyLifetimeMs,
       onTaken: () => {
-        log.info({ public_key: this.#rotation?.announced }, "tunnel_key_taken");
+        log.info({ public_key: this.#rotation.announced }, "tunnel_key_taken");
         void this.#tick();
       },
       onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
@@ -358,10 +345,10 @@ class RunningDataplane implements Dataplane {
   /** While a peer has two keys or does not answer, checks which key and which endpoint work. */
   #followTunnel(): void {
     clearTimeout(this.#followTimer);
-    const delayMs = this.#reconciler?.tunnelFollowDelayMs;
+    const delayMs = this.#tunnel.followDelayMs;
     if (this.#isStopping || delayMs === undefined) return;
     this.#followTimer = setTimeout(() => {
-      this.#enqueue(() => this.#running().followTunnel())
+      this.#enqueue(() => this.#tunnel.follow())
         .catch(this.#failed("tunnel_key_failed"))
         .finally(() => this.#followTunnel());
     }, delayMs);
@@ -372,11 +359,6 @@ class RunningDataplane implements Dataplane {
     return (error) => {
       if (!this.#isStopping) this.#options.log.error({ reason: messageOf(error) }, event);
     };
-  }
-
-  #running(): Reconciler {
-    if (this.#reconciler === undefined) throw new Error(NOT_STARTED);
-    return this.#reconciler;
   }
 
   /** Refuses work once the data plane is stopping: it would bring back what the stop removes. */
@@ -392,5 +374,3 @@ class RunningDataplane implements Dataplane {
     return result;
   }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

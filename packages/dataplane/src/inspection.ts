@@ -1,78 +1,67 @@
 import type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
-import { networkPlanSchema } from "./contract/plan.ts";
-import type { Dataplane } from "./dataplane.ts";
-import type { DataplaneOptions } from "./dataplane-options.ts";
+import type { NetworkPlan } from "./contract/plan.ts";
+import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
 import { findMissingDhcpClient } from "./dhcp/dhcp-client.ts";
 import { findConflicts } from "./diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
 import { traceHere } from "./diagnose/trace.ts";
 import type { RecentLines } from "./linux/log.ts";
-import { sysctlJournalSchema } from "./linux/sysctl.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
 import { pegasusPlanFrom } from "./pegasus-plan.ts";
-import { allocationsSchema, NO_ALLOCATIONS } from "./planning/allocation.ts";
 import type { ServiceFault } from "./planning/desired.ts";
 import { desiredFromPlan } from "./planning/desired-from-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { NFT_TABLE } from "./planning/names.ts";
 import { observeKernel, readBaseSysctls, readDefaultLink } from "./reconcile/observed.ts";
-import { emptyPlan, PLACEHOLDER_PEER, PLAN_FILE } from "./reconcile/removal.ts";
+import { EMPTY_PLAN, readAllocations, readPlan, readSysctlJournal } from "./reconcile/state-files.ts";
 import { findWireguard } from "./tempest/find-wireguard.ts";
+
+/** Answers questions about a data plane and its host. Changes nothing. */
 
 /** Leaves time to answer a person within five seconds. */
 const PROBE_LIMIT_MS = 3_500;
 /** The texts of all peers fit into a relayed answer. */
 const TEXT_CHARS = 40_000;
 
-/** Answers questions about a running data plane and its host. Changes nothing. */
-export interface Inspector {
-  /** Follows a connection over this host's end of a service. */
-  trace(request: TraceRequest): Promise<Trace>;
-  inspect(withTexts: boolean): Promise<Inspection>;
+/** Follows a connection over this host's end of a service. */
+export async function traceHost(
+  request: TraceRequest,
+  dataplane: Dataplane,
+  options: DataplaneOptions,
+): Promise<Trace> {
+  const { state, runner } = options;
+  const [plan = EMPTY_PLAN, { links }, observation, findings] = await Promise.all([
+    readPlan(state),
+    observeKernel(runner),
+    dataplane.observe(),
+    checkHost(options),
+  ]);
+  return traceHere(request, {
+    plan,
+    pegasusPlan: pegasusPlanFrom(plan, await readAllocations(state), dataplane.exits, options),
+    links,
+    observation,
+    faults: ({ service_id }, part) => faultsOf(findings, service_id, part),
+    probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
+    host: createHostAddresses(() => performance.now()),
+    runner,
+  });
 }
 
-export function createInspector(dataplane: Dataplane, options: DataplaneOptions, log: RecentLines): Inspector {
-  const { state, runner, sysctls, host } = options;
-  const readPlan = async () => (await state.read(PLAN_FILE, networkPlanSchema)) ?? emptyPlan(PLACEHOLDER_PEER);
-  return {
-    async trace(request) {
-      const [plan, { links }, observation, findings] = await Promise.all([
-        readPlan(),
-        observeKernel(runner),
-        dataplane.observe(),
-        checkHost(options),
-      ]);
-      const numbers = (await state.read("numbers.json", allocationsSchema)) ?? NO_ALLOCATIONS;
-      return traceHere(request, {
-        plan,
-        pegasusPlan: pegasusPlanFrom(plan, numbers, dataplane.exits, options),
-        links,
-        observation,
-        faults: ({ service_id }, part) => faultsOf(findings, service_id, part),
-        probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
-        host: createHostAddresses(() => performance.now()),
-        runner,
-      });
-    },
-    async inspect(withTexts) {
-      const [plan, findings] = await Promise.all([readPlan(), checkHost(options)]);
-      const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-      return {
-        findings: [...findings, ...health].map(({ part, text }) => ({ part, text })),
-        texts: withTexts
-          ? [
-              { name: "plan", text: cut(JSON.stringify(plan, null, 1)) },
-              ...(await kernelTexts(options, host.tunnelInterface)),
-              { name: "dataplane log", text: log.text },
-            ]
-          : [],
-      };
-    },
-  };
+/** Reports the problems of this host. With texts: also its plan, its rules and its log. */
+export async function inspectHost(
+  withTexts: boolean,
+  options: DataplaneOptions,
+  log: RecentLines,
+): Promise<Inspection> {
+  const { state, runner, sysctls } = options;
+  const problems = await checkHost(options);
+  const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
+  const findings = [...problems, ...health].map(({ part, text }) => ({ part, text }));
+  if (!withTexts) return { findings, texts: [] };
+  const plan = { name: "plan", text: cut(JSON.stringify((await readPlan(state)) ?? EMPTY_PLAN, null, 1)) };
+  return { findings, texts: [plan, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
 }
-
-/** The parts of the data plane that a check of the host needs. */
-export type HostCheckOptions = Pick<DataplaneOptions, "state" | "runner" | "sysctls" | "host" | "pegasusPort">;
 
 /** Something that stands in the way of services, or may soon, and what to do about it. */
 export interface HostFinding {
@@ -87,14 +76,13 @@ export interface HostFinding {
  * Finds what prevents the services of the last stored plan from working: their own faults, and other programs' settings on
  * this host. Changes nothing, and works with or without a running data plane.
  */
-export async function checkHost(options: HostCheckOptions): Promise<HostFinding[]> {
-  const { state, runner, sysctls, host, pegasusPort } = options;
-  const plan = await state.read("plan.json", networkPlanSchema);
+export async function checkHost(options: DataplaneOptions): Promise<HostFinding[]> {
+  const { state, runner, sysctls, host } = options;
+  const plan = await readPlan(state);
   if (plan === undefined) return [{ part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
   const { links } = await observeKernel(runner);
-  const allocations = (await state.read("numbers.json", allocationsSchema)) ?? NO_ALLOCATIONS;
-  const journal = (await state.read("sysctls.json", sysctlJournalSchema)) ?? {};
-  const wireguard = await findWireguard(runner);
+  const allocations = await readAllocations(state);
+  const journal = await readSysctlJournal(state);
   const desired = desiredFromPlan(
     plan,
     {
@@ -102,7 +90,7 @@ export async function checkHost(options: HostCheckOptions): Promise<HostFinding[
       allocations,
       leasedCidrs: addressesByService(links),
       missingDhcpClient: await findMissingDhcpClient(runner),
-      missingWireguard: wireguard.backend === "none" ? wireguard.missing : undefined,
+      missingWireguard: (await findWireguard(runner)).missing,
       addressOwners: new Map(),
       exitReports: new Map(),
       defaultLink: await readDefaultLink(runner),
@@ -110,14 +98,11 @@ export async function checkHost(options: HostCheckOptions): Promise<HostFinding[
     },
     host,
   );
-  const conflicts = await findConflicts({ runner, sysctls, config: host, pegasusPort }, { plan, desired, links });
+  const conflicts = await findConflicts(options, { plan, desired, links });
   return [...desired.faults.map((fault) => findingFrom(fault, plan)), ...conflicts];
 }
 
-function findingFrom(
-  { serviceId, part, reason }: ServiceFault,
-  plan: { services: readonly { service_id: string; name: string }[] },
-): HostFinding {
+function findingFrom({ serviceId, part, reason }: ServiceFault, plan: NetworkPlan): HostFinding {
   const name = plan.services.find((service) => service.service_id === serviceId)?.name ?? serviceId;
   return { part, serviceId, text: `service ${name}: ${reason}` };
 }
@@ -129,7 +114,7 @@ function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tc
 }
 
 /** None of these commands prints a key. */
-async function kernelTexts({ runner }: DataplaneOptions, tunnelInterface: string): Promise<Inspection["texts"]> {
+async function kernelTexts({ runner, host }: DataplaneOptions): Promise<Inspection["texts"]> {
   const commands = [
     ["uname", "-a"],
     ["ip", "-d", "address"],
@@ -137,7 +122,7 @@ async function kernelTexts({ runner }: DataplaneOptions, tunnelInterface: string
     ["ip", "-6", "rule"],
     ["ip", "route", "show", "table", "all"],
     ["ip", "-6", "route", "show", "table", "all"],
-    ["ip", "-s", "link", "show", "dev", tunnelInterface],
+    ["ip", "-s", "link", "show", "dev", host.tunnelInterface],
     ["nft", "list", "table", "inet", NFT_TABLE],
     ["nft", "-t", "list", "ruleset"],
     ["ss", "-tin", "( sport = :61000 or dport = :61000 )"],

@@ -5,10 +5,9 @@ import { join } from "node:path";
 import { type Config, helpText, readConfig } from "./config.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, refuseSecond, serveControl } from "./control/control-server.ts";
-import { type Dataplane, startDataplane } from "./dataplane.ts";
-import type { DataplaneOptions } from "./dataplane-options.ts";
-import { checkHost, createInspector, type Inspector } from "./inspection.ts";
-import { createLog, type Log, RecentLines } from "./linux/log.ts";
+import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
+import { checkHost, inspectHost, traceHost } from "./inspection.ts";
+import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
 import { kernelClassUse } from "./linux/netlink/class-use.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
@@ -20,7 +19,8 @@ import { tellReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { procSysctls } from "./linux/sysctl.ts";
 import { endWorkers, startPegasus } from "./pegasus/workers/start-pegasus.ts";
-import { PEGASUS_FOLDER, removeEverything } from "./reconcile/removal.ts";
+import { removeEverything } from "./reconcile/reconciler.ts";
+import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
 async function main(): Promise<void> {
@@ -95,8 +95,7 @@ async function run(config: Config): Promise<void> {
     ...withPacketLog(options),
     onKernelReady: () => tellReady(config.notifySocket),
   });
-  const inspector = createInspector(dataplane, options, recent);
-  const control = await serveControl(config.controlSocket, handlerFrom(dataplane, inspector), group);
+  const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
   log.info(
     {
@@ -118,7 +117,7 @@ async function run(config: Config): Promise<void> {
 }
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
-function handlerFrom(dataplane: Dataplane, inspector: Inspector): ControlHandler {
+function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
   return {
     get identity() {
       return dataplane.identity;
@@ -127,7 +126,8 @@ function handlerFrom(dataplane: Dataplane, inspector: Inspector): ControlHandler
     observe: () => dataplane.observe(),
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
-    ...inspector,
+    trace: (request) => traceHost(request, dataplane, options),
+    inspect: (withTexts) => inspectHost(withTexts, options, recent),
   };
 }
 
@@ -145,6 +145,7 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
 
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {
   return {
+    ...config,
     version: await ownVersion(),
     state: await openStateDir(config.stateDir),
     runner: createRunner(),
@@ -155,22 +156,7 @@ async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> 
     udpGro: kernelUdpGro(),
     startPegasus,
     log,
-    host: {
-      tunnelInterface: config.tunnelInterface,
-      tunnelPort: config.tunnelPort,
-      capturePort: config.capturePort,
-      exitPolicy: config.exitPolicy,
-      takesOwnTraffic: config.takesOwnTraffic,
-      keepsPorts: isInUserNamespace(),
-    },
-    pegasusPort: config.pegasusPort,
-    workers: config.workers,
-    flowLog: config.flowLog,
-    reconcileEveryMs: config.reconcileEveryMs,
-    agentSilenceLimitMs: config.agentSilenceLimitMs,
-    drainLimitMs: config.drainLimitMs,
-    tunnelKeyLifetimeMs: config.tunnelKeyLifetimeMs,
-    tunnelKeyOverlapMs: config.tunnelKeyOverlapMs,
+    host: { ...config, keepsPorts: isInUserNamespace() },
   };
 }
 
@@ -194,7 +180,7 @@ function nextSignal(): Promise<string> {
 main().then(
   () => process.exit(),
   (error: unknown) => {
-    process.stderr.write(`arctic-dataplane: ${error instanceof Error ? error.message : String(error)}\n`);
+    process.stderr.write(`arctic-dataplane: ${messageOf(error)}\n`);
     process.exit(1);
   },
 );

@@ -1,16 +1,22 @@
 import { formatCidr, networkOf } from "./addresses/cidr.ts";
-import { exitStateOf } from "./contract/exit-report.ts";
+import { type ExitReports, exitStateOf } from "./contract/exit-report.ts";
 import type { NetworkPlan, PlanService } from "./contract/plan.ts";
-import type { ExitMonitor } from "./exit-monitor.ts";
 import type { PegasusPlan, PegasusService } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
+
+export interface ExitStates {
+  /** The exits that this host's services lead to, as Pegasus reports them. */
+  reports: ExitReports;
+  /** This host's own exit services whose networks it cannot reach. */
+  lostServiceIds: ReadonlySet<string>;
+}
 
 /** Converts the plan for Pegasus. */
 export function pegasusPlanFrom(
   plan: NetworkPlan,
   numbers: Allocations,
-  exits: Pick<ExitMonitor, "reports" | "lostServiceIds">,
+  exits: ExitStates,
   { host, pegasusPort }: { readonly host: HostConfig; readonly pegasusPort: number },
 ): PegasusPlan {
   return {

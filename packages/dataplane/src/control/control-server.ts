@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
+import { messageOf } from "../linux/log.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
 export interface ControlServer {
@@ -90,7 +91,7 @@ async function answer(line: string, dataplane: ControlHandler): Promise<ControlR
   try {
     return await perform(request.data, dataplane);
   } catch (error) {
-    return refusal(id, { code: "FAILED", message: error instanceof Error ? error.message : String(error) });
+    return refusal(id, { code: "FAILED", message: messageOf(error) });
   }
 }
 

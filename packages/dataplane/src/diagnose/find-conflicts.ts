@@ -17,7 +17,7 @@ import { chainsFromSave } from "./legacy-ruleset.ts";
 export interface ConflictSearchOptions {
   readonly runner: Runner;
   readonly sysctls: Sysctls;
-  readonly config: HostConfig;
+  readonly host: HostConfig;
   readonly pegasusPort: number;
 }
 
@@ -67,7 +67,7 @@ export async function findConflicts(
   options: ConflictSearchOptions,
   { plan, desired, links }: HostState,
 ): Promise<Finding[]> {
-  const { runner, sysctls, config, pegasusPort } = options;
+  const { runner, sysctls, host, pegasusPort } = options;
   const live = plan.services.filter((service) => service.refuse === undefined);
   if (live.length === 0) return [];
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));
@@ -78,10 +78,10 @@ export async function findConflicts(
     links: outward.map(({ name }) => name),
     bridges: outward.filter(({ kind }) => kind === "bridge").map(({ name }) => name),
     // With the packet log, the connections of clients behind a bridge are captured in another way.
-    bridgeFilters: config.packetLogGroup === undefined ? await activeBridgeFilters(sysctls) : [],
+    bridgeFilters: host.packetLogGroup === undefined ? await activeBridgeFilters(sysctls) : [],
     pegasusPort,
-    tunnelPort: config.tunnelPort,
-    tunnelInterface: config.tunnelInterface,
+    tunnelPort: host.tunnelPort,
+    tunnelInterface: host.tunnelInterface,
     tunnels: desired.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name),
     hasExit: live.some(({ role }) => role === "exit"),
     hasEntry: live.some(({ role }) => role === "entry"),

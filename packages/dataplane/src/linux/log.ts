@@ -35,11 +35,13 @@ function textLine(json: string): string {
   return `${[String(time).slice(11), level, event, ...fields].join(" ")}\n`;
 }
 
-/** Logs each command that changed the kernel, and each one that failed. */
-export const commandLogger = (log: Log) => (kind: string, text: string, error: string | undefined) => {
+/** Logs a command that changed the kernel, or its error. */
+export function logCommand(log: Log, kind: string, text: string, error: string | undefined): void {
   if (error === undefined) log.debug({ kind, text }, "kernel_changed");
   else log.warn({ kind, text, error }, "kernel_refused");
-};
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 const KEPT_CHARS = 64 * 1024;
 

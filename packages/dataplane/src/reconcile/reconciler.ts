@@ -1,21 +1,16 @@
 import type { ExitReports } from "../contract/exit-report.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
+import { type Log, logCommand } from "../linux/log.ts";
 import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
 import type { ClassUse } from "../linux/netlink/class-use.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
-import type { Runner } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
 import type { StateDir } from "../linux/state-dir.ts";
-import {
-  applySysctls,
-  type SysctlFailure,
-  type SysctlJournal,
-  type Sysctls,
-  sysctlJournalSchema,
-} from "../linux/sysctl.ts";
+import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { type Counts, nftTransaction } from "../nftables/nft.ts";
-import { type Allocations, allocate, allocationsSchema, NO_ALLOCATIONS } from "../planning/allocation.ts";
+import { type Allocations, allocate } from "../planning/allocation.ts";
 import type { DesiredKernel, DesiredLimit } from "../planning/desired.ts";
 import { desiredFromPlan } from "../planning/desired-from-plan.ts";
 import { keepOnly } from "../planning/forward-blocks.ts";
@@ -24,14 +19,23 @@ import type { HostLink } from "../planning/host-links.ts";
 import { asksDhcp } from "../planning/macvlan.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import { TunnelController } from "../tempest/tunnel-controller.ts";
-import type { TunnelKey } from "../tempest/tunnel-key.ts";
-import type { Wireguard, WireguardPeerStatus } from "../tempest/wireguard.ts";
+import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
+import type { WireguardPeerStatus } from "../tempest/wireguard.ts";
 import { findAddressOwners } from "./address-owners.ts";
 import { type Change, type Changes, changesBetween, classChange } from "./changes.ts";
 import { NO_READING, type ObservedKernel, observeKernel, readBaseSysctls, readDefaultLink } from "./observed.ts";
+import {
+  ALLOCATIONS_FILE,
+  EMPTY_PLAN,
+  PLAN_FILE,
+  readAllocations,
+  readSysctlJournal,
+  SYSCTLS_FILE,
+} from "./state-files.ts";
 import { TableWriter } from "./table-writer.ts";
 
-export interface ReconcilerOptions {
+/** Access to the kernel, the disk and the log, and the settings of this host. Tests replace these. */
+export interface HostAccess {
   readonly runner: Runner;
   readonly generation: NftGeneration;
   readonly changeWatch: ChangeWatch;
@@ -39,19 +43,18 @@ export interface ReconcilerOptions {
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
   readonly state: StateDir;
-  readonly config: HostConfig;
-  /** Undefined when the host has no WireGuard. */
-  readonly wireguard: Wireguard | undefined;
-  /** Installation advice for that case. */
+  readonly log: Log;
+  readonly host: HostConfig;
+}
+
+export interface ReconcilerOptions extends HostAccess {
+  readonly tunnel: TunnelController;
+  /** Installation advice if the host has no WireGuard. */
   readonly missingWireguard: string | undefined;
-  /** The tunnel's current key. */
-  readonly tunnelKey: () => TunnelKey;
   /** The addresses that services' interfaces got by DHCP, by service id. */
   readonly leasedCidrs: () => ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
-  /** Called for each command that was run, for the log. */
-  readonly onCommand: (kind: string, text: string, error: string | undefined) => void;
 }
 
 /** `arctic-boot-table.service` loads this file at boot. */
@@ -97,26 +100,26 @@ export class Reconciler {
   constructor(options: ReconcilerOptions) {
     this.#options = options;
     this.#table = new TableWriter(options);
-    this.#tunnel = new TunnelController(options);
+    this.#tunnel = options.tunnel;
   }
 
   /** Returns the numbers of the plan's ids. They are stored before they are used. */
   async numbersFor(plan: NetworkPlan): Promise<Allocations> {
     const { state } = this.#options;
-    this.#allocations ??= (await state.read("numbers.json", allocationsSchema)) ?? NO_ALLOCATIONS;
+    this.#allocations ??= await readAllocations(state);
     const next = allocate(this.#allocations, plan);
-    if (next !== this.#allocations) await state.write("numbers.json", next);
+    if (next !== this.#allocations) await state.write(ALLOCATIONS_FILE, next);
     this.#allocations = next;
     return next;
   }
 
   /** Makes the kernel match the plan. The report's counters are those of the last {@link report}. */
   async apply(plan: NetworkPlan): Promise<KernelReport> {
-    const { runner, config } = this.#options;
+    const { runner, state, host: config } = this.#options;
     this.#errorsByLine.clear();
     const isSamePlan = plan === this.#appliedPlan;
     const allocations = await this.numbersFor(plan);
-    this.#journal ??= (await this.#options.state.read("sysctls.json", sysctlJournalSchema)) ?? {};
+    this.#journal ??= await readSysctlJournal(state);
     const found = await this.#observe();
     const usesDhcp = plan.services.some(asksDhcp);
     const hostInfo: HostInfo = {
@@ -276,44 +279,26 @@ export class Reconciler {
     return { ...desired, limits };
   }
 
-  /** Stops the tunnel. All refusing rules stay. */
-  async stopTunnel(): Promise<void> {
-    await this.#tunnel.stop();
-  }
-
-  /** How soon to call `followTunnel`. Undefined if nothing about the tunnel is about to change. */
-  get tunnelFollowDelayMs(): number | undefined {
-    return this.#tunnel.followDelayMs;
-  }
-
-  followTunnel(): Promise<void> {
-    return this.#tunnel.follow();
-  }
-
   async #runBatch(changes: readonly Change[]): Promise<void> {
-    const batches = batchesFrom(changes.map((change) => change.line));
-    const run = async (of: typeof batches) => {
-      await Promise.all(of.map(({ options, lines }) => this.#runLines(["ip", ...options], lines)));
-    };
-    // Routes need the links, but the families are independent.
-    await run(batches.filter(({ options }) => options.length === 0));
-    await run(batches.filter(({ options }) => options.length > 0));
+    const lines = changes.map(({ line }) => line);
+    const byFamily = Map.groupBy(lines, (line) => FAMILY_FLAG.exec(line)?.[0].trim());
+    // Links and addresses have no family. Routes need them, but the families are independent.
+    await this.#runLines(["ip"], byFamily.get(undefined) ?? []);
+    await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
   }
 
-  async #runTc(changes: readonly Change[]): Promise<void> {
-    if (changes.length === 0) return;
-    await this.#runLines(
-      ["tc"],
-      changes.map((change) => change.line),
-    );
+  #runTc(changes: readonly Change[]): Promise<void> {
+    const lines = changes.map(({ line }) => line);
+    return this.#runLines(["tc"], lines);
   }
 
   async #runLines(command: readonly string[], lines: readonly string[]): Promise<void> {
+    if (lines.length === 0) return;
     const texts = lines.map((line) => line.replace(FAMILY_FLAG, ""));
     const { stderr } = await this.#options.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
     const errors = batchErrors(stderr, lines);
     for (const [line, error] of errors) this.#errorsByLine.set(line, error);
-    for (const line of lines) this.#options.onCommand(command[0] ?? "", line, errors.get(line));
+    for (const line of lines) logCommand(this.#options.log, command[0] ?? "", line, errors.get(line));
   }
 
   async #setSysctls(wanted: DesiredKernel["sysctls"]): Promise<void> {
@@ -321,12 +306,31 @@ export class Reconciler {
     let stored = JSON.stringify(this.#journal ?? {});
     const { journal, failures } = await applySysctls(sysctls, wanted, this.#journal ?? {}, async (next) => {
       if (JSON.stringify(next) === stored) return;
-      await state.write("sysctls.json", next);
+      await state.write(SYSCTLS_FILE, next);
       stored = JSON.stringify(next);
     });
     this.#journal = journal;
     this.#sysctlFailures = failures;
   }
+}
+
+/** Removes everything that the data plane created on the host: kernel state, the stored plan, the allocations. Keys stay. */
+export async function removeEverything(access: HostAccess): Promise<void> {
+  const { state, runner, host } = access;
+  const wireguard = new UserspaceWireguard({ name: host.tunnelInterface, runner, onLost: () => {} });
+  const tunnelKey = () => ({ privateKey: new Uint8Array(32), publicKey: "" });
+  const reconciler = new Reconciler({
+    ...access,
+    tunnel: new TunnelController({ wireguard, tunnelKey, state }),
+    missingWireguard: undefined,
+    leasedCidrs: () => new Map(),
+    exitReports: () => new Map(),
+  });
+  const { observed } = await reconciler.apply(EMPTY_PLAN);
+  const left = observed.links.find((link) => link.name === host.tunnelInterface && link.isOurs);
+  if (left !== undefined) await runOrThrow(runner, ["ip", "link", "delete", "dev", left.name]);
+  for (const name of [PLAN_FILE, ALLOCATIONS_FILE, SYSCTLS_FILE, "dhcp-event", "peer-keys.json"])
+    await state.remove(name);
 }
 
 /** The tunnel's interface directly after its creation. */
@@ -344,15 +348,6 @@ const isNothing = (changes: Changes): boolean => Object.values(changes).every((l
 const keyOf = ({ link, serviceIndex }: DesiredLimit): string => `${link} ${serviceIndex}`;
 
 const FAMILY_FLAG = /^-[46] /;
-
-/** Groups lines by family. Links and addresses have none and come first. */
-function batchesFrom(lines: readonly string[]): { options: string[]; lines: string[] }[] {
-  const familyOf = (line: string): string => FAMILY_FLAG.exec(line)?.[0].trim() ?? "";
-  return ["", "-4", "-6"].flatMap((family) => {
-    const own = lines.filter((line) => familyOf(line) === family);
-    return own.length === 0 ? [] : [{ options: family === "" ? [] : [family], lines: own }];
-  });
-}
 
 /** Parses the errors of `ip -force -batch`. Each ends with `Command failed -:LINE`. */
 export function batchErrors(stderr: string, lines: readonly string[]): Map<string, string> {

@@ -1,3 +1,4 @@
+import { type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
 import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts, tableParts } from "../nftables/nft.ts";
@@ -9,7 +10,7 @@ import { NO_READING, observeCounts, observeTable } from "./observed.ts";
 export interface TableWriterOptions {
   readonly runner: Runner;
   readonly generation: NftGeneration;
-  readonly onCommand: (kind: string, text: string, error: string | undefined) => void;
+  readonly log: Log;
 }
 
 /** The table that was written last, and how to recognise it. */
@@ -129,9 +130,9 @@ export class TableWriter {
   }
 
   async #run(text: string): Promise<void> {
-    const { runner, onCommand } = this.#options;
+    const { runner, log } = this.#options;
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
-    onCommand("nft", text, code === 0 ? undefined : stderr.trim());
+    logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
     if (code !== 0) throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${stderr.trim()}`);
   }
 }

@@ -1,8 +1,11 @@
 import type { Runner } from "../linux/runner.ts";
+import { type KernelOptions, kernelWireguard } from "./kernel-wireguard.ts";
+import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
+import type { Wireguard } from "./wireguard.ts";
 
 /** The WireGuard that this host can use, or what to install. */
 export type FoundWireguard =
-  | { readonly backend: "kernel" | "userspace" }
+  | { readonly backend: "kernel" | "userspace"; readonly missing?: undefined }
   | { readonly backend: "none"; readonly missing: string };
 
 /** Prefers the kernel's WireGuard, which needs the program `wg`, to `wireguard-go`. */
@@ -14,6 +17,15 @@ export async function findWireguard(runner: Runner): Promise<FoundWireguard> {
     ? "this host has no program wg: install the package wireguard-tools and restart arctic-dataplane"
     : "this host's kernel has no WireGuard: install the package wireguard-go and restart arctic-dataplane";
   return { backend: "none", missing };
+}
+
+/** Returns undefined if the host has no WireGuard. */
+export function openWireguard(
+  { backend }: FoundWireguard,
+  options: KernelOptions & UserspaceOptions,
+): Wireguard | undefined {
+  if (backend === "none") return undefined;
+  return backend === "kernel" ? kernelWireguard(options) : new UserspaceWireguard(options);
 }
 
 /** Creates an interface and deletes it again, because a built-in module appears in no list. */

@@ -1,4 +1,5 @@
 import { createSocket } from "node:dgram";
+import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
@@ -62,7 +63,7 @@ export class TunnelController {
       await this.#configure(wireguard, tunnel);
       this.#error = undefined;
     } catch (error) {
-      this.#error = error instanceof Error ? error.message : String(error);
+      this.#error = messageOf(error);
     }
   }
 

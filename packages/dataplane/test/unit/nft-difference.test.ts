@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
+import { createLog } from "../../src/linux/log.ts";
 import { classCountsFrom } from "../../src/linux/netlink/class-use.ts";
 import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
 import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
@@ -59,7 +60,7 @@ function kernel() {
   const keeper = new TableWriter({
     runner,
     generation: { hasTable: () => undefined, read: () => generation },
-    onCommand: () => {},
+    log: createLog({ format: "json", level: "error" }),
   });
   const others = (touches: boolean): void => {
     generation += 1;
