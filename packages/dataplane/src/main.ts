@@ -90,11 +90,8 @@ async function run(config: Config): Promise<void> {
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
-  const options = await optionsFrom(config, log);
-  const dataplane = await startDataplane({
-    ...withPacketLog(options),
-    onKernelReady: () => tellReady(config.notifySocket),
-  });
+  const options = withPacketLog(await optionsFrom(config, log));
+  const dataplane = await startDataplane({ ...options, onKernelReady: () => tellReady(config.notifySocket) });
   const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
   log.info(

@@ -73,6 +73,8 @@ describeWhere(await missingForWorld(), "a host with other tasks", () => {
     expect(await pair.world.inside("a", process.execPath, ...check)).toContain(
       "nothing on this host stands in the way",
     );
+    const { findings } = await pair.client("a").inspect(false);
+    expect(findings.filter(({ text }) => text.includes("bridge"))).toEqual([]);
   });
 
   test("keeps forwarding enabled if another program enabled it later, as Docker does", async () => {
