@@ -25,10 +25,15 @@ const ANSWERING = "ip saddr . udp dport";
 export const REMEMBER_ASKED = `ct state new meta l4proto udp update @ways_back { ${ASKED} : meta mark }`;
 
 /** At the entry, for new flows out of a tunnel. */
-export const ADMIT_ANSWERS = `meta l4proto udp ct mark set ${ANSWERING} map @ways_back goto answering`;
+export const ADMIT_ANSWERS = `meta l4proto udp ct mark set ${ANSWERING} map @ways_back jump answering`;
 export const ANSWERING_CHAIN: Chain = {
   name: "answering",
-  rules: ["iifname . ct mark @tunnel_flows accept", "drop"],
+  rules: [
+    // An exit's entries are for answers from its own networks. A packet out of a tunnel must still pass the exit's checks.
+    `ct mark & ${markText(ENTRY_ROLE)} == 0 return`,
+    "iifname . ct mark @tunnel_flows accept",
+    "drop",
+  ],
 };
 
 /** At the entry, for the client's packets to the port that has answered. */

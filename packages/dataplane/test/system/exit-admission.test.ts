@@ -32,6 +32,21 @@ const DIAL = `
   setTimeout(() => say("connected"), 500);
 `;
 
+/** Like a TFTP server: it answers from a new port, and continues there. */
+const MOVING_SERVER = `
+  const { createSocket } = require("dgram");
+  const second = createSocket("udp4", (_, from) => second.send("second", from.port, from.address));
+  createSocket("udp4", (_, from) => second.send("first", from.port, from.address)).bind(6969, () => console.log("listening"));
+`;
+const FOLLOWING_CLIENT = `
+  const socket = require("dgram").createSocket("udp4", (text, from) => {
+    if (String(text) === "first") socket.send("more", from.port, from.address);
+    else process.stdout.write(text, () => process.exit(0));
+  });
+  socket.send("hello", 6969, "10.71.3.2");
+  setTimeout(() => process.exit(0), 10_000);
+`;
+
 describeWhere(missing, "a compromised source, at an exit that decides for itself", () => {
   let pair: Pair;
   let forger: Child;
@@ -133,9 +148,18 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
   });
 
   /** The frame enters the tunnel's device directly, without the rules of host a. */
-  const datagram = async (source: string, destination: string, port: number, text: string): Promise<void> => {
+  const datagram = async (source: string, destination: string, port: number, text: string, sourcePort = 40_000) => {
     const link = vxlanName(PEER_B);
-    const argv = [FORGE_DATAGRAM, link, overlayMac(PEER_B), source, destination, String(port), text];
+    const argv = [
+      FORGE_DATAGRAM,
+      link,
+      overlayMac(PEER_B),
+      source,
+      destination,
+      String(port),
+      text,
+      String(sourcePort),
+    ];
     await pair.world.inside("a", "python3", ...argv);
   };
   const arrives = async (text: string): Promise<boolean> => {
@@ -182,6 +206,11 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     await datagram("10.71.1.2", "10.71.3.2", PORT, "after-all");
     expect(await arrives("after-all")).toBe(true);
     expect(reached()).not.toContain("udp forged");
+  });
+
+  test("a server may answer from another port", async () => {
+    await pair.world.start("server", process.execPath, "-e", MOVING_SERVER).waitFor(/listening/);
+    expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
   });
 
   /** Answers that host b sends, into the tunnel and by any other way. */
@@ -246,6 +275,17 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["10.71.3.77", "10.71.3.2"],
     ["fd71:3::77", "fd71:3::2"],
   ] as const;
+
+  test("a datagram that poses as a server's answer does not bypass the exit's checks", async () => {
+    await applyTransparent();
+    await datagram("10.71.1.2", "10.71.3.2", AGENT_PORT, "the-request", PORT);
+    expect(await arrives("the-request")).toBe(true);
+    for (const destination of [METADATA, "10.71.3.1"])
+      await datagram("10.71.3.2", destination, PORT, `posing-${destination}`);
+    await datagram("10.71.1.2", "10.71.3.2", PORT, "after-the-poses");
+    expect(await arrives("after-the-poses")).toBe(true);
+    expect(reached()).not.toContain("udp posing");
+  });
 
   test("a transparent service cannot use addresses from the exit's own networks", async () => {
     await applyTransparent();

@@ -1,4 +1,4 @@
-"""Puts one forged UDP datagram on a link: LINK DESTINATION_MAC SOURCE DESTINATION PORT TEXT. No kernel asks whether it may."""
+"""Puts one forged UDP datagram on a link: LINK DESTINATION_MAC SOURCE DESTINATION PORT TEXT SOURCE_PORT. It passes no firewall rule."""
 
 import ipaddress
 import socket
@@ -14,11 +14,11 @@ def checksum(data: bytes) -> int:
 
 
 def main() -> None:
-    link, mac, source_text, destination_text, port, text = sys.argv[1:]
+    link, mac, source_text, destination_text, port, text, source_port = sys.argv[1:]
     source, destination = ipaddress.ip_address(source_text), ipaddress.ip_address(destination_text)
     payload = text.encode()
     length = 8 + len(payload)
-    header = struct.pack("!HHHH", 40000, int(port), length, 0)
+    header = struct.pack("!HHHH", int(source_port), int(port), length, 0)
     if source.version == 4:
         pseudo = source.packed + destination.packed + struct.pack("!BBH", 0, 17, length)
         bare = struct.pack("!BBHHHBBH", 0x45, 0, 20 + length, 1, 0, 64, 17, 0) + source.packed + destination.packed
