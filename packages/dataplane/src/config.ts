@@ -148,7 +148,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     const setting = SETTINGS.find((one) => one.flag === flag);
     return String(given.values[flag] ?? (setting && (env[setting.env] ?? setting.fallback)));
   };
-  const integer = (flag: Flag, least: number, most: number) => whole(flag, text(flag), least, most);
+  const integer = (flag: Flag, least: number, most: number) => integerIn(flag, text(flag), least, most);
   return {
     stateDir: text("state-dir"),
     controlSocket: text("control-socket"),
@@ -163,7 +163,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
       allow: list(text("exit-allow")).map((cidr) => network("exit-allow", cidr)),
       sources: list(text("exit-sources")).map((cidr) => network("exit-sources", cidr)),
     },
-    takesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
+    capturesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
     reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
     agentSilenceLimitMs: integer("agent-silence-limit", 1, 8_760) * 3_600_000,
     drainLimitMs: integer("drain-limit", 0, 8_760) * 3_600_000,
@@ -243,11 +243,11 @@ function hostAllowance(text: string): ExitPolicy["allowHost"][number] {
     cidr:
       parseAddress(cidr) === undefined ? network("exit-allow-host", cidr) : `${cidr}/${cidr.includes(":") ? 128 : 32}`,
     ...(protocol === undefined ? {} : { protocol }),
-    ...(portText === undefined ? {} : { port: whole("exit-allow-host", portText, 1, 65_535) }),
+    ...(portText === undefined ? {} : { port: integerIn("exit-allow-host", portText, 1, 65_535) }),
   };
 }
 
-function whole(flag: string, text: string, least: number, most: number): number {
+function integerIn(flag: string, text: string, least: number, most: number): number {
   const value = Number(text);
   if (/^[0-9]+$/.test(text) && value >= least && value <= most) return value;
   throw new Error(`--${flag}: ${text} is no whole number from ${least} to ${most}`);

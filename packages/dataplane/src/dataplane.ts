@@ -9,7 +9,7 @@ import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
 import { type ExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
-import { asksDhcp } from "./planning/macvlan.ts";
+import { usesDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
 import { observeKernel } from "./reconcile/observed.ts";
@@ -46,7 +46,7 @@ export class Dataplane {
   readonly #reconciler: Reconciler;
   /** `start` sets it before anything else. */
   #rotation!: KeyRotation;
-  #followTimer: NodeJS.Timeout | undefined;
+  #pollTimer: NodeJS.Timeout | undefined;
   #pegasus: Pegasus | undefined;
   #pegasusError: string | undefined;
   readonly #limits: BandwidthAllocator;
@@ -97,7 +97,7 @@ export class Dataplane {
       repair: () => this.#tick(),
     });
     this.#limits = new BandwidthAllocator({
-      classUse: options.classUse,
+      htbCounters: options.htbCounters,
       takeTcpUse: () => this.#pegasus?.takeUse() ?? [],
       setTcpRate: (service, bitsPerSecond) => this.#pegasus?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
@@ -144,12 +144,12 @@ export class Dataplane {
       flowLog,
       log,
       ...(this.#options.packetLog === undefined ? {} : { packetLog: this.#options.packetLog }),
-      onExits: (reports) => void this.#followExits(reports),
+      onExits: (reports) => void this.#applyExitReports(reports),
     });
     this.#updateLostExits(report);
     await this.#applyPegasus(this.#plan);
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
-    this.#followTunnel();
+    this.#pollTunnel();
     this.#guard.start();
   }
 
@@ -188,7 +188,7 @@ export class Dataplane {
   async stop(remove: boolean): Promise<void> {
     this.#isStopping = true;
     clearInterval(this.#timer);
-    clearTimeout(this.#followTimer);
+    clearTimeout(this.#pollTimer);
     this.#guard.stop();
     this.#rotation.stop();
     this.#limits.stop();
@@ -205,11 +205,11 @@ export class Dataplane {
     await this.#applyPegasus(plan);
     this.#plan = plan;
     // The interface still needs its address while the client releases it.
-    await this.#leases.releaseAllBut(new Set(plan.services.filter(asksDhcp).map((service) => service.service_id)));
-    const report = await this.#program(plan);
+    await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
+    const report = await this.#applyKernel(plan);
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
     this.#startDhcp(report);
-    this.#followTunnel();
+    this.#pollTunnel();
     const observation = await this.#observationOf(report);
     this.#options.log.info(
       {
@@ -222,7 +222,7 @@ export class Dataplane {
     return observation;
   }
 
-  async #program(plan: NetworkPlan): Promise<KernelReport> {
+  async #applyKernel(plan: NetworkPlan): Promise<KernelReport> {
     const report = await this.#reconciler.apply(plan);
     if (this.#updateLostExits(report)) await this.#applyPegasus(plan);
     return report;
@@ -237,11 +237,11 @@ export class Dataplane {
   }
 
   /** Sends new traffic to other exits, first TCP. */
-  async #followExits(reports: readonly ExitReport[]): Promise<void> {
+  async #applyExitReports(reports: readonly ExitReport[]): Promise<void> {
     this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
     await this.#enqueue(async () => {
       await this.#applyPegasus(this.#plan);
-      await this.#program(this.#plan);
+      await this.#applyKernel(this.#plan);
     }).catch(this.#failed("exits_not_followed"));
   }
 
@@ -263,11 +263,11 @@ export class Dataplane {
 
   /** Starts a DHCP client on each interface that needs one and is up. */
   #startDhcp({ desired, observed }: KernelReport): void {
-    const asking = new Set(this.#plan.services.filter(asksDhcp).map((service) => service.service_id));
+    const serviceIds = new Set(this.#plan.services.filter(usesDhcp).map((service) => service.service_id));
     const up = new Set(observed.links.filter((link) => link.isUp).map((link) => link.name));
     this.#leases.start(
       desired.links.flatMap((link) =>
-        link.kind === "macvlan" && asking.has(link.owner) && up.has(link.name)
+        link.kind === "macvlan" && serviceIds.has(link.owner) && up.has(link.name)
           ? [{ serviceId: link.owner, link: link.name }]
           : [],
       ),
@@ -275,9 +275,9 @@ export class Dataplane {
   }
 
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
-    const numbers = await this.#reconciler.numbersFor(plan);
+    const allocations = await this.#reconciler.allocationsFor(plan);
     try {
-      await this.#pegasus?.apply(pegasusPlanFrom(plan, numbers, this.exits, this.#options));
+      await this.#pegasus?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
       this.#pegasusError = undefined;
     } catch (error) {
       this.#pegasusError = `Pegasus did not take the plan: ${messageOf(error)}`;
@@ -305,7 +305,7 @@ export class Dataplane {
       if (isSilent !== this.#isSilenced) await this.#enqueue(() => this.#silence(isSilent));
       else await this.#enqueue(() => this.#repair());
       await this.#rotation.beginIfOld(Date.now());
-      this.#followTunnel();
+      this.#pollTunnel();
     } catch (error) {
       this.#failed("reconcile_failed")(error);
     }
@@ -313,7 +313,7 @@ export class Dataplane {
 
   async #repair(): Promise<void> {
     this.#reconciler.forgetObserved();
-    const { restored } = await this.#program(this.#plan);
+    const { restored } = await this.#applyKernel(this.#plan);
     if (restored.length === 0) return;
     const reason = "these were missing in the kernel: another program removed them, or a link came up";
     this.#options.log.warn({ reason, count: restored.length, first: restored.slice(0, 3) }, "kernel_restored");
@@ -334,7 +334,7 @@ export class Dataplane {
       folder: state.path,
       overlapMs: tunnelKeyOverlapMs,
       lifetimeMs: tunnelKeyLifetimeMs,
-      onTaken: () => {
+      onRotated: () => {
         log.info({ public_key: this.#rotation.announced }, "tunnel_key_taken");
         void this.#tick();
       },
@@ -343,14 +343,14 @@ export class Dataplane {
   }
 
   /** While a peer has two keys or does not answer, checks which key and which endpoint work. */
-  #followTunnel(): void {
-    clearTimeout(this.#followTimer);
-    const delayMs = this.#tunnel.followDelayMs;
+  #pollTunnel(): void {
+    clearTimeout(this.#pollTimer);
+    const delayMs = this.#tunnel.pollDelayMs;
     if (this.#isStopping || delayMs === undefined) return;
-    this.#followTimer = setTimeout(() => {
-      this.#enqueue(() => this.#tunnel.follow())
+    this.#pollTimer = setTimeout(() => {
+      this.#enqueue(() => this.#tunnel.poll())
         .catch(this.#failed("tunnel_key_failed"))
-        .finally(() => this.#followTunnel());
+        .finally(() => this.#pollTunnel());
     }, delayMs);
   }
 

@@ -4,18 +4,18 @@ import { release } from "node:os";
 import { join } from "node:path";
 import { type Config, helpText, readConfig } from "./config.ts";
 import { connectDataplane } from "./control/control-client.ts";
-import { type ControlHandler, groupId, refuseSecond, serveControl } from "./control/control-server.ts";
+import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
 import { checkHost, inspectHost, traceHost } from "./inspection.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
-import { kernelClassUse } from "./linux/netlink/class-use.ts";
+import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { openPacketLog } from "./linux/netlink/packet-log.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { createRunner } from "./linux/runner.ts";
-import { tellReady } from "./linux/sd-notify.ts";
+import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { procSysctls } from "./linux/sysctl.ts";
 import { endWorkers, startPegasus } from "./pegasus/workers/start-pegasus.ts";
@@ -58,7 +58,7 @@ async function check(config: Config): Promise<number> {
 }
 
 async function cleanUp(config: Config): Promise<void> {
-  await refuseSecond(config.controlSocket);
+  await requireNotRunning(config.controlSocket);
   const options = await optionsFrom(config, createLog({ format: config.logFormat, level: config.logLevel }));
   await endWorkers(join(config.stateDir, PEGASUS_FOLDER), options.log);
   await removeEverything(options);
@@ -78,7 +78,7 @@ async function run(config: Config): Promise<void> {
     process.stdout.write(line);
   };
   const log = createLog({ format: config.logFormat, level: config.logLevel, write });
-  await refuseSecond(config.controlSocket);
+  await requireNotRunning(config.controlSocket);
   for (const { name, without } of await missingCapabilities())
     log.warn(
       { capability: name, reason: `${without}: allow it in the unit's CapabilityBoundingSet` },
@@ -91,7 +91,7 @@ async function run(config: Config): Promise<void> {
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
   const options = withPacketLog(await optionsFrom(config, log));
-  const dataplane = await startDataplane({ ...options, onKernelReady: () => tellReady(config.notifySocket) });
+  const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
   const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
   log.info(
@@ -148,12 +148,12 @@ async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> 
     runner: createRunner(),
     generation: kernelGeneration(),
     changeWatch: kernelChangeWatch(),
-    classUse: kernelClassUse(),
+    htbCounters: kernelHtbCounters(),
     sysctls: procSysctls(),
     udpGro: kernelUdpGro(),
     startPegasus,
     log,
-    host: { ...config, keepsPorts: isInUserNamespace() },
+    host: { ...config, cannotRewritePorts: isInUserNamespace() },
   };
 }
 

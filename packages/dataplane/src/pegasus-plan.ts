@@ -15,7 +15,7 @@ export interface ExitStates {
 /** Converts the plan for Pegasus. */
 export function pegasusPlanFrom(
   plan: NetworkPlan,
-  numbers: Allocations,
+  allocations: Allocations,
   exits: ExitStates,
   { host, pegasusPort }: { readonly host: HostConfig; readonly pegasusPort: number },
 ): PegasusPlan {
@@ -31,12 +31,12 @@ export function pegasusPlanFrom(
               tlsFingerprint: peer.pegasus.tls_fingerprint,
               ...(peer.is_relay === true ? { isRelay: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
-              ...packetPortOf(peer.peer_id, numbers),
+              ...packetPortOf(peer.peer_id, allocations),
             },
           ],
     ),
     services: plan.services.map((service) => ({
-      ...pegasusService(service, numbers.capture_ports.taken[service.service_id]),
+      ...pegasusService(service, allocations.capture_ports.taken[service.service_id]),
       ...(service.role === "entry"
         ? exitStateOf(service, exits.reports)
         : { isOut: exits.lostServiceIds.has(service.service_id) }),
@@ -44,13 +44,13 @@ export function pegasusPlanFrom(
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,
-    ...(host.keepsPorts === true ? {} : { stunPort: STUN_PORT }),
+    ...(host.cannotRewritePorts === true ? {} : { stunPort: STUN_PORT }),
     exitPolicy: host.exitPolicy,
   };
 }
 
-function packetPortOf(peerId: string, numbers: Allocations): { readonly packetPort?: number } {
-  const peerIndex = numbers.peers.taken[peerId];
+function packetPortOf(peerId: string, allocations: Allocations): { readonly packetPort?: number } {
+  const peerIndex = allocations.peers.taken[peerId];
   return peerIndex === undefined ? {} : { packetPort: packetPort(peerIndex) };
 }
 

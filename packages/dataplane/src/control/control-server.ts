@@ -29,7 +29,7 @@ export interface ControlHandler {
 }
 
 /** Throws if another data plane answers at the path. Two would undo each other's changes. */
-export async function refuseSecond(path: string): Promise<void> {
+export async function requireNotRunning(path: string): Promise<void> {
   if (await isAnswering(path)) throw new Error(`a data plane is running already: ${path} answers`);
 }
 
@@ -52,7 +52,7 @@ export async function groupId(group: string): Promise<number> {
  */
 export async function serveControl(path: string, dataplane: ControlHandler, group?: number): Promise<ControlServer> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
-  await refuseSecond(path);
+  await requireNotRunning(path);
   await rm(path, { force: true });
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

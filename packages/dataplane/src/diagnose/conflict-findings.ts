@@ -1,6 +1,6 @@
 import { TPROXY_MARK } from "../planning/mark.ts";
 import { VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import { dropperOf, type Probe } from "./firewall-walk.ts";
+import { droppingChain, type Probe } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-ruleset.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
@@ -35,7 +35,7 @@ export interface ConflictInput {
   /** Whether Pegasus' links can use BBR. */
   readonly hasBbr: boolean;
   /** Peers whose route leads through another program's tunnel. */
-  readonly tunnelledWays: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
+  readonly peersBehindVpn: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
 }
 
 /** Pure; the same input gives the same findings in the same order. */
@@ -46,7 +46,7 @@ export function findingsFrom(input: ConflictInput): Finding[] {
     ...(input.tunnels.length > 0 ? tunnelFindings(input) : []),
     ...reversePathFindings(input),
     ...(input.hasBbr ? [] : [NO_BBR]),
-    ...wayFindings(input),
+    ...vpnFindings(input),
   ];
 }
 
@@ -57,7 +57,7 @@ const NO_BBR: Finding = {
 
 /** TPROXY delivers connections to the host itself, so its input rules apply to them. */
 function capturedFindings(input: ConflictInput): Finding[] {
-  return found(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
+  return dropFindings(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
     {
       nft: `meta mark and 0xf == 0x${TPROXY_MARK.toString(16)} accept`,
       iptables: `-m mark --mark 0x${TPROXY_MARK.toString(16)}/0xf -j ACCEPT`,
@@ -77,7 +77,7 @@ function bridgeFindings(input: ConflictInput): Finding[] {
 function linkFindings(input: ConflictInput): Finding[] {
   const { pegasusPort: port } = input;
   const probe = { protocol: "tcp", mark: 0, port } as const;
-  return found(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
+  return dropFindings(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
     { nft: `tcp dport ${port} accept`, iptables: `-p tcp --dport ${port} -j ACCEPT` },
   ]);
 }
@@ -91,10 +91,15 @@ function tunnelFindings(input: ConflictInput): Finding[] {
   ];
   const what = "what goes into and comes out of the tunnels";
   return [
-    ...found(input, "input", "tunnel", { protocol: "udp", mark: 0, port }, `the tunnel's packets on UDP port ${port}`, [
-      { nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` },
-    ]),
-    ...found(
+    ...dropFindings(
+      input,
+      "input",
+      "tunnel",
+      { protocol: "udp", mark: 0, port },
+      `the tunnel's packets on UDP port ${port}`,
+      [{ nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` }],
+    ),
+    ...dropFindings(
       input,
       "input",
       "tunnel",
@@ -103,16 +108,16 @@ function tunnelFindings(input: ConflictInput): Finding[] {
       [{ nft: `iifname "${input.tunnelInterface}" accept`, iptables: `-i ${input.tunnelInterface} -j ACCEPT` }],
     ),
     ...(input.hasEntry
-      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
+      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
       : []),
     ...(input.hasExit && !input.hasEntry
-      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
+      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
       : []),
   ];
 }
 
 /** A rule that accepts something, in the syntax of both tools. */
-interface LetRule {
+interface AcceptRule {
   readonly nft: string;
   readonly iptables: string;
 }
@@ -120,19 +125,19 @@ interface LetRule {
 type Pattern = Omit<Probe, "family" | "inLink"> & { readonly inLink?: string };
 
 /** Reports a chain that drops the probe on every link of the host, in either family. */
-function found(
+function dropFindings(
   input: ConflictInput,
   hook: "input" | "forward",
   part: Finding["part"],
   pattern: Pattern,
   what: string,
-  rules: readonly LetRule[],
+  rules: readonly AcceptRule[],
 ): Finding[] {
   const droppers = ([4, 6] as const).flatMap((family): ForeignChain[] => {
     const dropped = input.links.map((link) => {
       const inLink = pattern.inLink ?? link;
       const outLink = pattern.outLink ?? (hook === "forward" ? link : undefined);
-      return dropperOf(input.chains, hook, { ...pattern, family, inLink, outLink });
+      return droppingChain(input.chains, hook, { ...pattern, family, inLink, outLink });
     });
     const first = dropped[0];
     return first === undefined || dropped.includes(undefined) ? [] : [first];
@@ -145,7 +150,7 @@ function dropText(
   chain: ForeignChain,
   chains: readonly ForeignChain[],
   what: string,
-  rules: readonly LetRule[],
+  rules: readonly AcceptRule[],
 ): string {
   const { tool, family, table, name } = chain;
   // Docker reserves this chain for the host's owner and evaluates it first.
@@ -183,8 +188,8 @@ function changeText(input: ConflictInput, name: string, value: string): string {
     : `it is set in ${place}: write "${name} = ${value}" there and run: sysctl -w ${name}=${value}`;
 }
 
-function wayFindings({ tunnelledWays }: ConflictInput): Finding[] {
-  return tunnelledWays.map(({ peer, address, link }) => ({
+function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
+  return peersBehindVpn.map(({ peer, address, link }) => ({
     part: "nothing",
     text: `the way to ${peer} (${address}) leads through ${link}, another's tunnel, and stands and falls with it; a route of its own goes around: ip route add ${address} via GATEWAY`,
   }));

@@ -89,7 +89,7 @@ export async function findConflicts(
     hasDefaultRoute: (await runner.run(["ip", "-4", "route", "show", "default"])).stdout.trim() !== "",
     settingIn: (name) => placeOf(name, settings),
     hasBbr: hasBbr(),
-    tunnelledWays: await tunnelledWays(runner, plan, foreign),
+    peersBehindVpn: await peersBehindVpn(runner, plan, foreign),
   });
 }
 
@@ -133,20 +133,20 @@ async function legacyChains(runner: Runner): Promise<ForeignChain[]> {
 
 const TUNNEL_KINDS: ReadonlySet<string> = new Set(["tun", "wireguard", "ppp", "ipip", "gre", "sit", "ip6tnl", "vti"]);
 
-async function tunnelledWays(
+async function peersBehindVpn(
   runner: Runner,
   plan: NetworkPlan,
   links: readonly HostLink[],
 ): Promise<{ peer: string; address: string; link: string }[]> {
   const tunnels = new Map(links.filter(({ kind }) => TUNNEL_KINDS.has(kind)).map((link) => [link.name, link]));
   if (tunnels.size === 0) return [];
-  const ways = plan.peers.map(async ({ name, addresses: [address] }) => {
+  const routes = plan.peers.map(async ({ name, addresses: [address] }) => {
     if (address === undefined) return [];
     const { stdout } = await runner.run(["ip", "route", "get", address]);
     const link = / dev (\S+)/.exec(stdout)?.[1] ?? "";
     return tunnels.has(link) ? [{ peer: name, address, link }] : [];
   });
-  return (await Promise.all(ways)).flat();
+  return (await Promise.all(routes)).flat();
 }
 
 interface SettingsFile {

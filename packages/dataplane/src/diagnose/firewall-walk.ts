@@ -14,18 +14,18 @@ export interface Probe {
 }
 
 type Answer = "yes" | "no" | "unknown";
-type Fate = "accepted" | "dropped" | "goes on";
+type Verdict = "accepted" | "dropped" | "continues";
 type Expression = Readonly<Record<string, unknown>>;
 
 /** nft itself rejects loops, which would be deeper. */
-const DEEPEST = 16;
+const MAX_DEPTH = 16;
 
 /** Returns the first base chain of the hook that certainly drops the probe. Undefined if the probe may pass all chains. */
-export function dropperOf(chains: readonly ForeignChain[], hook: string, probe: Probe): ForeignChain | undefined {
+export function droppingChain(chains: readonly ForeignChain[], hook: string, probe: Probe): ForeignChain | undefined {
   return chains.find((chain) => {
     if (chain.hook !== hook || !isOfFamily(chain, probe)) return false;
-    const fate = fateIn(chain, chains, probe, 0);
-    return fate === "dropped" || (fate === "goes on" && chain.dropsByPolicy);
+    const verdict = verdictIn(chain, chains, probe, 0);
+    return verdict === "dropped" || (verdict === "continues" && chain.dropsByPolicy);
   });
 }
 
@@ -33,27 +33,27 @@ function isOfFamily({ family }: ForeignChain, probe: Probe): boolean {
   return family === "inet" || family === (probe.family === 4 ? "ip" : "ip6");
 }
 
-function fateIn(chain: ForeignChain, chains: readonly ForeignChain[], probe: Probe, depth: number): Fate {
+function verdictIn(chain: ForeignChain, chains: readonly ForeignChain[], probe: Probe, depth: number): Verdict {
   for (const rule of chain.rules) {
     const answer = answerOf(rule, probe);
     if (answer === "no") continue;
     for (const expression of rule) {
       if ("accept" in expression || "queue" in expression) return "accepted";
       if (("drop" in expression || "reject" in expression) && answer === "yes") return "dropped";
-      if ("return" in expression && answer === "yes") return "goes on";
+      if ("return" in expression && answer === "yes") return "continues";
       const target = targetOf(expression);
       const next = chains.find(
         ({ tool, family, table, name }) =>
           tool === chain.tool && family === chain.family && table === chain.table && name === target,
       );
-      if (next === undefined || depth >= DEEPEST) continue;
-      const fate = fateIn(next, chains, probe, depth + 1);
-      if (fate === "accepted") return "accepted";
-      if (fate === "dropped" && answer === "yes") return "dropped";
-      if ("goto" in expression && answer === "yes") return "goes on";
+      if (next === undefined || depth >= MAX_DEPTH) continue;
+      const verdict = verdictIn(next, chains, probe, depth + 1);
+      if (verdict === "accepted") return "accepted";
+      if (verdict === "dropped" && answer === "yes") return "dropped";
+      if ("goto" in expression && answer === "yes") return "continues";
     }
   }
-  return "goes on";
+  return "continues";
 }
 
 function targetOf(expression: Expression): unknown {

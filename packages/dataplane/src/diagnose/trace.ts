@@ -11,7 +11,7 @@ import { vxlanName } from "../planning/names.ts";
 import { predictService, routeText } from "./predict-service.ts";
 
 /** The host's state and the probes that a trace uses. */
-export interface TraceMeans {
+export interface TraceContext {
   readonly plan: NetworkPlan;
   readonly pegasusPlan: PegasusPlan;
   readonly links: readonly HostLink[];
@@ -23,7 +23,7 @@ export interface TraceMeans {
   readonly runner: Runner;
 }
 
-interface Question extends Pick<TraceRequest, "protocol"> {
+interface Connection extends Pick<TraceRequest, "protocol"> {
   readonly source: IpAddress;
   readonly destination: IpAddress;
   readonly port: number;
@@ -38,36 +38,44 @@ const ANY_PORT = 1;
  * Follows a connection over this host's end of a service: what the plan says, and what happens when it is tried. The first
  * failing hop ends the trace.
  */
-export async function traceHere(request: TraceRequest, means: TraceMeans): Promise<Trace> {
-  const { plan } = means;
+export async function traceHere(request: TraceRequest, context: TraceContext): Promise<Trace> {
+  const { plan } = context;
   const destination = parseAddress(request.destination);
   const named = plan.services.find(({ service_id }) => service_id === request.service_id);
   if (request.service_id !== undefined && named === undefined)
     return { hops: [failing("service", `the service ${request.service_id} has no end on this host`)] };
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
-  const connected = connectedNetworksOf(means.links).map(({ network }) => network);
+  const connected = connectedNetworksOf(context.links).map(({ network }) => network);
   const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected);
-  const candidates = sourcesFor(request, destination, means.links);
+  const candidates = sourcesFor(request, destination, context.links);
   const source = candidates.find((one) => predict(one).type === "taken") ?? candidates[0];
   if (source === undefined)
     return { hops: [failing("service", "this host has no address of that family: give the client's address")] };
-  const question = { ...request, source, destination, port: request.port ?? ANY_PORT };
+  const connection = { ...request, source, destination, port: request.port ?? ANY_PORT };
   const from = { source: formatAddress(source) };
   if (named?.role === "exit")
-    return { ...from, service_id: named.service_id, hops: await exitHops(named, question, means) };
+    return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, context) };
   const prediction = predict(source);
   if (prediction.type === "taken" && (named === undefined || named === prediction.service)) {
     const { service, route } = prediction;
     const taken = ok("service", `${service.name} takes it by its route ${routeText(route)}`);
-    return { ...from, service_id: service.service_id, hops: [taken, ...(await entryHops(service, question, means))] };
+    return {
+      ...from,
+      service_id: service.service_id,
+      hops: [taken, ...(await entryHops(service, connection, context))],
+    };
   }
   if (named?.interface !== undefined) {
     const taken = ok(
       "service",
       `${named.name} takes it from clients that use the service's own address as their gateway`,
     );
-    return { ...from, service_id: named.service_id, hops: [taken, ...(await entryHops(named, question, means, true))] };
+    return {
+      ...from,
+      service_id: named.service_id,
+      hops: [taken, ...(await entryHops(named, connection, context, true))],
+    };
   }
   const reason = prediction.type === "ignored" ? prediction.reason : `${prediction.service.name} takes it instead`;
   return { ...from, hops: [failing("service", reason)] };
@@ -85,29 +93,29 @@ function sourcesFor(request: TraceRequest, destination: IpAddress, links: readon
 
 async function entryHops(
   service: PlanService,
-  question: Question,
-  means: TraceMeans,
+  connection: Connection,
+  context: TraceContext,
   byInterface = false,
 ): Promise<Hop[]> {
-  const isTcp = question.protocol === "tcp";
+  const isTcp = connection.protocol === "tcp";
   if (service.refuse !== undefined) return [failing("entry", service.refuse)];
-  const [fault] = means.faults(service, isTcp ? "tcp" : "tunnel");
+  const [fault] = context.faults(service, isTcp ? "tcp" : "tunnel");
   if (fault !== undefined) return [failing("entry", fault)];
   const captured = ok("entry", "the kernel has the rules that capture it");
-  if (!isTcp) return [captured, tunnelHop(service, means)];
-  const { source, destination, port } = question;
-  const outcome = await means.probe(service.peer_id, {
+  if (!isTcp) return [captured, tunnelHop(service, context)];
+  const { source, destination, port } = connection;
+  const outcome = await context.probe(service.peer_id, {
     serviceId: service.service_id,
     source: { address: source, port: CLIENT_PORT },
     destination: { address: destination, port },
     transparent: service.fully_transparent,
     byInterface,
   });
-  return [captured, ...hopsOfProbe(outcome, question, peerName(service, means.plan))];
+  return [captured, ...hopsOfProbe(outcome, connection, peerName(service, context.plan))];
 }
 
 /** The result of a probe flow for each hop after the entry. Pure. */
-export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Question, exit: string): Hop[] {
+export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Connection, exit: string): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
   if (outcome.type === "no_link")
     return [failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000)`)];
@@ -143,7 +151,7 @@ const CONNECT_FAILURES: Readonly<Record<Extract<ResetCode, `connect_${string}`>,
 };
 
 /** WireGuard renews its handshake every two minutes while there is traffic. */
-function tunnelHop(service: PlanService, { plan, observation, links }: TraceMeans): Hop {
+function tunnelHop(service: PlanService, { plan, observation, links }: TraceContext): Hop {
   const peer = peerName(service, plan);
   const at = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.handshake_at;
   const mtu = links.find(({ name }) => name === vxlanName(service.peer_id))?.mtu;
@@ -152,11 +160,11 @@ function tunnelHop(service: PlanService, { plan, observation, links }: TraceMean
   return ok("tunnel", `the last handshake with ${peer} was at ${at}; packets of up to ${mtu} bytes pass whole`);
 }
 
-async function exitHops(service: PlanService, question: Question, means: TraceMeans): Promise<Hop[]> {
-  const { source, destination, port, protocol } = question;
-  const [fault] = protocol === "tcp" ? [] : means.faults(service, "tunnel");
+async function exitHops(service: PlanService, connection: Connection, context: TraceContext): Promise<Hop[]> {
+  const { source, destination, port, protocol } = connection;
+  const [fault] = protocol === "tcp" ? [] : context.faults(service, "tunnel");
   if (fault !== undefined) return [failing("exit", fault)];
-  const { pegasusPlan, host } = means;
+  const { pegasusPlan, host } = context;
   const policy = pegasusPlan.exitPolicy;
   const plan = policy === undefined ? pegasusPlan : { ...pegasusPlan, exitPolicy: policyFor(protocol, policy) };
   const linkFingerprint = plan.peers.find(({ peerId }) => peerId === service.peer_id)?.tlsFingerprint ?? "";
@@ -177,14 +185,14 @@ async function exitHops(service: PlanService, question: Question, means: TraceMe
     return [failing("exit", `${admission.reason}: change the service, or this host's exit policy`)];
   const admitted = ok("exit", "the service and this host's exit policy allow it");
   const to = formatAddress(destination);
-  const way = await means.runner.run(["ip", "route", "get", to]);
-  if (way.code !== 0)
-    return [admitted, failing("destination", `this host has no route to ${to}: ${way.stderr.trim()}`)];
-  return protocol === "icmp" ? [admitted, await echoHop(to, means.runner)] : [admitted];
+  const route = await context.runner.run(["ip", "route", "get", to]);
+  if (route.code !== 0)
+    return [admitted, failing("destination", `this host has no route to ${to}: ${route.stderr.trim()}`)];
+  return protocol === "icmp" ? [admitted, await echoHop(to, context.runner)] : [admitted];
 }
 
 /** Pegasus' policy names TCP ports. For another protocol, its own allowances count. */
-function policyFor(protocol: Question["protocol"], policy: ExitPolicy): ExitPolicy {
+function policyFor(protocol: Connection["protocol"], policy: ExitPolicy): ExitPolicy {
   if (protocol === "tcp") return policy;
   const allowHost = policy.allowHost.flatMap(({ protocol: allowed, ...rest }) =>
     allowed === undefined || allowed.includes(protocol) ? [rest] : [],

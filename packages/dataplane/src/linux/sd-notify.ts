@@ -6,7 +6,7 @@ import { AF_UNIX, unixAddress } from "./unix-socket.ts";
  * datagram sockets of this family.
  * @param path from NOTIFY_SOCKET.
  */
-export function tellReady(path: string | undefined): void {
+export function notifyReady(path: string | undefined): void {
   if (path === undefined) return;
   const fd = libc().socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   const address = unixAddress(path);

@@ -26,23 +26,23 @@ import {
 import { ownAnswerRule, ownConnectionRule, ownTrafficChain, ownTrafficRules } from "./own-traffic.ts";
 import {
   connectedChain,
-  decidedRules,
+  connectResultRules,
   serviceLinkRules,
   toConnected,
   tproxyRules,
   untrackedRules,
 } from "./pegasus-chains.ts";
 import {
-  ADMIT_ANSWERS,
-  ANSWERING_CHAIN,
+  ACCEPT_ANSWERS,
   exitAnswerChains,
   FOLLOW_ANSWER,
-  REMEMBER_ASKED,
+  RECORD_REQUEST,
   returnAnswers,
+  UDP_ANSWER_CHAIN,
 } from "./udp-answers.ts";
 
 /** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
-const ANSWERS_A_SECOND = 20;
+const ICMP_ERRORS_PER_SECOND = 20;
 
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
 /** Routing is done here, and other programs' rules expect no mark. */
@@ -56,7 +56,7 @@ export function chains(ruleset: Ruleset): Chain[] {
       // The VXLAN header follows eight bytes of UDP header. Its bytes 4 to 6 are the network id.
       rules: [`@th,96,24 0x${tunnel.vni.toString(16).padStart(6, "0")} accept`, "drop"],
     })),
-    ...sharedChains(ruleset),
+    ...entryChains(ruleset),
     ...ruleset.serviceLinks.map((capture) => ({
       name: `service_${capture.serviceIndex}`,
       rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset),
@@ -67,7 +67,7 @@ export function chains(ruleset: Ruleset): Chain[] {
   ];
 }
 
-function sharedChains(ruleset: Ruleset): Chain[] {
+function entryChains(ruleset: Ruleset): Chain[] {
   return [
     { name: "refused", rules: ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"] },
     { name: "to_pegasus", rules: tproxyRules(ruleset.capturePort, ruleset) },
@@ -86,12 +86,12 @@ function sharedChains(ruleset: Ruleset): Chain[] {
     {
       name: "to_tunnel",
       rules: [
-        "meta mark @stranded_flows reject with icmpx type host-unreachable",
-        REMEMBER_ASKED,
+        "meta mark @without_tunnel reject with icmpx type host-unreachable",
+        RECORD_REQUEST,
         "ct mark set meta mark accept",
       ],
     },
-    ANSWERING_CHAIN,
+    UDP_ANSWER_CHAIN,
   ];
 }
 
@@ -109,7 +109,7 @@ function shareRules({ mark, slots }: SharedMark): string[] {
 function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
   const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(
-    ({ map, prefix }) => `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} goto admitted`,
+    ({ map, prefix }) => `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} goto exit_allowed`,
   );
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     networks.length === 0
@@ -118,24 +118,24 @@ function exitChains(ruleset: Ruleset): Chain[] {
           const own = networks.filter((network) => familyOf(network) === family);
           const { ip, nf } = FAMILY[family];
           return own.length === 0
-            ? `meta nfproto ${nf} goto unadmitted`
-            : `${ip} ${direction} != { ${own.join(", ")} } goto unadmitted`;
+            ? `meta nfproto ${nf} goto exit_denied`
+            : `${ip} ${direction} != { ${own.join(", ")} } goto exit_denied`;
         });
   return [
     ...refusalChains(ruleset),
     {
-      name: "admitted",
+      name: "exit_allowed",
       rules: [
         // A transparent service keeps its clients' addresses. They must not belong to this exit's own networks.
         ...(exitPolicy.sources.length > 0
           ? []
           : FAMILIES.map(
-              (family) => `${FAMILY[family].ip} saddr @connected${family} ct mark != @masqueraded goto unadmitted`,
+              (family) => `${FAMILY[family].ip} saddr @connected${family} ct mark != @masqueraded goto exit_denied`,
             )),
         "accept",
       ],
     },
-    { name: "admission", rules: [...only("saddr", exitPolicy.sources), ...lookUps, "goto unadmitted"] },
+    { name: "exit_lookup", rules: [...only("saddr", exitPolicy.sources), ...lookUps, "goto exit_denied"] },
     {
       name: "to_host",
       rules: [
@@ -144,10 +144,10 @@ function exitChains(ruleset: Ruleset): Chain[] {
             `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
             ...(protocol === undefined ? [] : [`meta l4proto ${protocol}`]),
             ...(port === undefined ? [] : [`th dport ${port}`]),
-            "goto admission",
+            "goto exit_lookup",
           ].join(" "),
         ),
-        "goto unadmitted",
+        "goto exit_denied",
       ],
     },
     {
@@ -157,19 +157,19 @@ function exitChains(ruleset: Ruleset): Chain[] {
         "ct direction reply iifname . ct mark @tunnel_flows accept",
         "ct direction reply drop",
         "meta l4proto tcp drop",
-        ADMIT_ANSWERS,
+        ACCEPT_ANSWERS,
         ...FAMILIES.flatMap((family) => [
           `${FAMILY[family].ip} saddr @forbidden${family} drop`,
-          `${FAMILY[family].ip} daddr @forbidden${family} goto unadmitted`,
+          `${FAMILY[family].ip} daddr @forbidden${family} goto exit_denied`,
         ]),
         // A packet that this host sent itself and that returned. The kernel detects this only for IPv4.
         "meta nfproto ipv6 ct state new fib saddr type local drop",
         "fib daddr type vmap { local : goto to_host, broadcast : drop, anycast : drop, multicast : drop }",
         ...FAMILIES.map(
-          (family) => `meta l4proto udp ${FAMILY[family].ip} daddr . udp dport @cluster${family} goto unadmitted`,
+          (family) => `meta l4proto udp ${FAMILY[family].ip} daddr . udp dport @cluster${family} goto exit_denied`,
         ),
         ...only("daddr", exitPolicy.allow),
-        "goto admission",
+        "goto exit_lookup",
       ],
     },
   ];
@@ -189,13 +189,13 @@ function refusalChains({ tunnels }: Ruleset): Chain[] {
         ...FAMILIES.map((family) => {
           const { nf, ip } = FAMILY[family];
           const wait = `add @refused${family} { ${ip} saddr : ${markText(peerMark(peerIndex))} }`;
-          return `meta nfproto ${nf} limit rate ${ANSWERS_A_SECOND}/second burst ${ANSWERS_A_SECOND} packets ${wait} reject with icmpx type admin-prohibited`;
+          return `meta nfproto ${nf} limit rate ${ICMP_ERRORS_PER_SECOND}/second burst ${ICMP_ERRORS_PER_SECOND} packets ${wait} reject with icmpx type admin-prohibited`;
         }),
         "drop",
       ],
     })),
     {
-      name: "unadmitted",
+      name: "exit_denied",
       rules: [
         "fib saddr type != unicast drop",
         ...(byTunnel.length === 0 ? [] : [`iifname vmap { ${byTunnel.join(", ")} }`]),
@@ -265,7 +265,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "untracked",
       rules: [
         "type filter hook output priority raw; policy accept;",
-        ...(ruleset.keepsPorts ? [] : [`udp sport ${STUN_PORT} udp sport set ${tunnelPort}`]),
+        ...(ruleset.cannotRewritePorts ? [] : [`udp sport ${STUN_PORT} udp sport set ${tunnelPort}`]),
         `oifname "${tunnelInterface}" notrack`,
         ...untrackedRules(ruleset),
       ],
@@ -279,7 +279,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       ],
     },
     {
-      name: "stays_here",
+      name: "tunnel_input",
       rules: [
         `ip6 daddr ${OVERLAY_NETWORK} drop`,
         `udp dport ${VXLAN_PORT} drop`,
@@ -295,7 +295,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         "type filter hook input priority filter - 1; policy accept;",
         CLEAR_CHECKED_MARK,
         `iifname "${tunnelInterface}" goto from_wireguard`,
-        `iifname ${VXLAN_LINKS} goto stays_here`,
+        `iifname ${VXLAN_LINKS} goto tunnel_input`,
         `ip6 daddr ${OVERLAY_NETWORK} iifname != "lo" drop`,
         `udp dport ${VXLAN_PORT} iifname != "lo" drop`,
       ],
@@ -305,7 +305,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "stun",
       rules: [
         "type filter hook input priority security; policy accept;",
-        ...(ruleset.keepsPorts ? [] : [1, 257]).map(
+        ...(ruleset.cannotRewritePorts ? [] : [1, 257]).map(
           (type) => `udp dport ${tunnelPort} @th,64,16 ${type} @th,96,32 0x2112a442 udp dport set ${STUN_PORT}`,
         ),
       ],
@@ -344,20 +344,20 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     {
       // The host's own replies to requests that an exit service admitted.
-      name: "answers",
+      name: "host_replies",
       rules: ["ct direction . ct mark @counted", "meta mark set ct mark", "meta priority set ct mark map @limited"],
     },
     {
       name: "output",
       rules: [
         "type route hook output priority mangle; policy accept;",
-        ...decidedRules(ruleset),
+        ...connectResultRules(ruleset),
         ...FAMILIES.map((family) => {
           const { icmp, ip } = FAMILY[family];
           const answer = `${icmp} type destination-unreachable ${icmp} code admin-prohibited`;
           return `${answer} meta mark set ${ip} daddr map @refused${family} delete @refused${family} { ${ip} daddr : ${markText(0)} } accept`;
         }),
-        "ct direction reply ct mark @exit_flows goto answers",
+        "ct direction reply ct mark @exit_flows goto host_replies",
         ...ownTrafficRules(ruleset),
       ],
     },

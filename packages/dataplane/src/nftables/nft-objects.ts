@@ -74,12 +74,12 @@ export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): stri
 /** The expression that a rule looks up in the map. */
 export function keyExpression(map: MatchMap): string {
   return [
-    ...(map.sourceLength === undefined ? [] : [cutAddress(map.family, "saddr", map.sourceLength)]),
-    ...(map.destinationLength === undefined ? [] : [cutAddress(map.family, "daddr", map.destinationLength)]),
+    ...(map.sourceLength === undefined ? [] : [maskedAddress(map.family, "saddr", map.sourceLength)]),
+    ...(map.destinationLength === undefined ? [] : [maskedAddress(map.family, "daddr", map.destinationLength)]),
   ].join(" . ");
 }
 
-function cutAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): string {
+function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): string {
   const { ip, bits } = FAMILY[family];
   if (length === bits) return `${ip} ${side}`;
   const mask = maskAddress({ family, value: (1n << BigInt(bits)) - 1n }, length);

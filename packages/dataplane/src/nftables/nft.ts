@@ -15,11 +15,11 @@ import {
   outermostOf,
   setText,
 } from "./nft-objects.ts";
-import { ANSWERED_FOR } from "./pegasus-chains.ts";
+import { ANSWERED_EXPIRY } from "./pegasus-chains.ts";
 import { ANSWER_MAPS } from "./udp-answers.ts";
 
 /** For maps whose elements the kernel adds and removes while it processes packets. */
-const WAITING = "size 4096; flags dynamic,timeout; timeout 100ms";
+const REFUSED_EXPIRY = "size 4096; flags dynamic,timeout; timeout 100ms";
 
 /** The set whose elements are counters. nft processes it twice as fast as a thousand named counters. */
 export const COUNTED = "counted";
@@ -120,7 +120,7 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       "ifname . mark",
       ruleset.tunnelFlows.map((flow) => `"${flow.link}" . ${markText(flow.mark)}`),
     ),
-    set("stranded_flows", "mark", ruleset.strandedFlows.map(markText)),
+    set("without_tunnel", "mark", ruleset.marksWithoutTunnel.map(markText)),
     set("exit_flows", "mark", ruleset.exitFlows.map(markText)),
     set("masqueraded", "mark", ruleset.masqueraded.map(markText)),
     map(
@@ -144,13 +144,13 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       ),
       ...(ruleset.packetLogGroup === undefined
         ? []
-        : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_FOR}`, [])]),
+        : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_EXPIRY}`, [])]),
       set(
         `peers${family}`,
         FAMILY[family].type,
         ruleset.peerAddresses.filter((address) => familyOf(address) === family),
       ),
-      map(`refused${family}`, `${FAMILY[family].type} : mark; ${WAITING}`, []),
+      map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
       set(
         `opened${family}`,
         "ifname",

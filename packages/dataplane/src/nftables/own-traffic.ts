@@ -10,7 +10,7 @@ import { type Chain, entryLookup, FAMILIES, FAMILY } from "./nft-objects.ts";
 
 /** For the end of the output hook's chain. */
 export function ownTrafficRules(ruleset: Ruleset): string[] {
-  if (!ruleset.takesOwnTraffic) return [];
+  if (!ruleset.capturesOwnTraffic) return [];
   // A service for all addresses would otherwise take what the host needs to reach its peers, its name server and its operator.
   const maps = ruleset.entryMaps.filter(
     ({ destinationLength }) => destinationLength !== undefined && destinationLength > 0,
@@ -31,7 +31,7 @@ export function ownTrafficRules(ruleset: Ruleset): string[] {
 }
 
 export function ownTrafficChain(ruleset: Ruleset): Chain[] {
-  if (!ruleset.takesOwnTraffic) return [];
+  if (!ruleset.capturesOwnTraffic) return [];
   return [
     {
       name: "own_captured",
@@ -39,7 +39,7 @@ export function ownTrafficChain(ruleset: Ruleset): Chain[] {
         `meta mark & ${markText(REFUSE_ROLE)} != 0 goto refused`,
         `meta l4proto tcp meta mark set meta mark & 0xfffffff0 | ${markText(TPROXY_MARK)} accept`,
         ...(ruleset.sharedMarks.length === 0 ? [] : ["meta mark & 0x0000fff0 == 0 jump shared"]),
-        "meta mark @stranded_flows reject with icmpx type host-unreachable",
+        "meta mark @without_tunnel reject with icmpx type host-unreachable",
         "ct mark set meta mark",
         "ct direction . ct mark @counted",
         "meta priority set ct mark map @limited",
@@ -49,15 +49,15 @@ export function ownTrafficChain(ruleset: Ruleset): Chain[] {
 }
 
 /** Takes the host's own connections, which arrive through the loopback interface. */
-export const ownConnectionRule = ({ takesOwnTraffic }: Ruleset): string[] =>
-  takesOwnTraffic
+export const ownConnectionRule = ({ capturesOwnTraffic }: Ruleset): string[] =>
+  capturesOwnTraffic
     ? [
         `iifname "lo" meta l4proto tcp ct direction original meta mark & 0x0000000f == ${markText(TPROXY_MARK)} goto to_pegasus`,
       ]
     : [];
 
 /** Accepts answers for the host's own programs out of the tunnel. */
-export const ownAnswerRule = ({ takesOwnTraffic }: Ruleset): string[] =>
-  takesOwnTraffic
+export const ownAnswerRule = ({ capturesOwnTraffic }: Ruleset): string[] =>
+  capturesOwnTraffic
     ? [`ct direction reply ct mark & ${markText(ENTRY_ROLE)} != 0 iifname . ct mark @tunnel_flows accept`]
     : [];

@@ -12,7 +12,7 @@ import { type Chain, FAMILIES, FAMILY } from "./nft-objects.ts";
 const ROLE_MASK = "0x0000000f";
 /** A SYN without an ACK. */
 export const IS_FIRST_PACKET = "tcp flags & (fin | syn | rst | ack) == syn";
-export const ANSWERED_FOR = "size 65535; flags dynamic,timeout; timeout 1m";
+export const ANSWERED_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1m";
 
 type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup" | "filtersBridges">;
 
@@ -72,7 +72,7 @@ export const untrackedRules = ({ packetLogGroup }: Capture): string[] =>
     : [`meta mark & ${ROLE_MASK} == ${markText(TPROXY_MARK)} ${IS_FIRST_PACKET} notrack`];
 
 /** For the output hook: refuses a connection, or remembers that its destination has answered. */
-export const decidedRules = ({ packetLogGroup }: Capture): string[] =>
+export const connectResultRules = ({ packetLogGroup }: Capture): string[] =>
   packetLogGroup === undefined
     ? []
     : [

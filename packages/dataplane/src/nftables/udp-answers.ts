@@ -9,25 +9,25 @@ import type { Chain, NftSet } from "./nft-objects.ts";
  * server has heard from. Debian 12's nft cannot write such rules for IPv6.
  */
 
-const HELD = "size 65535; flags dynamic,timeout; timeout 2m";
+const EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
 
 export const ANSWER_MAPS: readonly NftSet[] = [
-  { kind: "map", name: "ways_back", type: `type ipv4_addr . inet_service : mark; ${HELD}`, elements: [] },
+  { kind: "map", name: "udp_requests", type: `type ipv4_addr . inet_service : mark; ${EXPIRY}`, elements: [] },
   // The client behind an address of this host.
-  { kind: "map", name: "askers", type: `type ipv4_addr . inet_service : ipv4_addr; ${HELD}`, elements: [] },
+  { kind: "map", name: "udp_clients", type: `type ipv4_addr . inet_service : ipv4_addr; ${EXPIRY}`, elements: [] },
 ];
 
 /** The server and the client's port, in a packet to the server and in one from it. */
-const ASKED = "ip daddr . udp sport";
-const ANSWERING = "ip saddr . udp dport";
+const REQUEST_KEY = "ip daddr . udp sport";
+const ANSWER_KEY = "ip saddr . udp dport";
 
 /** At the entry, for packets that go into a tunnel. */
-export const REMEMBER_ASKED = `ct state new meta l4proto udp update @ways_back { ${ASKED} : meta mark }`;
+export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_requests { ${REQUEST_KEY} : meta mark }`;
 
 /** At the entry, for new flows out of a tunnel. */
-export const ADMIT_ANSWERS = `meta l4proto udp ct mark set ${ANSWERING} map @ways_back jump answering`;
-export const ANSWERING_CHAIN: Chain = {
-  name: "answering",
+export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests jump udp_answer`;
+export const UDP_ANSWER_CHAIN: Chain = {
+  name: "udp_answer",
   rules: [
     // An exit's entries are for answers from its own networks. A packet out of a tunnel must still pass the exit's checks.
     `ct mark & ${markText(ENTRY_ROLE)} == 0 return`,
@@ -45,7 +45,7 @@ export const returnAnswers = ({ exitFlows }: Pick<Ruleset, "exitFlows">): string
     ? []
     : [
         "ct mark @exit_flows goto replies",
-        `ct state new meta l4proto udp ct mark set ${ANSWERING} map @ways_back goto replies`,
+        `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests goto replies`,
       ];
 
 /** At the exit. Addresses are looked at after they were changed for the server, and then changed back for the client. */
@@ -54,17 +54,17 @@ export function exitAnswerChains({ exitFlows, masqueraded }: Pick<Ruleset, "exit
   const toServer = `oifname != "${VXLAN_PREFIX}*" ct state new meta l4proto udp`;
   const remember = [
     "type filter hook postrouting priority srcnat + 1; policy accept;",
-    `${toServer} ct mark @exit_flows update @ways_back { ${ASKED} : ct mark }`,
+    `${toServer} ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,
   ];
-  if (masqueraded.length === 0) return [{ name: "asked_servers", rules: remember }];
-  const rememberClient = `${toServer} ct mark @masqueraded update @askers { ${ASKED} : ct original ip saddr }`;
+  if (masqueraded.length === 0) return [{ name: "record_udp_requests", rules: remember }];
+  const rememberClient = `${toServer} ct mark @masqueraded update @udp_clients { ${REQUEST_KEY} : ct original ip saddr }`;
   return [
-    { name: "asked_servers", rules: [...remember, rememberClient] },
+    { name: "record_udp_requests", rules: [...remember, rememberClient] },
     {
-      name: "answers_to_askers",
+      name: "dnat_udp_answers",
       rules: [
         "type nat hook prerouting priority dstnat; policy accept;",
-        `meta l4proto udp ct mark @masqueraded dnat ip to ${ANSWERING} map @askers`,
+        `meta l4proto udp ct mark @masqueraded dnat ip to ${ANSWER_KEY} map @udp_clients`,
       ],
     },
   ];

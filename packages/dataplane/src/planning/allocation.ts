@@ -59,8 +59,8 @@ export function allocate(previous: Allocations, plan: NetworkPlan): Allocations 
 }
 
 function assign(previous: Indices, ids: ReadonlySet<string>, first: number, last: number): Indices {
-  const held = Object.keys(previous.taken);
-  if (held.length === ids.size && held.every((id) => ids.has(id))) return previous;
+  const known = Object.keys(previous.taken);
+  if (known.length === ids.size && known.every((id) => ids.has(id))) return previous;
   const taken: Record<string, number> = {};
   for (const [id, index] of Object.entries(previous.taken)) if (ids.has(id)) taken[id] = index;
   const used = new Set(Object.values(taken));

@@ -8,7 +8,7 @@ import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { capturedFamiliesOf, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
-import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
+import { interfacesFrom, type ServiceInterface, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
 import {
@@ -186,7 +186,7 @@ function rulesetFrom(
       const link = linksByPeer.get(service.peer_id);
       return link === undefined ? [] : [{ link, mark }];
     }),
-    strandedFlows: liveEntries.filter(({ service }) => !linksByPeer.has(service.peer_id)).map(({ mark }) => mark),
+    marksWithoutTunnel: liveEntries.filter(({ service }) => !linksByPeer.has(service.peer_id)).map(({ mark }) => mark),
     limited: limitsFrom(services, tunnelled).map(({ mark, serviceIndex }) => ({ mark, serviceIndex })),
     exitFlows: carriedExits.map(({ mark }) => mark),
     masqueraded: carriedExits.filter(({ service }) => !service.fully_transparent).map(({ mark }) => mark),
@@ -196,7 +196,7 @@ function rulesetFrom(
     }),
     openedLinks,
     connectedNetworks: networksByFamily(hostInfo),
-    takesOwnTraffic: config.takesOwnTraffic,
+    capturesOwnTraffic: config.capturesOwnTraffic,
     peerAddresses: [
       ...new Set([
         ...plan.peers.flatMap(({ addresses }) => addresses),
@@ -209,7 +209,7 @@ function rulesetFrom(
     filtersBridges: BRIDGE_FILTERS.some((path) => hostInfo.baseSysctl(path) === "1"),
     tunnelInterface: config.tunnelInterface,
     tunnelPort: config.tunnelPort,
-    keepsPorts: config.keepsPorts === true,
+    cannotRewritePorts: config.cannotRewritePorts === true,
   };
 }
 
@@ -236,7 +236,7 @@ function markedEntry({ service, mark }: NumberedService, { exitReports }: HostIn
 
 function markedExit({ service, mark }: NumberedService): MarkedService {
   // Only the entry knows the address from DHCP.
-  const networks = asksDhcp(service)
+  const networks = usesDhcp(service)
     ? ["0.0.0.0/0"]
     : [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr].filter((cidr) => cidr !== undefined);
   return {

@@ -10,11 +10,11 @@ export interface HostConfig {
   readonly capturePort: number;
   readonly exitPolicy: ExitPolicy;
   /** Whether programs on this host use its services. */
-  readonly takesOwnTraffic: boolean;
+  readonly capturesOwnTraffic: boolean;
   /** The group to which nftables logs the first packets of connections. Undefined if the kernel has no such log. */
   readonly packetLogGroup?: number;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
-  readonly keepsPorts?: boolean;
+  readonly cannotRewritePorts?: boolean;
 }
 
 /** The state of the host. */

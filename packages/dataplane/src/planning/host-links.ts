@@ -96,7 +96,7 @@ export function connectedNetworksOf(links: readonly HostLink[]): { link: HostLin
 }
 
 /** Returns the foreign link whose network contains the address. The narrowest network wins. */
-export function linkHolding(links: readonly HostLink[], addressText: string): HostLink | undefined {
+export function linkInNetworkOf(links: readonly HostLink[], addressText: string): HostLink | undefined {
   const address = parseAddress(addressText);
   if (address === undefined) return undefined;
   return connectedNetworksOf(links)

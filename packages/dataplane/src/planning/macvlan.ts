@@ -3,7 +3,7 @@ import { macFrom } from "../addresses/overlay.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
 import type { HostInfo, NumberedService } from "./host-info.ts";
-import { type HostLink, linkHolding, mayBringTraffic } from "./host-links.ts";
+import { type HostLink, linkInNetworkOf, mayBringTraffic } from "./host-links.ts";
 import { ALIAS_PREFIX, RULE_PRIORITY, serviceLinkName, serviceTable } from "./names.ts";
 
 /** A service's own address on the LAN: a MACVLAN interface on the entry. */
@@ -44,10 +44,10 @@ export function interfacesFrom(services: readonly NumberedService[], hostInfo: H
     }
   }
   const leasedOf = ({ numbered }: ServiceInterface): string | undefined =>
-    asksDhcp(numbered.service) ? hostInfo.leasedCidrs.get(numbered.service.service_id) : undefined;
+    usesDhcp(numbered.service) ? hostInfo.leasedCidrs.get(numbered.service.service_id) : undefined;
   for (const one of made) {
     const { service_id: serviceId, ...service } = one.numbered.service;
-    if (!asksDhcp(service) || leasedOf(one) !== undefined) continue;
+    if (!usesDhcp(service) || leasedOf(one) !== undefined) continue;
     const why = hostInfo.missingDhcpClient ?? "is there a DHCP server?";
     const reason = `its interface ${one.link} has no address yet from DHCP on ${one.parent}: ${why}`;
     faults.push({ serviceId, part: service.routes.length === 0 ? "all" : "interface", reason });
@@ -65,7 +65,7 @@ export function interfacesFrom(services: readonly NumberedService[], hostInfo: H
 }
 
 /** Whether the service's interface gets its address by DHCP. */
-export function asksDhcp({ interface: wanted }: Pick<PlanService, "interface">): boolean {
+export function usesDhcp({ interface: wanted }: Pick<PlanService, "interface">): boolean {
   return wanted !== undefined && wanted.ipv4_cidr === undefined && wanted.ipv6_cidr === undefined;
 }
 
@@ -84,14 +84,14 @@ function interfaceOf(
   if (hostInfo.links.some((found) => found.name === link && !found.isOurs)) {
     return `a link named ${link} is there already and is not ours: remove it or give it another name`;
   }
-  const held = heldElsewhere(addresses, link, hostInfo.links) ?? heldByNeighbour(addresses, hostInfo);
-  if (held !== undefined) return held;
+  const conflict = conflictOnHost(addresses, link, hostInfo.links) ?? conflictOnLan(addresses, hostInfo);
+  if (conflict !== undefined) return conflict;
   const parent =
-    first === undefined ? leasedParent(wanted?.parent, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
+    first === undefined ? dhcpParent(wanted?.parent, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
   return typeof parent === "string" ? parent : { numbered, link, parent: parent.name, capturePort };
 }
 
-function heldElsewhere(addresses: readonly string[], link: string, links: readonly HostLink[]): string | undefined {
+function conflictOnHost(addresses: readonly string[], link: string, links: readonly HostLink[]): string | undefined {
   const wanted = new Set(addresses.map((cidr) => cidr.split("/")[0]));
   for (const found of links) {
     const same = found.addresses.find((own) => found.name !== link && wanted.has(own.cidr.split("/")[0]));
@@ -100,7 +100,7 @@ function heldElsewhere(addresses: readonly string[], link: string, links: readon
   return undefined;
 }
 
-function heldByNeighbour(addresses: readonly string[], { addressOwners }: HostInfo): string | undefined {
+function conflictOnLan(addresses: readonly string[], { addressOwners }: HostInfo): string | undefined {
   for (const address of addresses.map((cidr) => cidr.split("/")[0] ?? "")) {
     const mac = addressOwners.get(address);
     if (mac !== undefined)
@@ -122,7 +122,7 @@ function duplicateFaults(made: readonly ServiceInterface[], links: readonly Host
 }
 
 /** Without an address there is no network to search for, so DHCP uses the link of the default route. */
-function leasedParent(named: string | undefined, hostInfo: HostInfo): HostLink | string {
+function dhcpParent(named: string | undefined, hostInfo: HostInfo): HostLink | string {
   if (named !== undefined || hostInfo.defaultLink !== undefined) {
     return parentOf(named ?? hostInfo.defaultLink, "", hostInfo.links);
   }
@@ -134,7 +134,7 @@ function leasedParent(named: string | undefined, hostInfo: HostInfo): HostLink |
 
 function parentOf(named: string | undefined, cidr: string, links: readonly HostLink[]): HostLink | string {
   const address = cidr.split("/")[0] ?? "";
-  const parent = named === undefined ? linkHolding(links, address) : links.find((link) => link.name === named);
+  const parent = named === undefined ? linkInNetworkOf(links, address) : links.find((link) => link.name === named);
   if (parent === undefined) {
     return named === undefined
       ? `no link of this host is in the network of ${address}: name the interface's parent`

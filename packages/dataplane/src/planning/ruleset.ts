@@ -16,7 +16,7 @@ export interface Ruleset {
   /** Marks of services, by the VXLAN device through which they are carried. */
   readonly tunnelFlows: readonly { readonly link: string; readonly mark: number }[];
   /** Marks of entry services whose peer has no tunnel. Everything except TCP is refused. */
-  readonly strandedFlows: readonly number[];
+  readonly marksWithoutTunnel: readonly number[];
   readonly exitFlows: readonly number[];
   /** Marks of exit services whose packets leave with the host's own address. */
   readonly masqueraded: readonly number[];
@@ -29,7 +29,7 @@ export interface Ruleset {
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
   readonly exitPolicy: ExitPolicy;
   /** Whether programs on this host use its services. */
-  readonly takesOwnTraffic: boolean;
+  readonly capturesOwnTraffic: boolean;
   /** IP addresses of other peers. The host's own packets to them are never captured. */
   readonly peerAddresses: readonly string[];
   readonly capturePort: number;
@@ -41,7 +41,7 @@ export interface Ruleset {
   /** The UDP port of WireGuard. */
   readonly tunnelPort: number;
   /** Whether the kernel refuses to rewrite ports. */
-  readonly keepsPorts: boolean;
+  readonly cannotRewritePorts: boolean;
 }
 
 export interface MatchMap {

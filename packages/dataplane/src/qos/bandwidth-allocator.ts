@@ -1,5 +1,5 @@
 import type { NetworkPlan } from "../contract/plan.ts";
-import type { ClassUse } from "../linux/netlink/class-use.ts";
+import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { LimitedUse } from "../pegasus/contract.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
 
@@ -9,7 +9,7 @@ export interface BandwidthLimit extends DesiredLimit {
 }
 
 export interface BandwidthAllocatorOptions {
-  readonly classUse: ClassUse;
+  readonly htbCounters: HtbCounters;
   takeTcpUse(): readonly LimitedUse[];
   setTcpRate(service: { readonly serviceId: string; readonly role: "entry" | "exit" }, bitsPerSecond: number): void;
   /** Sets the rate of the HTB class. Resolves when the kernel has accepted it. */
@@ -90,7 +90,7 @@ export class BandwidthAllocator {
     this.#tickedAt = now;
     const tcpBytes = new Map(this.#options.takeTcpUse().map(({ serviceId, bytes }) => [serviceId, bytes]));
     const links = new Set([...this.#allocationByService.values()].map(({ limit }) => limit.link));
-    const classesByLink = new Map([...links].map((link) => [link, this.#options.classUse.read(link)]));
+    const classesByLink = new Map([...links].map((link) => [link, this.#options.htbCounters.read(link)]));
     for (const [serviceId, allocation] of this.#allocationByService) {
       const classBytes = classesByLink.get(allocation.limit.link)?.get(allocation.limit.serviceIndex)?.bytes;
       const before = allocation.classBytes;

@@ -37,10 +37,10 @@ export interface Changes {
 /** Returns the changes that lead from the observed to the desired state. The lists are empty if both agree. */
 export function changesBetween(desired: DesiredKernel, observed: ObservedKernel): Changes {
   const linksByName = new Map(observed.links.map((link) => [link.name, link]));
-  const remade = new Set(desired.links.filter((link) => mustRemake(link, linksByName.get(link.name))).map(nameOf));
+  const recreated = new Set(desired.links.filter((link) => mustRecreate(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
   const gone = observed.links.filter((link) => link.isOurs && !isTunnelLink(link) && !wantedNames.has(link.name));
-  const lost = new Set([...remade, ...gone.map((link) => link.name)]);
+  const lost = new Set([...recreated, ...gone.map((link) => link.name)]);
   // When a link loses its last address, the kernel deletes all routes through it.
   const readdressed = desired.links.filter(
     (link) => surplusAddresses(link, linksByName.get(link.name), desired.addresses).length > 0,
@@ -55,7 +55,7 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
     linkRemovals: [
       ...gone.map((link) => ofHost(`link delete dev ${link.name}`)),
       ...desired.links
-        .filter((link) => remade.has(link.name) && linksByName.has(link.name))
+        .filter((link) => recreated.has(link.name) && linksByName.has(link.name))
         .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
     ],
     foundations: [
@@ -64,7 +64,9 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
       ...without(desired.rules, observed.rules, ruleKey).map(addRule),
     ],
     additions: [
-      ...desired.links.flatMap((link) => linkChanges(link, remade.has(link.name), linksByName.get(link.name), desired)),
+      ...desired.links.flatMap((link) =>
+        linkChanges(link, recreated.has(link.name), linksByName.get(link.name), desired),
+      ),
       ...without(desired.neighbours, neighbours, neighbourKey).map(addNeighbour),
       ...missingRoutes.filter((route) => !isFoundation(route)).map(addRoute),
     ],
@@ -89,7 +91,7 @@ const isFoundation = (route: DesiredRoute): boolean => route.link === undefined 
 
 const nameOf = (link: { readonly name: string }): string => link.name;
 
-function mustRemake(desired: DesiredLink, found: HostLink | undefined): boolean {
+function mustRecreate(desired: DesiredLink, found: HostLink | undefined): boolean {
   if (desired.kind === "wireguard") return false;
   if (found === undefined || found.kind !== desired.kind || found.mac !== desired.mac || found.lower !== desired.lower)
     return true;
@@ -243,12 +245,12 @@ function limitChanges(desired: DesiredKernel, observed: ObservedKernel, lost: Re
     .flatMap(({ name, owner }) => {
       const wanted = desired.limits.filter((limit) => limit.link === name);
       const isKept = !lost.has(name) && observed.links.some((link) => link.name === name && link.qdisc === "htb");
-      const held = isKept ? observed.limits.filter((limit) => limit.link === name) : [];
+      const existing = isKept ? observed.limits.filter((limit) => limit.link === name) : [];
       if (wanted.length === 0) return isKept ? [{ line: `qdisc delete dev ${name} root`, owner }] : [];
       return [
         ...(isKept ? [] : [{ line: `qdisc replace dev ${name} root handle 1: htb default 0`, owner }]),
-        ...wanted.filter((limit) => !held.some((found) => isSameLimit(limit, found))).map(classChange),
-        ...held
+        ...wanted.filter((limit) => !existing.some((found) => isSameLimit(limit, found))).map(classChange),
+        ...existing
           .filter((found) => !wanted.some((limit) => limit.serviceIndex === found.serviceIndex))
           .map((found) => ({ line: `class delete dev ${name} classid ${classId(found.serviceIndex)}`, owner })),
       ];

@@ -1,7 +1,7 @@
 /** The interval between checks for changes by other programs. */
 const CHECK_EVERY_MS = 100;
 /** If other programs change the kernel all the time, repairs take a tenth of the time. No repair waits longer than this. */
-const LONGEST_REST_MS = 800;
+const MAX_PAUSE_MS = 800;
 
 export interface KernelGuardOptions {
   /** Whether another program may have changed anything since the last repair. Called up to ten times a second. */
@@ -15,7 +15,7 @@ export interface KernelGuardOptions {
 export class KernelGuard {
   readonly #options: KernelGuardOptions;
   #timer: NodeJS.Timeout | undefined;
-  #restsUntil = 0;
+  #pausedUntil = 0;
   #isStopped = false;
 
   constructor(options: KernelGuardOptions) {
@@ -35,9 +35,9 @@ export class KernelGuard {
   async #check(): Promise<void> {
     const { mayHaveChanged, isUrgent, repair } = this.#options;
     const startedAt = performance.now();
-    if (startedAt < this.#restsUntil ? !isUrgent() : !mayHaveChanged()) return;
+    if (startedAt < this.#pausedUntil ? !isUrgent() : !mayHaveChanged()) return;
     await repair();
     const endedAt = performance.now();
-    this.#restsUntil = endedAt + Math.min(LONGEST_REST_MS, 9 * (endedAt - startedAt));
+    this.#pausedUntil = endedAt + Math.min(MAX_PAUSE_MS, 9 * (endedAt - startedAt));
   }
 }

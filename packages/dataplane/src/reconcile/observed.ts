@@ -69,13 +69,13 @@ export interface ObservedLimit {
 /** Reads the current state. Throws if a program fails. */
 export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
   const protocol = String(ROUTE_PROTOCOL);
-  const ways = ["rule show", `route show table all proto ${protocol}`];
+  const routing = ["rule show", `route show table all proto ${protocol}`];
   const [[links, neighbours], [rules4, routes4], [rules6, routes6], forwardBlocks] = await Promise.all([
     listsFrom(runner, ["-d"], ["addr", "neigh show nud permanent"]).then(
       ([addr, neigh]) => [linksFromIp(addr), neighboursFromIp(neigh)] as const,
     ),
-    listsFrom(runner, ["-4"], ways).then(([rule, route]) => [rulesFromIp(4, rule), routesFromIp(4, route)] as const),
-    listsFrom(runner, ["-6"], ways).then(
+    listsFrom(runner, ["-4"], routing).then(([rule, route]) => [rulesFromIp(4, rule), routesFromIp(4, route)] as const),
+    listsFrom(runner, ["-6"], routing).then(
       ([rule, route]) => [rulesFromIp(6, rule), routesFromIp(6, route)] as const,
       emptyWithoutIpv6,
     ),
@@ -166,7 +166,7 @@ export function tableFromNft(json: string): TableReading {
   return {
     table: { chains: named("chain"), sets: named("set"), maps: named("map"), counters: named("counter") },
     tableDigest: createHash("sha256")
-      .update(JSON.stringify(nftables.map(withoutWaiting), withoutVolatile))
+      .update(JSON.stringify(nftables.map(withoutDynamicElements), withoutVolatile))
       .digest("hex"),
     counts: countsFrom(nftables),
   };
@@ -183,7 +183,7 @@ function countsFrom(nftables: readonly Readonly<Record<string, unknown>>[]): Cou
 }
 
 /** Packets add the elements of sets and maps with a timeout. */
-function withoutWaiting(entry: Readonly<Record<string, unknown>>): unknown {
+function withoutDynamicElements(entry: Readonly<Record<string, unknown>>): unknown {
   const object = entry.map ?? entry.set;
   return typeof object === "object" && object !== null && "timeout" in object ? { ...object, elem: undefined } : entry;
 }

@@ -3,7 +3,7 @@ import type { NetworkPlan } from "../contract/plan.ts";
 import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
 import { type Log, logCommand } from "../linux/log.ts";
 import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
-import type { ClassUse } from "../linux/netlink/class-use.ts";
+import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
@@ -16,7 +16,7 @@ import { desiredFromPlan } from "../planning/desired-from-plan.ts";
 import { keepOnly } from "../planning/forward-blocks.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
-import { asksDhcp } from "../planning/macvlan.ts";
+import { usesDhcp } from "../planning/macvlan.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import { TunnelController } from "../tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
@@ -39,7 +39,7 @@ export interface HostAccess {
   readonly runner: Runner;
   readonly generation: NftGeneration;
   readonly changeWatch: ChangeWatch;
-  readonly classUse: ClassUse;
+  readonly htbCounters: HtbCounters;
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
   readonly state: StateDir;
@@ -95,7 +95,7 @@ export class Reconciler {
   readonly #tunnel: TunnelController;
   readonly #errorsByLine = new Map<string, string>();
   /** The plan's rate and the current rate, by link and class. */
-  readonly #classRates = new Map<string, { readonly whole: number; readonly now: number }>();
+  readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
@@ -104,7 +104,7 @@ export class Reconciler {
   }
 
   /** Returns the numbers of the plan's ids. They are stored before they are used. */
-  async numbersFor(plan: NetworkPlan): Promise<Allocations> {
+  async allocationsFor(plan: NetworkPlan): Promise<Allocations> {
     const { state } = this.#options;
     this.#allocations ??= await readAllocations(state);
     const next = allocate(this.#allocations, plan);
@@ -118,38 +118,38 @@ export class Reconciler {
     const { runner, state, host: config } = this.#options;
     this.#errorsByLine.clear();
     const isSamePlan = plan === this.#appliedPlan;
-    const allocations = await this.numbersFor(plan);
+    const allocations = await this.allocationsFor(plan);
     this.#journal ??= await readSysctlJournal(state);
     const found = await this.#observe();
-    const usesDhcp = plan.services.some(asksDhcp);
+    const needsDhcp = plan.services.some(usesDhcp);
     const hostInfo: HostInfo = {
       links: found.links,
       allocations,
       missingWireguard: this.#options.missingWireguard,
-      missingDhcpClient: usesDhcp ? await findMissingDhcpClient(runner) : undefined,
+      missingDhcpClient: needsDhcp ? await findMissingDhcpClient(runner) : undefined,
       leasedCidrs: this.#options.leasedCidrs(),
       exitReports: this.#options.exitReports(),
       addressOwners: new Map(),
-      defaultLink: usesDhcp ? await readDefaultLink(runner) : undefined,
+      defaultLink: needsDhcp ? await readDefaultLink(runner) : undefined,
       baseSysctl: await readBaseSysctls(this.#options.sysctls, this.#journal, found.links),
     };
-    const free = desiredFromPlan(plan, hostInfo, config);
-    const addressOwners = await findAddressOwners(runner, free, hostInfo);
-    const wanted = addressOwners.size === 0 ? free : desiredFromPlan(plan, { ...hostInfo, addressOwners }, config);
+    const tentative = desiredFromPlan(plan, hostInfo, config);
+    const addressOwners = await findAddressOwners(runner, tentative, hostInfo);
+    const wanted = addressOwners.size === 0 ? tentative : desiredFromPlan(plan, { ...hostInfo, addressOwners }, config);
     this.#desired = wanted;
     const desired = this.#withClassRates(wanted);
     // Starting the tunnel takes a while, and the refusing rules do not need it.
-    const raised = this.#tunnel.raise(desired.tunnel);
+    const tunnelStarted = this.#tunnel.start(desired.tunnel);
     const first = changesBetween(desired, found);
     await this.#runBatch([...first.linkRemovals, ...first.foundations]);
     // Settings are restored while the old table still protects them. New settings are written when the new table protects them.
-    const held = new Set(Object.keys(this.#journal));
-    await this.#setSysctls(desired.sysctls.filter(({ path }) => held.has(path)));
+    const journalled = new Set(Object.keys(this.#journal));
+    await this.#setSysctls(desired.sysctls.filter(({ path }) => journalled.has(path)));
     const needsTable = plan.services.length > 0 || plan.is_relay === true;
     const isTableLost = needsTable && (await this.#table.write(desired.ruleset));
     if (!needsTable) await this.#table.remove();
     await this.#saveTable(needsTable ? nftTransaction(desired.ruleset, NO_READING.table) : undefined);
-    await raised;
+    await tunnelStarted;
     const isTunnelNew =
       desired.tunnel !== undefined &&
       this.#tunnel.error === undefined &&
@@ -168,7 +168,7 @@ export class Reconciler {
     if (changes.surplusBlocks.length > 0)
       for (const lines of keepOnly(desired.forwardBlocks)) await this.#runLines(["ip"], lines);
     this.#appliedPlan = plan;
-    const isTunnelGone = await this.#tunnel.lower(desired.tunnel);
+    const isTunnelGone = await this.#tunnel.stopIfUnwanted(desired.tunnel);
     const isUnchanged = !isTunnelGone && [first, changes].every(isNothing);
     // The kernel does not report all changes, for example of aliases and neighbours.
     if (!isUnchanged) this.forgetObserved();
@@ -257,7 +257,7 @@ export class Reconciler {
 
   #limitDrops(limits: readonly DesiredLimit[]): ReadonlyMap<string, number> {
     const links = new Set(limits.map(({ link }) => link));
-    const classesByLink = new Map([...links].map((link) => [link, this.#options.classUse.read(link)]));
+    const classesByLink = new Map([...links].map((link) => [link, this.#options.htbCounters.read(link)]));
     return new Map(
       limits.map(({ link, serviceIndex, owner }) => [owner, classesByLink.get(link)?.get(serviceIndex)?.drops ?? 0]),
     );
@@ -265,8 +265,8 @@ export class Reconciler {
 
   /** Gives a limit's class another rate until the plan changes. */
   async setClassRate(limit: DesiredLimit, bitsPerSecond: number): Promise<void> {
-    if (this.#desired === undefined || !this.#desired.limits.some((held) => keyOf(held) === keyOf(limit))) return;
-    this.#classRates.set(keyOf(limit), { whole: limit.bitsPerSecond, now: bitsPerSecond });
+    if (this.#desired === undefined || !this.#desired.limits.some((known) => keyOf(known) === keyOf(limit))) return;
+    this.#classRates.set(keyOf(limit), { planned: limit.bitsPerSecond, current: bitsPerSecond });
     await this.#runTc([classChange({ ...limit, bitsPerSecond })]);
   }
 
@@ -274,7 +274,7 @@ export class Reconciler {
   #withClassRates(desired: DesiredKernel): DesiredKernel {
     const limits = desired.limits.map((limit) => {
       const rate = this.#classRates.get(keyOf(limit));
-      return rate?.whole === limit.bitsPerSecond ? { ...limit, bitsPerSecond: rate.now } : limit;
+      return rate?.planned === limit.bitsPerSecond ? { ...limit, bitsPerSecond: rate.current } : limit;
     });
     return { ...desired, limits };
   }
@@ -352,16 +352,16 @@ const FAMILY_FLAG = /^-[46] /;
 /** Parses the errors of `ip -force -batch`. Each ends with `Command failed -:LINE`. */
 export function batchErrors(stderr: string, lines: readonly string[]): Map<string, string> {
   const errors = new Map<string, string>();
-  let said: string[] = [];
+  let messages: string[] = [];
   for (const text of stderr.split("\n")) {
     const failed = /^Command failed -:(\d+)/.exec(text);
     if (failed === null) {
-      if (text.trim() !== "") said.push(text.trim());
+      if (text.trim() !== "") messages.push(text.trim());
       continue;
     }
     const line = lines[Number(failed[1]) - 1];
-    if (line !== undefined) errors.set(line, said.join("; ") || "failed");
-    said = [];
+    if (line !== undefined) errors.set(line, messages.join("; ") || "failed");
+    messages = [];
   }
   return errors;
 }

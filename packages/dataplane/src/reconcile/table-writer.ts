@@ -41,7 +41,7 @@ export class TableWriter {
   async write(ruleset: Ruleset): Promise<boolean> {
     const parts = tableParts(ruleset);
     const hasWritten = this.#written !== undefined;
-    const before = await this.#standing();
+    const before = await this.#verifiedTable();
     if (before === undefined) {
       await this.#replace(ruleset, parts);
       return hasWritten;
@@ -75,7 +75,7 @@ export class TableWriter {
 
   /** Whether the table is unchanged since it was written. Lists it only if the kernel's counter has changed. */
   async isCurrent(): Promise<boolean> {
-    return (await this.#standing()) !== undefined;
+    return (await this.#verifiedTable()) !== undefined;
   }
 
   /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
@@ -97,7 +97,7 @@ export class TableWriter {
   }
 
   /** Returns the written table if the kernel still has it. */
-  async #standing(): Promise<Written | undefined> {
+  async #verifiedTable(): Promise<Written | undefined> {
     const written = this.#written;
     if (written === undefined) return undefined;
     const generation = this.#options.generation.read();

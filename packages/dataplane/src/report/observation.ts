@@ -3,7 +3,7 @@ import type { Finding } from "../diagnose/conflict-findings.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../nftables/nft.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";
-import { isCarried, type WireguardPeerStatus } from "../tempest/wireguard.ts";
+import { isOverLinks, type WireguardPeerStatus } from "../tempest/wireguard.ts";
 import { type PegasusReport, type ServiceState, serviceStates } from "./service-state.ts";
 
 /** Builds the report for the agent. A service is active only if everything that it needs was found in the kernel. */
@@ -45,7 +45,7 @@ function peerObservation(
       handshake_at: tunnel.handshakeAt === undefined ? undefined : new Date(tunnel.handshakeAt).toISOString(),
       bytes_in: tunnel.bytesIn,
       bytes_out: tunnel.bytesOut,
-      over_links: isCarried(tunnel.endpoint) || undefined,
+      over_links: isOverLinks(tunnel.endpoint) || undefined,
     },
   };
 }

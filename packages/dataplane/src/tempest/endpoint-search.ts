@@ -2,7 +2,7 @@ import type { DesiredTunnelPeer } from "../planning/desired.ts";
 import {
   endpointText,
   HANDSHAKE_FRESH_MS,
-  isCarried,
+  isOverLinks,
   type WireguardEndpoint,
   type WireguardPeerStatus,
 } from "./wireguard.ts";
@@ -22,10 +22,10 @@ interface Search {
   /** When the search began. After some time it pauses. */
   begunAt: number;
   isSettled: boolean;
-  heard: Heard | undefined;
+  activity: Activity | undefined;
 }
 
-interface Heard {
+interface Activity {
   /** When the peer last sent something, or when this host last had nothing to be answered. */
   readonly at: number;
   readonly bytesIn: number;
@@ -35,10 +35,10 @@ interface Heard {
 
 const DIRECT_MS = 1_000;
 /** The links may still have to be dialled. */
-const CARRIED_MS = 6_000;
+const OVER_LINKS_MS = 6_000;
 const SEARCH_MS = 25_000;
-const SEARCHING_LOOK_MS = 200;
-const SETTLED_LOOK_MS = 3_000;
+const SEARCHING_POLL_MS = 200;
+const SETTLED_POLL_MS = 3_000;
 /** WireGuard answers data within ten seconds, if only with an empty packet. Handshakes and keepalives are not answered. */
 const SILENT_MS = 12_000;
 const UNANSWERED_BYTES = 1_000;
@@ -48,8 +48,8 @@ export class EndpointSearch {
 
   /** Follows a change of the plan. Searches that have paused begin again. */
   setPeers(peers: readonly DesiredTunnelPeer[], now: number): void {
-    const held = new Set(peers.map(({ peerId }) => peerId));
-    for (const peerId of [...this.#searchByPeer.keys()]) if (!held.has(peerId)) this.#searchByPeer.delete(peerId);
+    const planned = new Set(peers.map(({ peerId }) => peerId));
+    for (const peerId of [...this.#searchByPeer.keys()]) if (!planned.has(peerId)) this.#searchByPeer.delete(peerId);
     for (const peer of peers) {
       const endpoints = inOrder(peer);
       const known = this.#searchByPeer.get(peer.peerId);
@@ -68,7 +68,7 @@ export class EndpointSearch {
   delayMs(now: number): number {
     const searches = [...this.#searchByPeer.values()];
     const isSearching = searches.some(({ isSettled, begunAt }) => !isSettled && now - begunAt <= SEARCH_MS);
-    return isSearching ? SEARCHING_LOOK_MS : SETTLED_LOOK_MS;
+    return isSearching ? SEARCHING_POLL_MS : SETTLED_POLL_MS;
   }
 
   /**
@@ -84,9 +84,9 @@ export class EndpointSearch {
     const moved = new Set<string>();
     for (const [peerId, search] of this.#searchByPeer) {
       const status = statusOf(peerId);
-      const carried = search.endpoints.findIndex((one) => isCarried(endpointText(one)));
-      if (narrow.has(peerId) && carried >= 0 && !isCarried(status?.endpoint)) {
-        Object.assign(search, { at: carried, chosenAt: now, begunAt: now, isSettled: false, heard: undefined });
+      const overLinks = search.endpoints.findIndex((one) => isOverLinks(endpointText(one)));
+      if (narrow.has(peerId) && overLinks >= 0 && !isOverLinks(status?.endpoint)) {
+        Object.assign(search, { at: overLinks, chosenAt: now, begunAt: now, isSettled: false, activity: undefined });
         moved.add(peerId);
         continue;
       }
@@ -95,12 +95,12 @@ export class EndpointSearch {
       if (wasSettled && !search.isSettled) search.begunAt = now;
       const chosen = search.endpoints[search.at];
       const endpoint = chosen && endpointText(chosen);
-      if (search.isSettled || now - search.chosenAt < (isCarried(endpoint) ? CARRIED_MS : DIRECT_MS)) continue;
+      if (search.isSettled || now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : DIRECT_MS)) continue;
       // If WireGuard has left the chosen endpoint for another one, that one is silent now.
       const hasRoamed = wasSettled && status?.endpoint !== endpoint;
       if (!hasRoamed) search.at = (search.at + 1) % search.endpoints.length;
       search.chosenAt = now;
-      search.heard = undefined;
+      search.activity = undefined;
       moved.add(peerId);
     }
     return moved;
@@ -111,7 +111,7 @@ function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Sear
   const current = known?.endpoints[known.at];
   // A peer that answers keeps its endpoint.
   const at = known?.isSettled === true && current !== undefined ? endpoints.findIndex(isSame(current)) : -1;
-  return { endpoints, chosenAt: now, begunAt: now, heard: undefined, at: Math.max(0, at), isSettled: at >= 0 };
+  return { endpoints, chosenAt: now, begunAt: now, activity: undefined, at: Math.max(0, at), isSettled: at >= 0 };
 }
 
 const isSame = (a: WireguardEndpoint) => (b: WireguardEndpoint) => endpointText(a) === endpointText(b);
@@ -119,18 +119,18 @@ const textOf = (endpoints: readonly WireguardEndpoint[]): string => endpoints.ma
 
 /** The links come second: they work wherever any address does, and the tunnel should start within seconds. */
 function inOrder({ endpoint, alternatives = [] }: DesiredTunnelPeer): WireguardEndpoint[] {
-  const carried = alternatives.filter((one) => isCarried(endpointText(one)));
-  return [endpoint, ...carried, ...alternatives.filter((one) => !carried.includes(one))];
+  const overLinks = alternatives.filter((one) => isOverLinks(endpointText(one)));
+  return [endpoint, ...overLinks, ...alternatives.filter((one) => !overLinks.includes(one))];
 }
 
 /** Whether a session exists and data that was sent over it is answered. */
 function isAnswering(search: Search, status: WireguardPeerStatus | undefined, now: number): boolean {
   if (status?.handshakeAt === undefined || now - status.handshakeAt >= HANDSHAKE_FRESH_MS) return false;
   const { bytesIn, bytesOut } = status;
-  const before = search.heard;
-  const isHeard = before === undefined || bytesIn !== before.bytesIn;
-  const answeredBytes = isHeard ? bytesOut : before.bytesOut;
-  if (isHeard || bytesOut - answeredBytes < UNANSWERED_BYTES)
-    search.heard = { at: now, bytesIn, bytesOut: answeredBytes };
-  return now - (search.heard?.at ?? now) < SILENT_MS;
+  const before = search.activity;
+  const hasReceived = before === undefined || bytesIn !== before.bytesIn;
+  const answeredBytes = hasReceived ? bytesOut : before.bytesOut;
+  if (hasReceived || bytesOut - answeredBytes < UNANSWERED_BYTES)
+    search.activity = { at: now, bytesIn, bytesOut: answeredBytes };
+  return now - (search.activity?.at ?? now) < SILENT_MS;
 }

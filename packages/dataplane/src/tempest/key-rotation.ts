@@ -15,7 +15,7 @@ export interface KeyRotationOptions {
   /** The age at which a rotation starts. If undefined, it starts only on request. */
   readonly lifetimeMs: number | undefined;
   /** Called when the tunnel has switched to the next key. */
-  readonly onTaken: () => void;
+  readonly onRotated: () => void;
   readonly onFailed: (error: unknown) => void;
 }
 
@@ -42,7 +42,7 @@ export class KeyRotation {
       current,
       isChanging ? await loadTunnelKey(pathOf(options, "next")) : undefined,
     );
-    if (isChanging) rotation.#wait();
+    if (isChanging) rotation.#scheduleSwitch();
     return rotation;
   }
 
@@ -79,20 +79,20 @@ export class KeyRotation {
   async #begin(): Promise<void> {
     if (this.#next !== undefined) return;
     this.#next = await loadTunnelKey(pathOf(this.#options, "next"));
-    this.#wait();
+    this.#scheduleSwitch();
   }
 
-  #wait(): void {
-    const { overlapMs, onTaken, onFailed } = this.#options;
+  #scheduleSwitch(): void {
+    const { overlapMs, onRotated, onFailed } = this.#options;
     this.#timer = setTimeout(() => {
-      this.#take().then(onTaken, (error: unknown) => {
+      this.#switchKey().then(onRotated, (error: unknown) => {
         onFailed(error);
-        this.#wait();
+        this.#scheduleSwitch();
       });
     }, overlapMs).unref();
   }
 
-  async #take(): Promise<void> {
+  async #switchKey(): Promise<void> {
     if (this.#next === undefined) return;
     await rename(pathOf(this.#options, "next"), pathOf(this.#options, "current"));
     this.#current = this.#next;

@@ -12,7 +12,7 @@ interface Path {
   /** When to evaluate the last packets or to send the next ones. */
   dueAt: number;
   /** Whether packets have been sent that were not evaluated yet. */
-  isAsked: boolean;
+  isProbing: boolean;
   isSmallBack: boolean;
   isFullBack: boolean;
   /** How many times in a row only the small packet has come back. */
@@ -21,11 +21,11 @@ interface Path {
 
 const ANSWER_MS = 1_000;
 const PROBE_EVERY_MS = 15_000;
-const LOSSES_MOST = 3;
+const MAX_LOSSES = 3;
 const SMALL_BYTES = 1;
 /** Without the headers of IPv6 and UDP. */
 const FULL_BYTES = TUNNEL_MTU - 48;
-const QUESTION = 1;
+const PROBE = 1;
 const ANSWER = 2;
 
 export class PathMtu {
@@ -51,13 +51,13 @@ export class PathMtu {
       this.#pathByAddress.set(address, path);
       if (now < path.dueAt) return [];
       evaluate(path, now);
-      if (path.losses >= LOSSES_MOST) {
+      if (path.losses >= MAX_LOSSES) {
         this.#pathByAddress.set(address, newPath(now + PROBE_EVERY_MS));
         return [peerId];
       }
       if (now < path.dueAt) return [];
-      Object.assign(path, { isAsked: true, isSmallBack: false, isFullBack: false, dueAt: now + ANSWER_MS });
-      for (const bytes of [SMALL_BYTES, FULL_BYTES]) this.#send(Buffer.alloc(bytes, QUESTION), address);
+      Object.assign(path, { isProbing: true, isSmallBack: false, isFullBack: false, dueAt: now + ANSWER_MS });
+      for (const bytes of [SMALL_BYTES, FULL_BYTES]) this.#send(Buffer.alloc(bytes, PROBE), address);
       return [];
     });
   }
@@ -72,7 +72,7 @@ export class PathMtu {
   #open(ownAddress: string): Socket {
     const socket = createSocket("udp6", (packet, { address }) => {
       const path = this.#pathByAddress.get(address);
-      if (packet[0] === QUESTION) this.#send(Buffer.alloc(packet.length, ANSWER), address);
+      if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
       else if (path !== undefined) path[packet.length > SMALL_BYTES ? "isFullBack" : "isSmallBack"] = true;
     });
     socket.on("error", () => {
@@ -90,8 +90,8 @@ export class PathMtu {
 
 /** Counts a loss, or lets the path rest because nothing speaks against it. */
 function evaluate(path: Path, now: number): void {
-  if (!path.isAsked) return;
-  path.isAsked = false;
+  if (!path.isProbing) return;
+  path.isProbing = false;
   if (path.isFullBack) path.losses = 0;
   else if (path.isSmallBack) path.losses += 1;
   if (path.losses === 0) path.dueAt = now + PROBE_EVERY_MS;
@@ -99,5 +99,5 @@ function evaluate(path: Path, now: number): void {
 
 const newPath = (dueAt: number): Path => ({
   ...{ dueAt, losses: 0 },
-  ...{ isAsked: false, isSmallBack: false, isFullBack: false },
+  ...{ isProbing: false, isSmallBack: false, isFullBack: false },
 });

@@ -42,8 +42,8 @@ export class TunnelController {
     return this.#error;
   }
 
-  /** How soon to call `follow`. Undefined if there is no tunnel. */
-  get followDelayMs(): number | undefined {
+  /** How soon to call `poll`. Undefined if there is no tunnel. */
+  get pollDelayMs(): number | undefined {
     if (this.#tunnel === undefined) return undefined;
     if (this.#peerKeys?.isWatching === true) return WATCH_EVERY_MS;
     const now = Date.now();
@@ -51,7 +51,7 @@ export class TunnelController {
   }
 
   /** Configures the tunnel. Failures are in `error`. */
-  async raise(tunnel: DesiredTunnel | undefined): Promise<void> {
+  async start(tunnel: DesiredTunnel | undefined): Promise<void> {
     const { wireguard } = this.#options;
     this.#tunnel = tunnel;
     if (tunnel === undefined || wireguard === undefined) return;
@@ -68,7 +68,7 @@ export class TunnelController {
   }
 
   /** Removes the tunnel if none is desired. Returns true if there was one. */
-  async lower(tunnel: DesiredTunnel | undefined): Promise<boolean> {
+  async stopIfUnwanted(tunnel: DesiredTunnel | undefined): Promise<boolean> {
     if (tunnel !== undefined || this.#state === "down") return false;
     await this.stop();
     this.#error = undefined;
@@ -86,7 +86,7 @@ export class TunnelController {
    * Switches to the next key of each peer that uses it already, and to another endpoint if a peer does not answer or if the
    * path to it drops large packets.
    */
-  async follow(): Promise<void> {
+  async poll(): Promise<void> {
     const { wireguard } = this.#options;
     const [tunnel, peerKeys] = [this.#tunnel, this.#peerKeys];
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;

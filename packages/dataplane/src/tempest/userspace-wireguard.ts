@@ -28,7 +28,7 @@ export class UserspaceWireguard implements Wireguard {
   readonly #socketPath: string;
   #child: ChildProcess | undefined;
   /** Whether processes of a predecessor were searched for. Later processes are our own. */
-  #hasLooked = false;
+  #hasSearched = false;
   /** Each peer's endpoint in the last plan, by public key. */
   #plannedEndpoints = new Map<string, string>();
 
@@ -49,21 +49,21 @@ export class UserspaceWireguard implements Wireguard {
       },
       stdio: ["ignore", "ignore", "pipe"],
     });
-    let complaint = "";
+    let errorOutput = "";
     child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
-      complaint = (complaint + chunk).slice(-2_000);
+      errorOutput = (errorOutput + chunk).slice(-2_000);
     });
     child.on("error", (error) => {
-      complaint += error.message;
+      errorOutput += error.message;
     });
     child.on("exit", () => {
       if (this.#child !== child) return;
       this.#child = undefined;
-      this.#options.onLost(complaint.trim());
+      this.#options.onLost(errorOutput.trim());
     });
     if (!(await this.#answers(child))) {
       child.kill("SIGKILL");
-      throw new Error(`wireguard-go did not start ${name}: ${complaint.trim() || "no message"}`);
+      throw new Error(`wireguard-go did not start ${name}: ${errorOutput.trim() || "no message"}`);
     }
     this.#plannedEndpoints = new Map();
     this.#child = child;
@@ -110,8 +110,8 @@ export class UserspaceWireguard implements Wireguard {
   /** A predecessor's process keeps the interface. When the process is gone, only the socket file remains. */
   async #removeLeftover(): Promise<void> {
     const { name, runner } = this.#options;
-    const pid = this.#hasLooked ? undefined : await pidOfWireguard(name);
-    this.#hasLooked = true;
+    const pid = this.#hasSearched ? undefined : await pidOfWireguard(name);
+    this.#hasSearched = true;
     if (pid !== undefined) {
       process.kill(pid, "SIGKILL");
       const endsAt = performance.now() + STOP_LIMIT_MS;

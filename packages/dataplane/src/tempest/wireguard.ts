@@ -59,7 +59,7 @@ export function endpointText({ address, port }: WireguardEndpoint): string {
 }
 
 /** Whether the links carry the packets for this endpoint, because UDP does not pass. */
-export const isCarried = (endpoint: string | undefined): boolean => endpoint?.startsWith("127.0.0.1:") === true;
+export const isOverLinks = (endpoint: string | undefined): boolean => endpoint?.startsWith("127.0.0.1:") === true;
 
 /** Each peer's endpoint in a configuration, by public key. */
 export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {

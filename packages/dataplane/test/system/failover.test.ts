@@ -112,7 +112,7 @@ describeWhere(missing, "a network behind two exits", () => {
     await Promise.all([share("b", 120), share("c", 100)]);
     const isAt = async (host: "b" | "c"): Promise<boolean> =>
       (await world.inside(host, "ip", "addr", "show", "dev", "lan0")).includes("10.71.9.254/24");
-    const isCarried = async (): Promise<boolean> => {
+    const isOverLinks = async (): Promise<boolean> => {
       const seen: Seen = JSON.parse(
         await world.inside("server", process.execPath, EXITS_SEEN, "10.71.1.2", "10.71.9.2"),
       );
@@ -120,8 +120,8 @@ describeWhere(missing, "a network behind two exits", () => {
         .flat()
         .every((exit) => exit === "10.71.1.1");
     };
-    await expect.poll(async () => (await isAt("b")) && !(await isAt("c")) && (await isCarried())).toBe(true);
+    await expect.poll(async () => (await isAt("b")) && !(await isAt("c")) && (await isOverLinks())).toBe(true);
     await world.inside("b", "nft", SILENCE);
-    await expect.poll(async () => (await isAt("c")) && (await isCarried())).toBe(true);
+    await expect.poll(async () => (await isAt("c")) && (await isOverLinks())).toBe(true);
   });
 });

@@ -134,8 +134,8 @@ describe("reverse-path filtering for all links", () => {
 });
 
 test("a peer behind another program's tunnel is reported for information only", () => {
-  const tunnelledWays = [{ peer: "b", address: "10.71.2.2", link: "vpn0" }];
-  expect(find(undefined, { tunnelledWays })).toEqual([expect.stringMatching(/^nothing: the way to b .* vpn0/)]);
+  const peersBehindVpn = [{ peer: "b", address: "10.71.2.2", link: "vpn0" }];
+  expect(find(undefined, { peersBehindVpn })).toEqual([expect.stringMatching(/^nothing: the way to b .* vpn0/)]);
 });
 
 test("a bridge whose packets pass the firewall hides its clients' connections", () => {

@@ -57,7 +57,7 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     runner,
     generation: { read: () => undefined, hasTable: () => undefined },
     changeWatch: { hasChanged: () => true },
-    classUse: { read: () => new Map() },
+    htbCounters: { read: () => new Map() },
     sysctls: memorySysctls({}),
     udpGro: { enable: () => {} },
     startPegasus,

@@ -143,7 +143,7 @@ test("a host without services gets no links, routes or rules, and existing ones 
 test("without a tunnel to the peer, nftables refuses everything except TCP", () => {
   const of = plan([routed("entry")]);
   const desired = desiredFromPlan(of, hostInfoFor(of, { missingWireguard: "install wireguard-go" }), CONFIG);
-  expect(desired.ruleset.strandedFlows).toEqual([0x00010012]);
+  expect(desired.ruleset.marksWithoutTunnel).toEqual([0x00010012]);
   expect(desired.tunnel).toBeUndefined();
   expect(desired.faults).toEqual([
     { serviceId: of.services[0]?.service_id, part: "tunnel", reason: expect.stringContaining("install wireguard-go") },
@@ -166,13 +166,13 @@ test("the host owner's restrictions come before the services' admission rules", 
   };
   const table = nftTable(desiredFromPlan(of, hostInfoFor(of), { ...CONFIG, exitPolicy }).ruleset);
   expect(table).toContain(
-    "    ip daddr 10.71.3.1/32 meta l4proto udp th dport 53 goto admission\n    goto unadmitted\n",
+    "    ip daddr 10.71.3.1/32 meta l4proto udp th dport 53 goto exit_lookup\n    goto exit_denied\n",
   );
   expect(table).toContain(
-    "    ip daddr != { 10.71.0.0/16 } goto unadmitted\n    meta nfproto ipv6 goto unadmitted\n    goto admission\n",
+    "    ip daddr != { 10.71.0.0/16 } goto exit_denied\n    meta nfproto ipv6 goto exit_denied\n    goto exit_lookup\n",
   );
   expect(table).toContain(
-    "    ip saddr != { 10.71.1.0/24 } goto unadmitted\n    ip6 saddr != { fd71:1::/64 } goto unadmitted\n",
+    "    ip saddr != { 10.71.1.0/24 } goto exit_denied\n    ip6 saddr != { fd71:1::/64 } goto exit_denied\n",
   );
 });
 

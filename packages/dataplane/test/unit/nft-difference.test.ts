@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
 import { createLog } from "../../src/linux/log.ts";
-import { classCountsFrom } from "../../src/linux/netlink/class-use.ts";
+import { classCountsFrom } from "../../src/linux/netlink/htb-counters.ts";
 import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
 import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
 import { tableParts } from "../../src/nftables/nft.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { linkHolding, linksFromIp } from "../../src/planning/host-links.ts";
+import { linkInNetworkOf, linksFromIp } from "../../src/planning/host-links.ts";
 import { limitsFromTc, observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
 import { batchErrors } from "../../src/reconcile/reconciler.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
@@ -45,9 +45,9 @@ test("the parent of an address is the foreign link with the narrowest network th
     link("narrow", ["10.71.1.1/24"]),
     link("ours", ["10.71.1.50/32"], { isOurs: true }),
   ];
-  expect(linkHolding(links, "10.71.1.50")?.name).toBe("narrow");
-  expect(linkHolding(links, "10.9.9.9")?.name).toBe("wide");
-  expect(linkHolding(links, "192.0.2.1")).toBeUndefined();
+  expect(linkInNetworkOf(links, "10.71.1.50")?.name).toBe("narrow");
+  expect(linkInNetworkOf(links, "10.9.9.9")?.name).toBe("wide");
+  expect(linkInNetworkOf(links, "192.0.2.1")).toBeUndefined();
 });
 
 test("only the data plane's own rules and routes are observed", async () => {

@@ -40,9 +40,9 @@ const GROUPS =
 const XFRM_POLICIES = 0x8;
 
 function hasChanged(fd: number): boolean {
-  let isTold = false;
+  let hasMessage = false;
   const isWhole = drainNetlink(fd, () => {
-    isTold = true;
+    hasMessage = true;
   });
-  return isTold || !isWhole;
+  return hasMessage || !isWhole;
 }

@@ -31,14 +31,19 @@ const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
 /** Limits a dump, in case the kernel never sends DONE. Notifications beyond it count as lost. */
-const MOST_DATAGRAMS = 1000;
+const MAX_DATAGRAMS = 1000;
 
 /** Sends one request on a new socket. Returns undefined if the kernel refuses or does not answer within a second. */
-export function askNetlink(family: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
+export function requestNetlink(
+  family: number,
+  type: number,
+  flags: number,
+  body: Buffer,
+): NetlinkMessage[] | undefined {
   const fd = openNetlink(family);
   if (fd === undefined) return undefined;
   try {
-    return askOn(fd, type, flags, body);
+    return requestOn(fd, type, flags, body);
   } finally {
     closeNetlink(fd);
   }
@@ -56,8 +61,8 @@ export function closeNetlink(fd: number): void {
   libc().close(fd);
 }
 
-/** Like {@link askNetlink}, on an open socket. */
-export function askOn(fd: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
+/** Like {@link requestNetlink}, on an open socket. */
+export function requestOn(fd: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
   return sendRequest(fd, type, flags, body) ? receiveAll(fd, (flags & NLM_F_DUMP) === NLM_F_DUMP) : undefined;
 }
 
@@ -75,15 +80,15 @@ export function sendRequest(fd: number, type: number, flags: number, body: Buffe
  * Sends a request to a generic netlink family by its name. The body consists of attributes. Returns undefined if the kernel
  * has no such family, or refuses.
  */
-export function askGeneric(family: string, command: number, body: Buffer): NetlinkMessage[] | undefined {
+export function requestGeneric(family: string, command: number, body: Buffer): NetlinkMessage[] | undefined {
   const name = attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from(`${family}\0`, "latin1"));
   const controller = [genericHeader(CTRL_CMD_GETFAMILY), name];
-  const found = askNetlink(NETLINK_GENERIC, GENL_ID_CTRL, NLM_F_REQUEST, Buffer.concat(controller));
+  const found = requestNetlink(NETLINK_GENERIC, GENL_ID_CTRL, NLM_F_REQUEST, Buffer.concat(controller));
   const attributes = attributesFrom(found?.[0]?.body.subarray(GENERIC_HEADER_BYTES) ?? Buffer.alloc(0));
   const id = attributes.find(({ type, value }) => type === CTRL_ATTR_FAMILY_ID && value.length === 2)?.value;
   if (id === undefined) return undefined;
   const request = Buffer.concat([genericHeader(command), body]);
-  return askNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, request);
+  return requestNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, request);
 }
 
 /** Encodes an attribute that contains others. */
@@ -131,7 +136,7 @@ const aligned = (length: number): number => (length + 3) & ~3;
 
 function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   const all: NetlinkMessage[] = [];
-  for (let datagrams = 0; datagrams < MOST_DATAGRAMS; datagrams += 1) {
+  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
     const buffer = Buffer.alloc(RECEIVE_BYTES);
     const length = Number(libc().recv(fd, buffer, buffer.length, 0));
     if (length <= 0) return undefined;
@@ -171,14 +176,14 @@ let drainBuffer: Buffer | undefined;
 export function drainNetlink(fd: number, take: (datagram: Buffer) => void): boolean {
   drainBuffer ??= Buffer.allocUnsafeSlow(RECEIVE_BYTES);
   let isWhole = true;
-  for (let datagrams = 0; datagrams < MOST_DATAGRAMS; datagrams += 1) {
+  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
     const length = Number(libc().recv(fd, drainBuffer, drainBuffer.length, 0));
     if (length >= 0) take(drainBuffer.subarray(0, length));
-    else if (NOTHING_THERE.has(lastError("recv", "a netlink socket").code)) return isWhole;
+    else if (WOULD_BLOCK.has(lastError("recv", "a netlink socket").code)) return isWhole;
     else isWhole = false;
   }
   return false;
 }
 
 /** Two names for the same number. */
-const NOTHING_THERE: ReadonlySet<string> = new Set(["EAGAIN", "EWOULDBLOCK"]);
+const WOULD_BLOCK: ReadonlySet<string> = new Set(["EAGAIN", "EWOULDBLOCK"]);

@@ -1,5 +1,4 @@
 import {
-  askOn,
   attribute,
   attributesFrom,
   closeNetlink,
@@ -7,6 +6,7 @@ import {
   type NetlinkMessage,
   NLM_F_REQUEST,
   openNetlink,
+  requestOn,
 } from "./netlink.ts";
 
 /**
@@ -22,23 +22,23 @@ export interface NftGeneration {
 
 /** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
 export function kernelGeneration(): NftGeneration {
-  let asking: number | undefined;
+  let fd: number | undefined;
   return {
     read: () => {
-      asking ??= openNetlink(NETLINK_NETFILTER);
-      if (asking === undefined) return undefined;
-      const answer = askOn(asking, NFT_MSG_GETGEN, NLM_F_REQUEST, Buffer.alloc(NFGENMSG_BYTES));
+      fd ??= openNetlink(NETLINK_NETFILTER);
+      if (fd === undefined) return undefined;
+      const answer = requestOn(fd, NFT_MSG_GETGEN, NLM_F_REQUEST, Buffer.alloc(NFGENMSG_BYTES));
       if (answer !== undefined) return generationFrom(answer);
-      closeNetlink(asking);
-      asking = undefined;
+      closeNetlink(fd);
+      fd = undefined;
       return undefined;
     },
     hasTable: (name) => {
       const wanted = attribute(NFTA_TABLE_NAME, Buffer.from(`${name}\0`, "latin1"));
       const header = Buffer.from([NFPROTO_INET, 0, 0, 0]);
-      asking ??= openNetlink(NETLINK_NETFILTER);
-      if (asking === undefined) return undefined;
-      return askOn(asking, NFT_MSG_GETTABLE, NLM_F_REQUEST, Buffer.concat([header, wanted])) !== undefined;
+      fd ??= openNetlink(NETLINK_NETFILTER);
+      if (fd === undefined) return undefined;
+      return requestOn(fd, NFT_MSG_GETTABLE, NLM_F_REQUEST, Buffer.concat([header, wanted])) !== undefined;
     },
   };
 }

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { askGeneric, attribute, nested } from "./netlink.ts";
+import { attribute, nested, requestGeneric } from "./netlink.ts";
 
 /**
  * UDP GRO: the kernel merges datagrams of one flow that leave a tunnel close together, forwards them as one, and splits them
@@ -66,7 +66,7 @@ function setFeature(link: string, name: string): boolean {
     nested(ETHTOOL_A_FEATURES_HEADER, attribute(ETHTOOL_A_HEADER_DEV_NAME, text(link))),
     nested(ETHTOOL_A_FEATURES_WANTED, nested(ETHTOOL_A_BITSET_BITS, bit)),
   ];
-  return askGeneric("ethtool", ETHTOOL_MSG_FEATURES_SET, Buffer.concat(body)) !== undefined;
+  return requestGeneric("ethtool", ETHTOOL_MSG_FEATURES_SET, Buffer.concat(body)) !== undefined;
 }
 
 const text = (value: string): Buffer => Buffer.from(`${value}\0`, "latin1");

@@ -16,7 +16,7 @@ export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<Confli
     hasDefaultRoute: false,
     settingIn: () => undefined,
     hasBbr: true,
-    tunnelledWays: [],
+    peersBehindVpn: [],
     ...input,
   }).map(({ part, text }) => `${part}: ${text}`);
 }

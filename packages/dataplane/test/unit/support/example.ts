@@ -15,7 +15,7 @@ export const CONFIG: HostConfig = {
   tunnelPort: 51_840,
   capturePort: 61_001,
   exitPolicy: { allowHost: [], allow: [], sources: [] },
-  takesOwnTraffic: true,
+  capturesOwnTraffic: true,
   packetLogGroup: 9700,
 };
 

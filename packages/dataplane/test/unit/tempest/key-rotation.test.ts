@@ -26,7 +26,7 @@ async function open(overlapMs = 60_000): Promise<{ rotation: KeyRotation; taken:
   const onFailed = (error: unknown): void => {
     throw error;
   };
-  const rotation = await KeyRotation.open({ folder, overlapMs, lifetimeMs: 30 * DAY_MS, onTaken: tell, onFailed });
+  const rotation = await KeyRotation.open({ folder, overlapMs, lifetimeMs: 30 * DAY_MS, onRotated: tell, onFailed });
   opened.push(rotation);
   return { rotation, taken };
 }

@@ -1,15 +1,15 @@
 import { readFileSync } from "node:fs";
 import {
-  askNetlink,
   attributesFrom,
   NETLINK_ROUTE,
   type NetlinkMessage,
   NLM_F_DUMP,
   NLM_F_REQUEST,
+  requestNetlink,
 } from "./netlink.ts";
 
 /** Reads the traffic of each HTB class of a device since the class was created. */
-export interface ClassUse {
+export interface HtbCounters {
   /** By the class's minor number. Empty if the kernel does not answer. */
   read(link: string): ReadonlyMap<number, ClassCount>;
 }
@@ -21,7 +21,7 @@ export interface ClassCount {
   readonly drops: number;
 }
 
-export const kernelClassUse = (): ClassUse => ({ read });
+export const kernelHtbCounters = (): HtbCounters => ({ read });
 
 const RTM_NEWTCLASS = 40;
 const RTM_GETTCLASS = 42;
@@ -35,7 +35,7 @@ function read(link: string): ReadonlyMap<number, ClassCount> {
   if (index === undefined) return new Map();
   const body = Buffer.alloc(TCMSG_BYTES);
   body.writeInt32LE(index, 4);
-  return classCountsFrom(askNetlink(NETLINK_ROUTE, RTM_GETTCLASS, NLM_F_REQUEST | NLM_F_DUMP, body) ?? []);
+  return classCountsFrom(requestNetlink(NETLINK_ROUTE, RTM_GETTCLASS, NLM_F_REQUEST | NLM_F_DUMP, body) ?? []);
 }
 
 /**
