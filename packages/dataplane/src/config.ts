@@ -9,13 +9,13 @@ export const SETTINGS = [
     flag: "state-dir",
     env: "ARCTIC_DATAPLANE_STATE_DIR",
     fallback: "/var/lib/arctic/dataplane",
-    help: "keys, the last plan, what stood in sysctls (0700)",
+    help: "folder for keys, the last plan and the original sysctl values (0700)",
   },
   {
     flag: "control-socket",
     env: "ARCTIC_DATAPLANE_SOCKET",
     fallback: "/run/arctic/dataplane.sock",
-    help: "unix socket that the agent speaks to (0600, or 0660 with a group)",
+    help: "unix socket for the agent (0600, or 0660 with a group)",
   },
   {
     flag: "control-group",
@@ -37,19 +37,19 @@ export const SETTINGS = [
     flag: "exit-allow-host",
     env: "ARCTIC_EXIT_ALLOW_HOST",
     fallback: "",
-    help: "addresses of this host that exits may reach: CIDR[@PROTOCOL[@PORT]], by comma",
+    help: "addresses of this host that exits may reach: CIDR[@PROTOCOL[@PORT]], comma-separated",
   },
   {
     flag: "exit-allow",
     env: "ARCTIC_EXIT_ALLOW",
     fallback: "",
-    help: "the only destinations that exits let out to: CIDRs by comma",
+    help: "the only destinations that exits allow: comma-separated CIDRs",
   },
   {
     flag: "exit-sources",
     env: "ARCTIC_EXIT_SOURCES",
     fallback: "",
-    help: "the only sources that exits let out: CIDRs by comma",
+    help: "the only sources that exits allow: comma-separated CIDRs",
   },
   {
     flag: "own-traffic",
@@ -61,13 +61,13 @@ export const SETTINGS = [
     flag: "reconcile-interval",
     env: "ARCTIC_RECONCILE_INTERVAL_SECONDS",
     fallback: "30",
-    help: "seconds between looks at the kernel",
+    help: "seconds between comparisons of the kernel with the plan",
   },
   {
     flag: "agent-silence-limit",
     env: "ARCTIC_AGENT_SILENCE_LIMIT_HOURS",
     fallback: "72",
-    help: "hours without the agent until the plan refuses",
+    help: "hours without the agent until services refuse traffic",
   },
   {
     flag: "drain-limit",
@@ -85,13 +85,13 @@ export const SETTINGS = [
     flag: "tunnel-key-overlap",
     env: "ARCTIC_TUNNEL_KEY_OVERLAP_SECONDS",
     fallback: "300",
-    help: "seconds from announcing a next key to taking it",
+    help: "seconds from announcing a next key to using it",
   },
   {
     flag: "flow-log",
     env: "ARCTIC_FLOW_LOG",
     fallback: "off",
-    help: "on: log each TCP connection that enters here when it ends (who, where, bytes, service)",
+    help: "on: log each TCP connection that enters here when it ends (client, destination, bytes, service)",
   },
   { flag: "log-format", env: "LOG_FORMAT", fallback: "json", help: "json or text" },
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
@@ -103,9 +103,9 @@ const SWITCHES = [
   {
     flag: "remove-on-stop",
     env: "ARCTIC_REMOVE_ON_STOP",
-    help: "on SIGTERM remove everything of ours instead of leaving what refuses",
+    help: "on SIGTERM also remove the rules that refuse the services' traffic",
   },
-  { flag: "cleanup", env: undefined, help: "remove everything of ours from this host, then exit" },
+  { flag: "cleanup", env: undefined, help: "remove the data plane's kernel state and plan from this host, then exit" },
   { flag: "help", env: undefined, help: "print this" },
   { flag: "version", env: undefined, help: "print the version" },
 ] as const;
@@ -192,8 +192,8 @@ export function helpText(): string {
   );
   return [
     "arctic-dataplane: programs this host's kernel from the agent's plan and carries its traffic. Needs root.",
-    "arctic-dataplane check: says what on this host stands in the way of its services, and what to change. Exit code 1 if anything does.",
-    "arctic-dataplane rotate-tunnel-key: has the running data plane announce its tunnel's next key, which it takes after the overlap.",
+    "arctic-dataplane check: lists the problems that block this host's services, and their remedies. Exit code 1 if there are any.",
+    "arctic-dataplane rotate-tunnel-key: announces the tunnel's next key. The running data plane uses it after the overlap.",
     "",
     ...lines,
     "",
@@ -230,14 +230,15 @@ const list = (text: string): string[] =>
     .filter((part) => part !== "");
 
 function network(flag: string, text: string): string {
-  if (parseCidr(text) === undefined) throw new Error(`--${flag}: ${text} is no canonical network such as 10.0.0.0/8`);
+  if (parseCidr(text) === undefined)
+    throw new Error(`--${flag}: ${text} is not a canonical network such as 10.0.0.0/8`);
   return text;
 }
 
 function hostAllowance(text: string): ExitPolicy["allowHost"][number] {
   const [cidr = "", protocol, portText] = text.split("@");
   if (protocol !== undefined && !/^(tcp|udp|icmp|ipv6-icmp|[0-9]{1,3})$/.test(protocol)) {
-    throw new Error(`--exit-allow-host: ${protocol} is no protocol; use tcp, udp, icmp, ipv6-icmp or a number`);
+    throw new Error(`--exit-allow-host: ${protocol} is not a protocol; use tcp, udp, icmp, ipv6-icmp or a number`);
   }
   return {
     cidr:
@@ -250,12 +251,12 @@ function hostAllowance(text: string): ExitPolicy["allowHost"][number] {
 function integerIn(flag: string, text: string, least: number, most: number): number {
   const value = Number(text);
   if (/^[0-9]+$/.test(text) && value >= least && value <= most) return value;
-  throw new Error(`--${flag}: ${text} is no whole number from ${least} to ${most}`);
+  throw new Error(`--${flag}: ${text} is not a whole number from ${least} to ${most}`);
 }
 
 function linkName(text: string): string {
   if (/^[a-zA-Z][a-zA-Z0-9_-]{0,14}$/.test(text)) return text;
-  throw new Error(`--tunnel-interface: ${text} is no name of a link; use up to 15 letters, digits, - and _`);
+  throw new Error(`--tunnel-interface: ${text} is not a valid link name; use up to 15 letters, digits, - and _`);
 }
 
 function oneOf<const T extends string>(flag: string, text: string, values: readonly T[]): T {

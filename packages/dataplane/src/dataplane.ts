@@ -280,7 +280,7 @@ export class Dataplane {
       await this.#pegasus?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
       this.#pegasusError = undefined;
     } catch (error) {
-      this.#pegasusError = `Pegasus did not take the plan: ${messageOf(error)}`;
+      this.#pegasusError = `Pegasus did not accept the plan: ${messageOf(error)}`;
       this.#options.log.error({ reason: messageOf(error) }, "pegasus_apply_failed");
     }
   }
@@ -322,7 +322,7 @@ export class Dataplane {
   async #silence(isSilent: boolean): Promise<void> {
     const stored = await readPlan(this.#options.state);
     if (stored === undefined) return;
-    const refuse = "the agent of this host has not been heard of for too long: start arctic-agent";
+    const refuse = "the agent of this host has been silent for too long: start arctic-agent";
     const services = stored.services.map((service) => ({ ...service, refuse: service.refuse ?? refuse }));
     await this.#makeCurrent(isSilent ? { ...stored, services } : stored);
     this.#isSilenced = isSilent;

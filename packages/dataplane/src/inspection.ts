@@ -63,7 +63,7 @@ export async function inspectHost(
   return { findings, texts: [plan, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
 }
 
-/** Something that stands in the way of services, or may soon, and what to do about it. */
+/** A problem that blocks services now or soon, and its remedy. */
 export interface HostFinding {
   /** The affected traffic. `speed`: it only slows TCP down. `nothing`: for information only. */
   readonly part: ServiceFault["part"] | "speed" | "nothing";

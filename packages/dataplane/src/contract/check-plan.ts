@@ -43,9 +43,9 @@ function planProblem(plan: NetworkPlan): string | undefined {
 function findRouteProblem(sourceText: string | undefined, destinationText: string | undefined): string | undefined {
   const source = sourceText === undefined ? undefined : parseCidr(sourceText);
   const destination = destinationText === undefined ? undefined : parseCidr(destinationText);
-  if (sourceText !== undefined && source === undefined) return `.source_cidr: ${sourceText} is no canonical network`;
+  if (sourceText !== undefined && source === undefined) return `.source_cidr: ${sourceText} is not a canonical network`;
   if (destinationText !== undefined && destination === undefined) {
-    return `.dest_cidr: ${destinationText} is no canonical network`;
+    return `.dest_cidr: ${destinationText} is not a canonical network`;
   }
   if (source === undefined && destination === undefined) return ": names neither source_cidr nor dest_cidr";
   if (source !== undefined && destination !== undefined && source.family !== destination.family) {

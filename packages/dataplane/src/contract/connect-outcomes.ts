@@ -9,7 +9,7 @@ export const CONNECT_OUTCOMES = [
   "timed_out",
   /** The exit could not attempt the connection. */
   "failed",
-  /** The exit's admission policy forbids it. */
+  /** The exit's service or its exit policy does not allow it. */
   "not_admitted",
   /** The service refuses traffic, or there is no link to the other end. */
   "not_carried",

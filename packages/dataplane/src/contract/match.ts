@@ -107,8 +107,8 @@ export function contested<S extends RoutedService>(services: readonly S[]): Read
 }
 
 /**
- * The alternative of each hash value of a client's address. Those that share are the ones with a weight and the priority of
- * the first. The list is empty if they do not share.
+ * The alternative of each hash value of a client's address. Alternatives share clients if they have a weight and the
+ * priority of the first one. The list is empty if fewer than two do.
  */
 export function sharedSlots<M extends RouteMatch<RoutedService>>(alternatives: readonly M[]): readonly M[] {
   const first = alternatives[0]?.route;

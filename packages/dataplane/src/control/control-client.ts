@@ -14,7 +14,7 @@ export interface DataplaneClient {
   rotateTunnelKey(): Promise<DataplaneIdentity>;
   /** Follows a connection over this host's end of a service. */
   trace(request: TraceRequest): Promise<Trace>;
-  /** Reports what stands in the way of services on this host. With texts: also its rules and its log. */
+  /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
@@ -96,7 +96,9 @@ class Connection {
     const result = resultSchemas[waiting.method].safeParse(reply.result);
     if (result.success) waiting.resolve(result.data);
     else
-      waiting.reject(new Error(`the data plane's answer to ${waiting.method} is malformed: are both of one version?`));
+      waiting.reject(
+        new Error(`the data plane's answer to ${waiting.method} is malformed: do both have the same version?`),
+      );
   }
 
   #ended(): void {

@@ -24,7 +24,7 @@ export interface ControlHandler {
   agentSeen(): void;
   /** Follows a connection over this host's end of a service. */
   trace(request: TraceRequest): Promise<Trace>;
-  /** Reports what stands in the way of services on this host. With texts: also its rules and its log. */
+  /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
 }
 

@@ -19,7 +19,7 @@ export interface LeasedAddressesOptions {
 
 const RESTART_AFTER_MS = 1_000;
 
-/** Runs a DHCP client for each service interface that needs one, and knows the addresses that they got. */
+/** Runs a DHCP client for each service interface that needs one, and stores the addresses that they got. */
 export class LeasedAddresses {
   readonly #options: LeasedAddressesOptions;
   readonly #clientByService = new Map<string, DhcpClient>();
@@ -58,7 +58,7 @@ export class LeasedAddresses {
     await Promise.all(releases);
   }
 
-  /** Ends all clients. The interfaces keep their addresses, and the next start goes on with them. */
+  /** Ends all clients. The interfaces keep their addresses, and the next start reuses them. */
   stop(): void {
     for (const timer of this.#restartByService.values()) clearTimeout(timer);
     for (const client of this.#clientByService.values()) client.kill();

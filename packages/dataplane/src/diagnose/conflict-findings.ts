@@ -5,7 +5,7 @@ import type { ForeignChain } from "./foreign-ruleset.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export interface Finding {
-  /** The affected traffic: TCP or everything except TCP. `slow`: it only slows TCP down. `nothing`: for information only. */
+  /** The affected traffic: TCP or everything except TCP. `speed`: it only slows TCP down. `nothing`: for information only. */
   readonly part: "tcp" | "tunnel" | "speed" | "nothing";
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
@@ -57,7 +57,7 @@ const NO_BBR: Finding = {
 
 /** TPROXY delivers connections to the host itself, so its input rules apply to them. */
 function capturedFindings(input: ConflictInput): Finding[] {
-  return dropFindings(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
+  return dropFindings(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "captured TCP connections", [
     {
       nft: `meta mark and 0xf == 0x${TPROXY_MARK.toString(16)} accept`,
       iptables: `-m mark --mark 0x${TPROXY_MARK.toString(16)}/0xf -j ACCEPT`,
@@ -89,7 +89,7 @@ function tunnelFindings(input: ConflictInput): Finding[] {
     { nft: `iifname "${VXLAN_PREFIX}*" accept`, iptables: `-i ${VXLAN_PREFIX}+ -j ACCEPT` },
     { nft: `oifname "${VXLAN_PREFIX}*" accept`, iptables: `-o ${VXLAN_PREFIX}+ -j ACCEPT` },
   ];
-  const what = "what goes into and comes out of the tunnels";
+  const what = "packets into and out of the tunnels";
   return [
     ...dropFindings(
       input,
@@ -104,7 +104,7 @@ function tunnelFindings(input: ConflictInput): Finding[] {
       "input",
       "tunnel",
       { protocol: "udp", mark: 0, port: VXLAN_PORT, inLink: input.tunnelInterface },
-      `what comes out of WireGuard by ${input.tunnelInterface}`,
+      `packets from WireGuard on ${input.tunnelInterface}`,
       [{ nft: `iifname "${input.tunnelInterface}" accept`, iptables: `-i ${input.tunnelInterface} -j ACCEPT` }],
     ),
     ...(input.hasEntry
@@ -176,7 +176,7 @@ function reversePathFindings(input: ConflictInput): Finding[] {
   return [
     {
       part: "tunnel",
-      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops what comes out of a tunnel from networks that it knows no way to; ${changeText(input, name, "0")}`,
+      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops packets from a tunnel if it has no route to their source; ${changeText(input, name, "0")}`,
     },
   ];
 }
@@ -191,6 +191,6 @@ function changeText(input: ConflictInput, name: string, value: string): string {
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
   return peersBehindVpn.map(({ peer, address, link }) => ({
     part: "nothing",
-    text: `the way to ${peer} (${address}) leads through ${link}, another's tunnel, and stands and falls with it; a route of its own goes around: ip route add ${address} via GATEWAY`,
+    text: `the way to ${peer} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   }));
 }

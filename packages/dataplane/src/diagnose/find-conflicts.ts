@@ -13,7 +13,7 @@ import { type Finding, findingsFrom } from "./conflict-findings.ts";
 import { chainsFrom, type ForeignChain, tablesFrom } from "./foreign-ruleset.ts";
 import { chainsFromSave } from "./legacy-ruleset.ts";
 
-/** The means to read this host. */
+/** Access to this host, and its settings. */
 export interface ConflictSearchOptions {
   readonly runner: Runner;
   readonly sysctls: Sysctls;
@@ -35,7 +35,7 @@ export interface ConflictMonitorOptions extends ConflictSearchOptions {
 
 const SEARCH_EVERY_MS = 15_000;
 
-/** Knows and logs the current conflicts with other programs' rules and settings. */
+/** Stores and logs the current conflicts with other programs' rules and settings. */
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
   #conflicts: readonly Finding[] = [];

@@ -1,12 +1,12 @@
 import { lastError, libc, SOCK_CLOEXEC, SOCK_STREAM } from "./libc.ts";
 
 /**
- * BBR, a TCP congestion control that does not take a lost packet for a full link (draft-ietf-ccwg-bbr). Linux has it as
+ * BBR, a TCP congestion control that does not treat packet loss as congestion (draft-ietf-ccwg-bbr). Linux has it as
  * the module `tcp_bbr`. It is chosen socket by socket, so other connections of the host keep theirs.
  */
 
 /**
- * Whether sockets of this host can use BBR. Asked by a process with CAP_NET_ADMIN, the kernel loads the module, and then
+ * Whether sockets of this host can use BBR. If the caller has CAP_NET_ADMIN, the kernel loads the module, and then
  * every process may use it.
  */
 export function hasBbr(): boolean {
@@ -17,7 +17,7 @@ export function hasBbr(): boolean {
   return isThere;
 }
 
-/** False when this kernel lacks it; the socket then keeps what it has. */
+/** Returns false if this kernel has no BBR. The socket then keeps its congestion control. */
 export function useBbr(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, NAME, NAME.length) === 0;
 }

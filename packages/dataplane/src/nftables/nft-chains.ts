@@ -41,6 +41,15 @@ import {
   UDP_ANSWER_CHAIN,
 } from "./udp-answers.ts";
 
+/**
+ * The chains of the table. Start reading at `capture`, in the prerouting hook:
+ *
+ *     entry: capture → captured → to_pegasus (TCP), to_tunnel (other protocols) or refused
+ *     exit:  capture → from_tunnel → exit_lookup → exit_allowed or exit_denied
+ *
+ * `forward` drops a service's packet that would leave outside its tunnel. planning/mark.ts explains the marks.
+ */
+
 /** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
 const ICMP_ERRORS_PER_SECOND = 20;
 
@@ -105,7 +114,7 @@ function shareRules({ mark, slots }: SharedMark): string[] {
   });
 }
 
-/** Handles packets from a tunnel. It accepts replies to captured traffic, and what an exit service admits. */
+/** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
 function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
   const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(
@@ -176,7 +185,7 @@ function exitChains(ruleset: Ruleset): Chain[] {
 }
 
 /**
- * Answers packets that are not admitted with an ICMP error through the tunnel that they came from. A map holds the tunnel's
+ * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's
  * mark for the client's address until the error is sent. Without an entry in the map there is no error. So only the sender
  * of a packet can receive one, and only a limited number per second.
  */
@@ -343,7 +352,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       ],
     },
     {
-      // The host's own replies to requests that an exit service admitted.
+      // The host's own replies to requests that an exit service allowed.
       name: "host_replies",
       rules: ["ct direction . ct mark @counted", "meta mark set ct mark", "meta priority set ct mark map @limited"],
     },

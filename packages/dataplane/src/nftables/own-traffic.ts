@@ -5,13 +5,13 @@ import { type Chain, entryLookup, FAMILIES, FAMILY } from "./nft-objects.ts";
 
 /**
  * Lets programs on an entry's own host use its services. TCP takes a detour through the loopback interface, because TPROXY
- * works on incoming packets alone. The data plane's own packets, and all packets to other peers, keep their way.
+ * works on incoming packets alone. The data plane's own packets, and all packets to other peers, keep their ordinary routes.
  */
 
 /** For the end of the output hook's chain. */
 export function ownTrafficRules(ruleset: Ruleset): string[] {
   if (!ruleset.capturesOwnTraffic) return [];
-  // A service for all addresses would otherwise take what the host needs to reach its peers, its name server and its operator.
+  // A service for all addresses would otherwise capture the host's traffic to its peers, its name server and its operator.
   const maps = ruleset.entryMaps.filter(
     ({ destinationLength }) => destinationLength !== undefined && destinationLength > 0,
   );

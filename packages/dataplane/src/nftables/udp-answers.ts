@@ -5,8 +5,8 @@ import type { Chain, NftSet } from "./nft-objects.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.
- * For connection tracking this is a new flow, from the server to the client. Two maps hold the way back for each port that a
- * server has heard from. Debian 12's nft cannot write such rules for IPv6.
+ * For connection tracking this is a new flow, from the server to the client. Two maps store the service and the client
+ * for each request, by server and client port. Debian 12's nft cannot write such rules for IPv6.
  */
 
 const EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
@@ -48,7 +48,7 @@ export const returnAnswers = ({ exitFlows }: Pick<Ruleset, "exitFlows">): string
         `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests goto replies`,
       ];
 
-/** At the exit. Addresses are looked at after they were changed for the server, and then changed back for the client. */
+/** At the exit. Records requests after masquerading, and translates the answers back to the client's address. */
 export function exitAnswerChains({ exitFlows, masqueraded }: Pick<Ruleset, "exitFlows" | "masqueraded">): Chain[] {
   if (exitFlows.length === 0) return [];
   const toServer = `oifname != "${VXLAN_PREFIX}*" ct state new meta l4proto udp`;

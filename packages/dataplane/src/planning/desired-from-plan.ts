@@ -93,14 +93,14 @@ function numberServices(
   return { services, faults };
 }
 
-/** A server may be silent for two minutes before it speaks to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
+/** A server may be silent for two minutes before it sends to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
 function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
   if (services.length === 0 || Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) >= UDP_TIMEOUT_S) return [];
   return [{ path: UDP_TIMEOUT, value: String(UDP_TIMEOUT_S), isForeign: true, owner: "host" }];
 }
 
 /**
- * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would tell it. Lets
+ * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it. Lets
  * the workers of a new data plane accept the connections that came to the former one.
  */
 function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {

@@ -39,7 +39,7 @@ export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFaul
 
 /**
  * The exit services whose networks this host cannot reach, because its links into them are down or have no carrier. Pegasus
- * tells the entries, which then use other exits.
+ * reports them to the entries, which then use other exits.
  */
 export function lostExits({ services }: NetworkPlan, { links }: Pick<HostInfo, "links">): ServiceFault[] {
   const connected = connectedNetworksOf(links);

@@ -48,7 +48,7 @@ export interface NumberedService {
 
 export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/disable_ipv6`;
 
-/** The address families of the kernel. One that was booted with `ipv6.disable=1` has no IPv6 settings. */
+/** The address families of the kernel. A kernel that was booted with `ipv6.disable=1` has no IPv6 settings. */
 export function familiesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
   return baseSysctl(disableIpv6Path("all")) === undefined ? [4] : [4, 6];
 }

@@ -82,7 +82,7 @@ function interfaceOf(
   const link = serviceLinkName(service.service_id);
   if (names.has(link)) return `its interface's name ${link} is also that of another service: create the service again`;
   if (hostInfo.links.some((found) => found.name === link && !found.isOurs)) {
-    return `a link named ${link} is there already and is not ours: remove it or give it another name`;
+    return `a link named ${link} already exists and belongs to another program: remove it or give it another name`;
   }
   const conflict = conflictOnHost(addresses, link, hostInfo.links) ?? conflictOnLan(addresses, hostInfo);
   if (conflict !== undefined) return conflict;
@@ -129,7 +129,7 @@ function dhcpParent(named: string | undefined, hostInfo: HostInfo): HostLink | s
   const candidates = hostInfo.links.filter(mayBringTraffic);
   const [only] = candidates;
   if (only !== undefined && candidates.length === 1) return only;
-  return "its interface is to ask DHCP, and this host has no default route that says on which link: name the interface's parent";
+  return "its interface uses DHCP, and this host has no default route to choose the link by: name the interface's parent";
 }
 
 function parentOf(named: string | undefined, cidr: string, links: readonly HostLink[]): HostLink | string {

@@ -1,4 +1,4 @@
-/** Names and numbers that identify the data plane's own objects in the kernel. */
+/** Names and numbers of the data plane's own objects in the kernel, and the paths of the sysctls that it uses. */
 
 /** The nftables table, of the family `inet`. */
 export const NFT_TABLE = "arctic";

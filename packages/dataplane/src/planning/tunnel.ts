@@ -124,7 +124,7 @@ function tunnelledPeer(
   const link = vxlanName(peerId);
   for (const name of [link, config.tunnelInterface]) {
     if (hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found, config))) {
-      return `a link named ${name} is there already and is not ours: remove it or give it another name`;
+      return `a link named ${name} already exists and belongs to another program: remove it or give it another name`;
     }
   }
   if (peer.tunnel === undefined)

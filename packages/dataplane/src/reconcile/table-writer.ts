@@ -60,7 +60,7 @@ export class TableWriter {
     return this.mayHaveChanged() && this.#options.generation.hasTable(NFT_TABLE) === false;
   }
 
-  /** Whether any nftables table may have changed since the last check. False if the kernel does not tell. */
+  /** Whether any nftables table may have changed since the last check. False if the kernel has no generation counter. */
   mayHaveChanged(): boolean {
     const generation = this.#written === undefined ? undefined : this.#options.generation.read();
     return generation !== undefined && generation !== this.#written?.generation;

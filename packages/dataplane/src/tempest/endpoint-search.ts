@@ -26,7 +26,7 @@ interface Search {
 }
 
 interface Activity {
-  /** When the peer last sent something, or when this host last had nothing to be answered. */
+  /** When the peer last sent something, or when this host last had no unanswered data. */
   readonly at: number;
   readonly bytesIn: number;
   /** The bytes that this host had sent when the peer last sent something. */

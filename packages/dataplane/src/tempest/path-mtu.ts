@@ -4,7 +4,7 @@ import { PATH_PROBE_PORT } from "../planning/names.ts";
 import { TUNNEL_MTU } from "../planning/tunnel.ts";
 
 /**
- * Finds the paths that drop the tunnel's largest packets, also where ICMP is filtered (RFC 8899). Each peer returns a small
+ * Finds the paths that drop the tunnel's largest packets, even if ICMP is filtered (RFC 8899). Each peer returns a small
  * packet and one of full size through the tunnel. If only the small one comes back several times, the path is too narrow.
  */
 
@@ -88,7 +88,7 @@ export class PathMtu {
   }
 }
 
-/** Counts a loss, or lets the path rest because nothing speaks against it. */
+/** Counts a loss, or schedules the next regular probe if there is none. */
 function evaluate(path: Path, now: number): void {
   if (!path.isProbing) return;
   path.isProbing = false;

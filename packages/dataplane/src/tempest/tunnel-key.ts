@@ -13,9 +13,7 @@ export async function loadTunnelKey(path: string): Promise<TunnelKey> {
   const text = (await readKeyFile(path)) ?? (await createKeyFile(path));
   const privateKey = Buffer.from(text, "base64url");
   if (privateKey.length !== 32) {
-    throw new Error(
-      `${path} holds no tunnel key: remove it, and a new one is made (peers learn the new one from the cluster)`,
-    );
+    throw new Error(`${path} contains no tunnel key: remove it, and the data plane creates and announces a new one`);
   }
   return { privateKey: clamped(privateKey), publicKey: publicKeyOf(privateKey) };
 }
@@ -36,7 +34,7 @@ function clamped(key: Buffer): Buffer {
 async function readKeyFile(path: string): Promise<string | undefined> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return undefined;
-  if (!found.isFile()) throw new Error(`${path} is no plain file: the tunnel key must not be a link`);
+  if (!found.isFile()) throw new Error(`${path} is not a regular file: the tunnel key must not be a link`);
   if ((found.mode & 0o077) !== 0) throw new Error(`${path} can be read by others: chmod 600 ${path}`);
   return (await readFile(path, "utf8")).trim();
 }

@@ -112,7 +112,7 @@ describeWhere(missing, "three hosts, two of them with the same LAN addresses", (
   test.each([
     ["10.71.3.2", "10.71.1.2"],
     ["fd71:3::2", "fd71:1::2"],
-  ])("two clients of one address and one port, at once, each have their own answers: UDP to %s", async (to, from) => {
+  ])("two simultaneous clients with the same address and port get their own answers: UDP to %s", async (to, from) => {
     const tags = (name: string) => Array.from({ length: 50 }, (_, at) => `${name}-${at}`);
     const both = await Promise.all(
       (["client", "twin"] as const).map((name) => ask(name, to, 9001, from, 5555, name, 50)),
@@ -123,23 +123,26 @@ describeWhere(missing, "three hosts, two of them with the same LAN addresses", (
     ]);
   });
 
-  test.each(["10.71.3.2", "fd71:3::2"])("the same with echo requests of one id, and with TCP: %s", async (to) => {
-    const pings = await Promise.all(
-      (["client", "twin"] as const).map((name) =>
-        world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-i", "0.2", to),
-      ),
-    );
-    for (const said of pings) expect(said).toContain("5 received");
-    const fetched = await Promise.all(
-      [1_000_000, 1_000_001].map((bytes, at) =>
-        world.inside(at === 0 ? "client" : "twin", process.execPath, CLIENT, "tcp", to, String(bytes)),
-      ),
-    );
-    expect(fetched.map((text) => JSON.parse(text))).toMatchObject([
-      { outcome: "answered", bytes: 1_000_000 },
-      { outcome: "answered", bytes: 1_000_001 },
-    ]);
-  });
+  test.each(["10.71.3.2", "fd71:3::2"])(
+    "they also get their own answers to TCP, and to echo requests with the same id: %s",
+    async (to) => {
+      const pings = await Promise.all(
+        (["client", "twin"] as const).map((name) =>
+          world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-i", "0.2", to),
+        ),
+      );
+      for (const said of pings) expect(said).toContain("5 received");
+      const fetched = await Promise.all(
+        [1_000_000, 1_000_001].map((bytes, at) =>
+          world.inside(at === 0 ? "client" : "twin", process.execPath, CLIENT, "tcp", to, String(bytes)),
+        ),
+      );
+      expect(fetched.map((text) => JSON.parse(text))).toMatchObject([
+        { outcome: "answered", bytes: 1_000_000 },
+        { outcome: "answered", bytes: 1_000_001 },
+      ]);
+    },
+  );
 
   const dialled = (host: Host, to: string, from: string): Promise<string> =>
     world.inside(host, process.execPath, "-e", DIAL, to, from);

@@ -236,7 +236,7 @@ describeWhere(missing, "two data planes between two LANs", () => {
     await pair.active("a");
   });
 
-  test("the exit forwards only what its services admit", async () => {
+  test("the exit forwards only what its services allow", async () => {
     await pair.apply(
       [
         service(SERVICE_ROUTED, "entry", PEER_B, {
@@ -308,7 +308,7 @@ describeWhere(missing, "two data planes between two LANs", () => {
       ],
     );
     await expect(pair.client("a").apply(bad)).rejects.toThrow(
-      "services[0].routes[0].dest_cidr: 10.71.3.1/24 is no canonical network",
+      "services[0].routes[0].dest_cidr: 10.71.3.1/24 is not a canonical network",
     );
     expect(await handles()).toBe(table);
   });

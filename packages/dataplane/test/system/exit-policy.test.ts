@@ -47,7 +47,7 @@ const FOLLOWING_CLIENT = `
   setTimeout(() => process.exit(0), 10_000);
 `;
 
-describeWhere(missing, "a compromised source, at an exit that decides for itself", () => {
+describeWhere(missing, "an exit whose source peer is compromised", () => {
   let pair: Pair;
   let forger: Child;
   let onHost: Child;
@@ -122,7 +122,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["loopback", { destination: "127.0.0.1" }],
     ["all of loopback", { destination: "127.8.9.1" }],
     ["IPv6 loopback", { destination: "::1" }],
-    ["loopback in an IPv6 dress", { destination: "::ffff:127.0.0.1" }],
+    ["IPv4-mapped loopback", { destination: "::ffff:127.0.0.1" }],
     ["loopback behind NAT64", { destination: "64:ff9b::7f00:1" }],
     ["the unspecified address, which means this host", { destination: "0.0.0.0" }],
     ["the metadata address", { destination: METADATA, port: PORT }],
@@ -139,7 +139,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["the host's own address as source", { source: "10.71.3.1" }],
     ["loopback as source", { source: "127.0.0.1" }],
     ["another transparency than the plan's", { transparent: true }],
-    ["an interface that the service has not", { byInterface: true }],
+    ["an interface that the service does not have", { byInterface: true }],
     ["a service that does not end here", { service: "svc_01CX5ZZKBKACTAV9WEVGEMMVR9" }],
   ] satisfies [string, Partial<Forgery>][])("by TCP is refused at once: %s", async (_, forgery) => {
     const before = reached();
@@ -222,7 +222,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     return { inside: await counted("inside"), outside: await counted("outside") };
   };
 
-  test("a packet that is not admitted is answered at once, and only through the tunnel", async () => {
+  test("a denied packet is answered at once, and only through the tunnel", async () => {
     const { world } = pair;
     const told = ["icmp type destination-unreachable", "icmpv6 type destination-unreachable"];
     const rules = told.flatMap((one) => [
@@ -298,7 +298,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     expect(reached()).not.toContain("as-neighbour");
   });
 
-  test("unless the host's owner names them", async () => {
+  test("a transparent service may use the addresses in --exit-sources", async () => {
     await pair.process("b").end("SIGTERM");
     await pair.restart("b", ["--exit-sources", "10.71.3.0/24,fd71:3::/64"]);
     await applyTransparent();

@@ -26,8 +26,8 @@ test("an error names the place in the plan", () => {
 });
 
 test.each([
-  [{ dest_cidr: "10.0.0.1/8" }, ".dest_cidr: 10.0.0.1/8 is no canonical network"],
-  [{ source_cidr: "10.0.0.1/8" }, ".source_cidr: 10.0.0.1/8 is no canonical network"],
+  [{ dest_cidr: "10.0.0.1/8" }, ".dest_cidr: 10.0.0.1/8 is not a canonical network"],
+  [{ source_cidr: "10.0.0.1/8" }, ".source_cidr: 10.0.0.1/8 is not a canonical network"],
   [{}, ": names neither source_cidr nor dest_cidr"],
   [{ source_cidr: "10.0.0.0/8", dest_cidr: "fd00::/8" }, ": source_cidr and dest_cidr are of two families"],
 ])("the route %j is refused", (cidrs, problem) => {

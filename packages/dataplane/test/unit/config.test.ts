@@ -46,10 +46,10 @@ test("the host owner's restrictions are parsed", () => {
 });
 
 test.each([
-  [["--tunnel-port", "0"], "--tunnel-port: 0 is no whole number from 1 to 65535"],
-  [["--tunnel-interface", "a b"], "--tunnel-interface: a b is no name of a link"],
-  [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 is no canonical network"],
-  [["--exit-allow-host", "10.0.0.1@tcp; drop"], "--exit-allow-host: tcp; drop is no protocol"],
+  [["--tunnel-port", "0"], "--tunnel-port: 0 is not a whole number from 1 to 65535"],
+  [["--tunnel-interface", "a b"], "--tunnel-interface: a b is not a valid link name"],
+  [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 is not a canonical network"],
+  [["--exit-allow-host", "10.0.0.1@tcp; drop"], "--exit-allow-host: tcp; drop is not a protocol"],
   [["--log-format", "xml"], "--log-format: xml is none of json, text"],
   [["--surprise"], "Unknown option '--surprise': see arctic-dataplane --help"],
 ])("%j is refused by name", (argv, message) => {

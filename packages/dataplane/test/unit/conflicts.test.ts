@@ -74,7 +74,7 @@ test("a host without other programs' rules has no conflicts", () => {
 describe("a rule set like Docker's", () => {
   test("drops the tunnels' traffic, and the finding names Docker's chain for own rules", () => {
     expect(find(docker([]))).toEqual([
-      'tunnel: the firewall\'s chain FORWARD of table ip filter drops by its policy what goes into and comes out of the tunnels; add to its own configuration, so that it stays: nft insert rule ip filter DOCKER-USER iifname "arx-*" accept; nft insert rule ip filter DOCKER-USER oifname "arx-*" accept',
+      'tunnel: the firewall\'s chain FORWARD of table ip filter drops by its policy packets into and out of the tunnels; add to its own configuration, so that it stays: nft insert rule ip filter DOCKER-USER iifname "arx-*" accept; nft insert rule ip filter DOCKER-USER oifname "arx-*" accept',
     ]);
   });
 
@@ -92,11 +92,11 @@ describe("a rule set like firewalld's", () => {
   test("stops captured connections, links and tunnels, each with its own line", () => {
     const findings = find(firewalld([], []));
     expect(findings.map((text) => text.split(";")[0])).toEqual([
-      "tcp: the firewall's chain filter_INPUT of table inet firewalld drops at its end what TPROXY captured",
+      "tcp: the firewall's chain filter_INPUT of table inet firewalld drops at its end captured TCP connections",
       "tcp: the firewall's chain filter_INPUT of table inet firewalld drops at its end the links of other hosts on TCP port 61000",
       "tunnel: the firewall's chain filter_INPUT of table inet firewalld drops at its end the tunnel's packets on UDP port 51840",
-      "tunnel: the firewall's chain filter_INPUT of table inet firewalld drops at its end what comes out of WireGuard by tempest0",
-      "tunnel: the firewall's chain filter_FORWARD of table inet firewalld drops at its end what goes into and comes out of the tunnels",
+      "tunnel: the firewall's chain filter_INPUT of table inet firewalld drops at its end packets from WireGuard on tempest0",
+      "tunnel: the firewall's chain filter_FORWARD of table inet firewalld drops at its end packets into and out of the tunnels",
     ]);
     expect(findings[0]).toContain("nft insert rule inet firewalld filter_INPUT meta mark and 0xf == 0x1 accept");
   });
@@ -107,7 +107,7 @@ describe("a rule set like firewalld's", () => {
 
   test("that accepts one port still drops captured connections to all others", () => {
     expect(find(firewalld([[port("tcp", 22), accept], ...OUR_INPUT.slice(0, 3)], OUR_LINKS))).toEqual([
-      expect.stringContaining("what TPROXY captured"),
+      expect.stringContaining("captured TCP connections"),
     ]);
   });
 });
@@ -122,7 +122,7 @@ describe("reverse-path filtering for all links", () => {
   test("names the file and line that sets it", () => {
     const settingIn = () => "/etc/sysctl.d/99-hardening.conf, line 3";
     expect(find(undefined, { reversePathFilter: "1", settingIn })).toEqual([
-      'tunnel: net.ipv4.conf.all.rp_filter is 1 and this host has no default route, so it drops what comes out of a tunnel from networks that it knows no way to; it is set in /etc/sysctl.d/99-hardening.conf, line 3: write "net.ipv4.conf.all.rp_filter = 0" there and run: sysctl -w net.ipv4.conf.all.rp_filter=0',
+      'tunnel: net.ipv4.conf.all.rp_filter is 1 and this host has no default route, so it drops packets from a tunnel if it has no route to their source; it is set in /etc/sysctl.d/99-hardening.conf, line 3: write "net.ipv4.conf.all.rp_filter = 0" there and run: sysctl -w net.ipv4.conf.all.rp_filter=0',
     ]);
   });
 

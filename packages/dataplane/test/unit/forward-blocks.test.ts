@@ -3,7 +3,7 @@ import { addBlock, type ForwardBlock, keepOnly } from "../../src/planning/forwar
 
 const block = (source: string): ForwardBlock => ({ source, destination: "0.0.0.0/0" });
 
-test("the blocks that stay are there at every moment while others are deleted", () => {
+test("the remaining XFRM policies block without a gap while others are deleted", () => {
   /** The kernel's policies: the priority by selector. */
   const policies = new Map<string, string>();
   const run = (line: string) => {

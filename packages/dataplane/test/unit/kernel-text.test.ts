@@ -157,7 +157,7 @@ test("packets of a refusing service are matched and get the mark for refusal", (
   expect(desired.links).toEqual([]);
 });
 
-test("the host owner's restrictions come before the services' admission rules", () => {
+test("the host owner's restrictions come before the lookup of the service", () => {
   const of = plan([routed("exit")]);
   const exitPolicy = {
     allowHost: [{ cidr: "10.71.3.1/32", protocol: "udp", port: 53 }],

@@ -37,11 +37,11 @@ describe("rules of iptables-legacy with a policy of DROP", () => {
   test("drop captured connections, links and tunnels, and each finding names the rule to add", () => {
     const findings = find(saved([], []));
     expect(findings.map((text) => text.split(";")[0])).toEqual([
-      "tcp: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy what TPROXY captured",
+      "tcp: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy captured TCP connections",
       "tcp: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy the links of other hosts on TCP port 61000",
       "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy the tunnel's packets on UDP port 51840",
-      "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy what comes out of WireGuard by tempest0",
-      "tunnel: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops by its policy what goes into and comes out of the tunnels",
+      "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy packets from WireGuard on tempest0",
+      "tunnel: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops by its policy packets into and out of the tunnels",
     ]);
     expect(findings[0]).toContain("iptables-legacy -I INPUT -m mark --mark 0x1/0xf -j ACCEPT");
     expect(findings[4]).toContain("iptables-legacy -I FORWARD -i arx-+ -j ACCEPT");

@@ -38,8 +38,8 @@ describe("a limit over several workers", () => {
 describe("a limit over TCP and the tunnel", () => {
   test.each([
     ["both idle: either may have all", { tcp: 0, tunnel: 0 }, { tcp: LIMIT, tunnel: LIMIT }],
-    ["the tunnel alone at it", { tcp: 0, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT }],
-    ["both at it", { tcp: LIMIT, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT / 2 }],
+    ["only the tunnel is busy", { tcp: 0, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT }],
+    ["both are busy", { tcp: LIMIT, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT / 2 }],
     ["the tunnel using a fifth", { tcp: 16e6, tunnel: 4e6 }, { tcp: 16e6, tunnel: LIMIT / 2 }],
   ])("%s", (_, used, wanted) => {
     expect(splitRate(LIMIT, used)).toEqual(wanted);

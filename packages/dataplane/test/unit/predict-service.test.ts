@@ -51,7 +51,7 @@ test.each([
   ["10.71.1.9", "192.0.2.7", /^no service has a route to 192\.0\.2\.7: arctic services create/],
   ["10.71.1.9", "169.254.169.254", /is a metadata address, and no service carries/],
   ["fd71:1::9", "10.71.3.5", /belong to two families/],
-])("from %s to %s there is none, and the reason says why", (source, destination, reason) => {
+])("no service matches from %s to %s, and the reason says why", (source, destination, reason) => {
   const prediction = predictService(
     PLAN,
     { source: addressOf(source), destination: addressOf(destination) },

@@ -60,7 +60,7 @@ const service = sampleService("lan");
 
 /** Each fault, seeded into a healthy cluster, and what the doctor has to say of it. */
 const FAULTS: readonly (readonly [fault: string, answers: readonly Answered<Report>[], told: RegExp])[] = [
-  ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* what TPROXY captured/],
+  ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* captured TCP connections/],
   ["a firewall drops the links of Pegasus", onHost(dropping("input")), /failing beta: .* on TCP port 61000/],
   ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
   ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* comes out of the tunnels/],

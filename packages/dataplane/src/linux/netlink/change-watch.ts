@@ -1,7 +1,7 @@
 import { drainNetlink, listenNetlink, NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
 
 /**
- * Tells whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have
+ * Detects whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have
  * changed. The kernel reports such changes by netlink, so that they need not be read again and again. It reports neither
  * aliases nor neighbours.
  */

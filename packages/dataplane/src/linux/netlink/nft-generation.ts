@@ -14,9 +14,9 @@ import {
  * with a thousand services.
  */
 export interface NftGeneration {
-  /** Undefined if the kernel does not tell it. Then list the table instead. */
+  /** Undefined if the kernel does not answer. Then list the table instead. */
   read(): number | undefined;
-  /** Whether a table of the family `inet` exists. Undefined if the kernel does not tell. */
+  /** Whether a table of the family `inet` exists. Undefined if the kernel does not answer. */
   hasTable(name: string): boolean | undefined;
 }
 

@@ -131,7 +131,7 @@ describeWhere(missing, "service interfaces with DHCP, on one parent", () => {
     await expect.poll(() => addressOf(LINK), { timeout: 100_000, interval: 500 }).toBe("10.71.1.180/24");
   });
 
-  test("the address is released when the service goes", async () => {
+  test("the address is released when the service is deleted", async () => {
     await server.end("SIGTERM");
     server = await startServer(190);
     await renew();

@@ -30,7 +30,7 @@ describeWhere(await missingForWorld(), "a host with other tasks", () => {
     await onA("ip link del eth9");
   });
 
-  test("leaves traffic to its own networks alone, also where a service's route contains them", async () => {
+  test("leaves traffic to its own networks alone, even if a service's route contains them", async () => {
     const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.0.0.0/8" }];
     await pair.apply(
       [service(SERVICE_ROUTED, "entry", PEER_B, { routes })],

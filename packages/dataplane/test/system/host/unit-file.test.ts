@@ -61,7 +61,7 @@ describeWhere(missing, "a data plane with the rights of its unit file", () => {
     client.close();
   });
 
-  test("tells the service manager that it is ready once the last plan's rules are in the kernel", async () => {
+  test("notifies the service manager that it is ready once the last plan's rules are in the kernel", async () => {
     await child.end("SIGKILL");
     await world.inside("a", "sh", "-c", "nft flush ruleset; ip xfrm policy flush; ip rule flush table 61001");
     const manager = world.start("a", "python3", "-c", MANAGER, `${world.folder}/notify`);
@@ -74,7 +74,7 @@ describeWhere(missing, "a data plane with the rights of its unit file", () => {
     await child.waitFor(/dataplane_started/);
   });
 
-  test("is started before the network, and again however often it fails", async () => {
+  test("is started before the network, and restarted after every failure", async () => {
     const unit = await readFile(UNIT, "utf8");
     expect(unit).toMatch(/^Type=notify$/m);
     expect(unit).toMatch(/^Before=network-pre.target /m);

@@ -42,7 +42,7 @@ test("an interface without an address gets one by DHCP on the link of the defaul
 
 test("an interface with DHCP needs a named parent on a host with several links and no default route", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: {} })]))).toEqual([
-    "all: its interface is to ask DHCP, and this host has no default route that says on which link: name the interface's parent",
+    "all: its interface uses DHCP, and this host has no default route to choose the link by: name the interface's parent",
   ]);
 });
 
@@ -98,12 +98,12 @@ test("a duplicate IPv6 address is reported", () => {
 test("a foreign link with the same name is not changed", () => {
   const links = [...LINKS, link("svc-EVGEMMVR2", []), link("arx-WEVGEMMVRZ", [])];
   expect(faultsOf(plan([onLan("entry")]), { links })).toEqual([
-    "tunnel: a link named arx-WEVGEMMVRZ is there already and is not ours: remove it or give it another name",
-    "all: a link named svc-EVGEMMVR2 is there already and is not ours: remove it or give it another name",
+    "tunnel: a link named arx-WEVGEMMVRZ already exists and belongs to another program: remove it or give it another name",
+    "all: a link named svc-EVGEMMVR2 already exists and belongs to another program: remove it or give it another name",
   ]);
 });
 
-test("a peer that the plan does not describe is reported, and not one that has no address but may dial itself", () => {
+test("a peer that is missing in the plan is a fault, but a peer without addresses is not", () => {
   const hidden = plan([routed("entry")], { peers: [{ ...peer(PEER_B, "b"), addresses: [] }] });
   expect(faultsOf(hidden)).toEqual([]);
   expect(faultsOf(plan([routed("entry")], { peers: [] }))).toEqual([
@@ -132,7 +132,7 @@ describe("on a kernel that cannot forward IPv6 link by link", () => {
     expect(nftTable(desired.ruleset)).toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");
   });
 
-  test("a router stays as it is", () => {
+  test("a host that already forwards keeps its settings", () => {
     const desired = desiredWith("1");
     expect(ipv6SettingsOf(desired)).toEqual([]);
     expect(nftTable(desired.ruleset)).not.toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");

@@ -11,12 +11,12 @@ test.each([
   ["the host", "         0          0 4294967295\n", false],
   ["a container of root's own", "         0          0 4294967295\n", false],
   ["an unprivileged container", "         0 1000079360      65536\n", true],
-])("%s", (_, map, expected) => {
+])("the user namespace is recognised: %s", (_, map, expected) => {
   writeFileSync(join(folder, "uid_map"), map);
   expect(isInUserNamespace(join(folder, "uid_map"))).toBe(expected);
 });
 
-test("a kernel without user namespaces", () => {
+test("a kernel without user namespaces counts as the host", () => {
   expect(isInUserNamespace(join(folder, "missing"))).toBe(false);
 });
 
@@ -24,7 +24,7 @@ test.each([
   ["all of them", "000001ffffffffff", []],
   ["all but CAP_SETUID, as after User=root under systemd 257", "000001ffffffff7f", ["CAP_SETUID"]],
   ["those of an older unit", "00000000000031e1", ["CAP_NET_BIND_SERVICE"]],
-])("a process with %s knows which it lacks", async (_, mask, expected) => {
+])("missing capabilities are found in a process with %s", async (_, mask, expected) => {
   const status = join(folder, "status");
   writeFileSync(status, `Name:\tnode\nCapPrm:\t000001ffffffffff\nCapEff:\t${mask}\nCapBnd:\t000001ffffffffff\n`);
   expect((await missingCapabilities(status)).map(({ name }) => name)).toEqual(expected);
