@@ -73,7 +73,7 @@ const FAULTS: readonly (readonly [fault: string, answers: readonly Answered<Repo
   ["a kernel without BBR", onHost({ chains: [], hasBbr: false }), /warning beta: .*tcp_bbr/],
   [
     "a peer behind another VPN",
-    onHost({ chains: [], tunnelledWays: [{ peer: "alpha", address: "192.0.2.1", link: "vpn0" }] }),
+    onHost({ chains: [], peersBehindVpn: [{ peer: "alpha", address: "192.0.2.1", link: "vpn0" }] }),
     /note beta: .*leads through vpn0/,
   ],
   [

@@ -106,10 +106,10 @@ describeWhere(missing, "beside other programs' rules and settings", () => {
     expect(await pair.ask("tcp", "10.71.3.2", 10)).not.toMatchObject({ outcome: "answered" });
     expect(await pair.ping("fd71:3::2")).not.toContain("3 received");
     const { lines } = await check("a");
-    expect(lines.map((line) => /what TPROXY|UDP port 51840|out of WireGuard|tunnels/.exec(line)?.[0])).toEqual([
-      "what TPROXY",
+    expect(lines.map((line) => /captured TCP|UDP port 51840|from WireGuard|tunnels/.exec(line)?.[0])).toEqual([
+      "captured TCP",
       "UDP port 51840",
-      "out of WireGuard",
+      "from WireGuard",
       "tunnels",
     ]);
     expect(await stateOn("a")).toMatchObject({

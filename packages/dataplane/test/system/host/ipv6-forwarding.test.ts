@@ -7,7 +7,7 @@ const source = (path: string): string => JSON.stringify(new URL(`../../../${path
 /** Applies the IPv6 settings that a plan needs on a kernel without `force_forwarding`, prints the routes, and restores them. */
 const SETTINGS = `
   const { applySysctls, procSysctls } = await import(${source("src/linux/sysctl.ts")});
-  const { readBaseSysctls } = await import(${source("src/reconcile/sysctl-base.ts")});
+  const { readBaseSysctls } = await import(${source("src/reconcile/observed.ts")});
   const { desiredFromPlan } = await import(${source("src/planning/desired-from-plan.ts")});
   const { CONFIG, hostInfoFor, LINKS, plan, routed } = await import(${source("test/unit/support/example.ts")});
   const { execFileSync } = await import("node:child_process");
