@@ -58,7 +58,7 @@ export type {
   RegistryHashes,
   RegistryView,
 } from "./node/contract/view.ts";
-export { createClusterNode } from "./node/create-cluster-node.ts";
+export { createClusterNode } from "./node/node.ts";
 export type { DigestGroup, KindDefinition } from "./registry/kind.ts";
 export {
   checkRecordProof,

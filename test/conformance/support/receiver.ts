@@ -55,6 +55,6 @@ export function validate(
     onHeld: () => undefined,
     onOwnReceived: (record) => own.received(record),
   });
-  const codes = apply.take(records, "link", 20).map(({ code }) => code);
+  const codes = apply.applyAll(records, "link", 20).map(({ code }) => code);
   return { codes: codes.sort(), current: current.sort() };
 }

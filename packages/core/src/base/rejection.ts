@@ -38,7 +38,7 @@ export const REJECTIONS = {
   peer_ended: { fault: "nobody", text: "the peer has left or was revoked" },
   link_silent: { fault: "nobody", text: "the link was silent for too long" },
   link_unwanted: { fault: "nobody", text: "this peer keeps other links" },
-  link_replaced: { fault: "nobody", text: "the link was closed by this peer" },
+  link_closed: { fault: "nobody", text: "the connection was closed by the other side" },
   link_failures: { fault: "sender", text: "too many refused records came over the link" },
   pending_full: { fault: "nobody", text: "too many handshakes are pending" },
 

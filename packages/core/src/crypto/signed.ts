@@ -24,7 +24,7 @@ export function domain(label: string): Uint8Array {
   return utf8FromText(`${label}\u0000`);
 }
 
-export function seal<T extends JsonObject>(
+export function signObject<T extends JsonObject>(
   crypto: Pick<Crypto, "sign">,
   purpose: Purpose,
   secretKey: Uint8Array,
@@ -37,7 +37,7 @@ export function seal<T extends JsonObject>(
  * True if the key signed this object for this purpose, by the strict rule. `bytes` are the signed bytes, if the caller
  * has them.
  */
-export function isSealedBy(
+export function isSignedBy(
   crypto: Pick<Crypto, "verify">,
   purpose: Purpose,
   publicKey: Uint8Array,

@@ -11,7 +11,7 @@ export function canonicalJson(value: unknown): string {
   return write(value, path);
 }
 
-/** `path` is the way to the value, kept for the complaint alone. */
+/** `path` leads to the value, for error messages. */
 function write(value: unknown, path: (string | number)[]): string {
   switch (typeof value) {
     case "string":

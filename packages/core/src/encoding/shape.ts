@@ -42,7 +42,7 @@ export function optional<T>(shape: Shape<T>): Optional<T> {
   return { optional: shape };
 }
 
-/** An object with these fields at least; those that are not named are let be, as they may be under a signature. */
+/** An object with these fields. Other fields are allowed, because a signature may cover them. */
 export function object<F extends Fields>(fields: F): Shape<Object<F>> {
   const entries = Object.entries(fields);
   return (value) => {
@@ -67,7 +67,7 @@ export function union<K extends string, S extends Readonly<Record<string, Shape<
     if (!isJsonObject(value)) return wrong("not an object");
     const name = Object.hasOwn(value, tag) ? value[tag] : undefined;
     const shape = typeof name === "string" && Object.hasOwn(shapes, name) ? shapes[name] : undefined;
-    return shape === undefined ? within(tag, wrong("none that is known")) : shape(value);
+    return shape === undefined ? within(tag, wrong("not a known value")) : shape(value);
   };
 }
 

@@ -28,7 +28,7 @@ export function neighboursOf(self: PeerId, members: readonly PeerId[], now: Mill
   const count = members.length;
   if (count < 2) return { targets: new Set(), dialled: new Set(), pingEveryMs: new Map() };
   const isSmall = count <= LIMITS.fullMeshPeers;
-  const rings = isSmall ? 2 : Math.ceil(Math.log2(count)) + 3;
+  const rings = ringCount(count);
   const targets = new Set<PeerId>(isSmall ? members.filter((peer) => peer !== self) : []);
   const dialled = new Set<PeerId>(isSmall ? members.filter((peer) => self < peer) : []);
   const pingEveryMs = new Map<PeerId, Millis>();
@@ -46,9 +46,12 @@ export function neighboursOf(self: PeerId, members: readonly PeerId[], now: Mill
 
 /** When the next ring is redrawn. */
 export function nextDrawAt(members: number, now: Millis): Millis {
-  const rings = members <= LIMITS.fullMeshPeers ? 2 : Math.ceil(Math.log2(members)) + 3;
-  const stepMs = RING_MS / rings;
+  const stepMs = RING_MS / ringCount(members);
   return (Math.floor(now / stepMs) + 1) * stepMs;
+}
+
+function ringCount(members: number): number {
+  return members <= LIMITS.fullMeshPeers ? 2 : Math.ceil(Math.log2(members)) + 3;
 }
 
 const PING_EVERY_MS = [LIMITS.pingEveryMs, 5 * LIMITS.pingEveryMs];

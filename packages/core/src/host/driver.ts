@@ -101,8 +101,8 @@ export class Driver<State extends StoredState = StoredState> {
     let step: Step;
     try {
       step = this.#node.handle(input, this.#now());
-      if (IS_OPERATORS_INPUT[input.type]) this.#executor.executeNow(step.effects);
-      else this.#executor.executeInTurn(step.effects);
+      if (IS_OPERATORS_INPUT[input.type]) this.#executor.executeSync(step.effects);
+      else this.#executor.executeAsync(step.effects);
     } catch (error) {
       if (error instanceof StoreError) this.#fallSilent(error);
       throw error;
@@ -110,7 +110,7 @@ export class Driver<State extends StoredState = StoredState> {
       this.#isFeeding = false;
     }
     this.#scheduleWake();
-    this.#executor.tell();
+    this.#executor.deliverNotices();
     return step;
   }
 

@@ -20,8 +20,8 @@ type Outgoing = Exclude<Effect, { type: "persist" | "notify" }>;
 
 /** An item that waits until that many writes are on disk. */
 interface Waiting<T> {
-  readonly what: T;
-  readonly behindWrite: number;
+  readonly item: T;
+  readonly afterWrite: number;
 }
 
 /** If more items wait for the disk, the event loop waits, too. This slows down reading from the links. */
@@ -46,7 +46,7 @@ export class EffectExecutor {
   #lastOwnWrite = 0;
   #writesOnDisk = 0;
   #isFlushing = false;
-  #isTelling = false;
+  #isDelivering = false;
   #isStopped = false;
 
   constructor(options: EffectExecutorOptions) {
@@ -57,9 +57,9 @@ export class EffectExecutor {
    * Returns once the changes are on disk and the messages are sent, if the store can block. Throws StoreError, and then has
    * done nothing.
    */
-  executeNow(effects: readonly Effect[]): void {
+  executeSync(effects: readonly Effect[]): void {
     if (this.#options.store.commit === undefined) {
-      this.executeInTurn(effects);
+      this.executeAsync(effects);
       return;
     }
     for (const effect of effects) {
@@ -69,7 +69,7 @@ export class EffectExecutor {
   }
 
   /** Returns before the changes are on disk. Throws StoreError if the store refuses them, and then has done nothing. */
-  executeInTurn(effects: readonly Effect[]): void {
+  executeAsync(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.type === "persist") this.#write(changeOf(effect));
       else this.#execute(effect);
@@ -80,20 +80,20 @@ export class EffectExecutor {
   }
 
   /** Delivers the notices whose changes are on disk. */
-  tell(): void {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
+  deliverNotices(): void {
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
     try {
       for (
         let [next] = this.#notices;
-        next !== undefined && next.behindWrite <= this.#writesOnDisk;
+        next !== undefined && next.afterWrite <= this.#writesOnDisk;
         [next] = this.#notices
       ) {
         this.#notices.shift();
-        this.#options.onNotice(next.what);
+        this.#options.onNotice(next.item);
       }
     } finally {
-      this.#isTelling = false;
+      this.#isDelivering = false;
     }
   }
 
@@ -171,7 +171,7 @@ export class EffectExecutor {
     if (this.#isStopped) return;
     try {
       this.#onDisk(writes);
-      this.tell();
+      this.deliverNotices();
     } catch (error) {
       this.#options.log.error("driver.effect_failed", { reason: String(error) });
     }
@@ -181,18 +181,18 @@ export class EffectExecutor {
   #onDisk(writes: number): void {
     this.#writesOnDisk = Math.max(this.#writesOnDisk, writes);
     let count = 0;
-    for (const { what, behindWrite } of this.#outgoing) {
-      if (behindWrite > this.#writesOnDisk) break;
-      this.#send(what);
+    for (const { item, afterWrite } of this.#outgoing) {
+      if (afterWrite > this.#writesOnDisk) break;
+      this.#send(item);
       count += 1;
     }
     this.#outgoing.splice(0, count);
   }
 
   #execute(effect: Exclude<Effect, { type: "persist" }>): void {
-    if (effect.type === "notify") this.#notices.push({ what: effect.notice, behindWrite: this.#writes });
+    if (effect.type === "notify") this.#notices.push({ item: effect.notice, afterWrite: this.#writes });
     else if (this.#lastOwnWrite <= this.#writesOnDisk) this.#send(effect);
-    else this.#outgoing.push({ what: effect, behindWrite: this.#lastOwnWrite });
+    else this.#outgoing.push({ item: effect, afterWrite: this.#lastOwnWrite });
   }
 
   #send(effect: Outgoing): void {

@@ -4,7 +4,7 @@ import { idOf, instant } from "../identity/fields.ts";
 import { kindOf } from "./define.ts";
 
 /**
- * How a peer sees those that it keeps links with. Ephemeral: neither stored nor hashed, only the newest of an owner counts,
+ * A peer's report on which neighbours it reaches. Ephemeral: neither stored nor hashed, only the newest of an owner counts,
  * and only while its owner is a member.
  */
 export const connectivityShape = object({
@@ -13,7 +13,7 @@ export const connectivityShape = object({
       peer_id: idOf("peer"),
       reachable: boolean,
       last_seen_at: optional(instant),
-      /** Goes up each time that others said the peer is gone and it answered here. */
+      /** Counts how often the peer answered while others suspected it (SWIM's incarnation number). */
       confirmed: optional(integer(0)),
     }),
     LIMITS.connectivityPeers,

@@ -1,4 +1,4 @@
-import { parseAddress, parseCidr } from "../encoding/cidr.ts";
+import { networkOf, parseAddress, parseCidr } from "../encoding/cidr.ts";
 import { integer, matching, type Shape, text } from "../encoding/shape.ts";
 
 /** Fields that several documents share. */
@@ -19,11 +19,10 @@ export const address = matching(
   "not host:port",
 );
 
-/** An address with its prefix length, host bits and all, in the one canonical text. */
+/** A canonical address with a prefix length, such as `10.0.0.7/24`. */
 function interfaceAddress(family: 4 | 6): Shape<string> {
   return matching((value) => {
-    const [host = "", prefix = "", ...rest] = value.split("/");
-    const isPrefix = /^(0|[1-9]\d{0,2})$/.test(prefix) && Number(prefix) <= (family === 4 ? 32 : 128);
-    return rest.length === 0 && isPrefix && parseAddress(host)?.family === family;
+    const [host = ""] = value.split("/");
+    return networkOf(value) !== undefined && parseAddress(host)?.family === family;
   }, `not a canonical IPv${family} address with a prefix length`);
 }

@@ -1,4 +1,4 @@
-import { median } from "../base/median.ts";
+import { median } from "../base/collections.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, type Millis, msFromRfc3339 } from "../base/time.ts";
 import type { License } from "./license.ts";
 

@@ -1,7 +1,7 @@
 import { err, ok, type Result } from "../base/result.ts";
 import { msFromRfc3339 } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { isSealedBy, seal, signedBytes } from "../crypto/signed.ts";
+import { isSignedBy, signedBytes, signObject } from "../crypto/signed.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../encoding/base64url.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { complaintText, integer, listOf, matching, object, optional, text } from "../encoding/shape.ts";
@@ -102,7 +102,10 @@ export function issueLicense(
   root: { keyId: string; secretKey: Uint8Array },
   terms: LicenseTerms,
 ): License {
-  const document = seal(crypto, "license", root.secretKey, { ...terms, key_id: root.keyId } as unknown as JsonObject);
+  const document = signObject(crypto, "license", root.secretKey, {
+    ...terms,
+    key_id: root.keyId,
+  } as unknown as JsonObject);
   const complaint = complaintOfLicense(document);
   if (complaint !== undefined) throw new TypeError(`the license cannot be issued: ${complaint}`);
   return document as unknown as License;
@@ -123,7 +126,8 @@ export function checkLicense(crypto: Crypto, roots: readonly LicenseRoot[], docu
     return err("license_customer_mismatch", `the root ${root.key_id} signs for ${root.customer_id} only`);
   }
   const publicKey = bytesFromBase64url(root.public_key);
-  if (publicKey === undefined || !isSealedSafely(crypto, publicKey, license)) return err("license_signature_invalid");
+  if (publicKey === undefined || !isLicenseSignedBy(crypto, publicKey, license))
+    return err("license_signature_invalid");
   return ok(license);
 }
 
@@ -144,9 +148,9 @@ export function isSuccessor(held: License, next: License): boolean {
   );
 }
 
-function isSealedSafely(crypto: Crypto, publicKey: Uint8Array, license: License): boolean {
+function isLicenseSignedBy(crypto: Crypto, publicKey: Uint8Array, license: License): boolean {
   try {
-    return isSealedBy(crypto, "license", publicKey, license as JsonObject);
+    return isSignedBy(crypto, "license", publicKey, license as JsonObject);
   } catch {
     // Unknown fields without canonical JSON were never signed.
     return false;

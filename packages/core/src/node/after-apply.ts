@@ -1,4 +1,4 @@
-import { groupBy } from "../base/group-by.ts";
+import { groupBy } from "../base/collections.ts";
 import { rejectionOf } from "../base/rejection.ts";
 import { isId, type PeerId } from "../identity/id.ts";
 import type { License } from "../license/license.ts";
@@ -7,14 +7,14 @@ import type { RegistryEntry } from "../registry/registry.ts";
 import { isDurable } from "../registry/retention.ts";
 import type { ActiveView } from "./connections/active-view.ts";
 import type { Dialer } from "./connections/dialer.ts";
-import type { Links } from "./connections/links.ts";
+import type { LinkLifecycle } from "./connections/link-lifecycle.ts";
 import type { LinkId } from "./contract/input.ts";
 import type { Gossip } from "./dissemination/gossip.ts";
 import type { Heartbeats } from "./dissemination/heartbeats.ts";
 import { type NodeState, touchesTrust } from "./state/state.ts";
 
 interface Parts {
-  readonly links: Links;
+  readonly links: LinkLifecycle;
   readonly activeView: ActiveView;
   readonly dialer: Dialer;
   readonly heartbeats: Heartbeats;
@@ -48,7 +48,7 @@ export class AfterApply {
   }
 
   /** To be called at the end of each input. */
-  settle(): void {
+  run(): void {
     const records = this.#applied.map(({ record }) => record);
     const isTrustChanged = this.#state.license !== this.#license || records.some(touchesTrust);
     this.#license = this.#state.license;

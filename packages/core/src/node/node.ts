@@ -1,19 +1,20 @@
 import { type Rejection, rejectionOf } from "../base/rejection.ts";
+import type { Result } from "../base/result.ts";
 import type { Millis, Now } from "../base/time.ts";
 import { decodeMessage, type Message, type MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
 import { DIGEST_GROUPS } from "../registry/kind.ts";
+import type { SignedRecord } from "../registry/record.ts";
 import { AfterApply } from "./after-apply.ts";
 import { ActiveView } from "./connections/active-view.ts";
 import { Dialer } from "./connections/dialer.ts";
 import { DuplicateIdentity } from "./connections/duplicate-identity.ts";
 import { FlowControl } from "./connections/flow-control.ts";
 import { Handshakes } from "./connections/handshakes.ts";
-import { Links } from "./connections/links.ts";
+import { LinkLifecycle } from "./connections/link-lifecycle.ts";
 import { RelayedCalls } from "./connections/relayed-calls.ts";
 import type { ClusterNode, NodeOptions, Step } from "./contract/cluster-node.ts";
 import type { Input } from "./contract/input.ts";
-import { rejected, written } from "./contract/outcome.ts";
 import type { ClusterView, PeersView, RegistryView } from "./contract/view.ts";
 import { AntiEntropy } from "./dissemination/anti-entropy.ts";
 import { Gossip } from "./dissemination/gossip.ts";
@@ -34,9 +35,18 @@ import { NodeState } from "./state/state.ts";
 import { clusterView, peersView, registryView } from "./views.ts";
 
 type InputOf<T extends Input["type"]> = Extract<Input, { type: T }>;
+type Outcome = Omit<Step, "effects">;
+
+/**
+ * Creates a node: a peer's registry, its links and its view of other peers. It does nothing by itself. Its host feeds
+ * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
+ */
+export function createClusterNode(options: NodeOptions): ClusterNode {
+  return new Node(options);
+}
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
-export class Node implements ClusterNode {
+class Node implements ClusterNode {
   readonly registry: RegistryView;
   readonly peers: PeersView;
   readonly cluster: ClusterView;
@@ -49,7 +59,7 @@ export class Node implements ClusterNode {
   readonly #guests: Guests;
   readonly #licensing: Licensing;
   readonly #vouching: Vouching;
-  readonly #links: Links;
+  readonly #links: LinkLifecycle;
   readonly #handshakes: Handshakes;
   readonly #activeView: ActiveView;
   readonly #dialer: Dialer;
@@ -80,7 +90,7 @@ export class Node implements ClusterNode {
     this.#vouching = new Vouching(state);
     this.#calls = new RelayedCalls(state);
     this.#duplicates = new DuplicateIdentity(state);
-    this.#links = new Links(state, {
+    this.#links = new LinkLifecycle(state, {
       onLinked: (link, isFirstContact) => this.#linked(link, isFirstContact),
       onUnlinked: (link) => this.#unlinked(link),
       onReplaced: (older) => this.#duplicates.replaced(older),
@@ -89,7 +99,7 @@ export class Node implements ClusterNode {
       onInvited: (cluster, records, from) => this.#takeover.move(cluster, records, from),
       onJoined: (admission) => {
         state.close();
-        this.#apply.takeDecisions([admission]);
+        this.#apply.applyDecisions([admission]);
       },
       onReached: (dial, peer) => this.#dialer.reached(dial, peer),
       onFailed: (dial, rejection) => this.#dialer.failed(dial, rejection),
@@ -136,13 +146,13 @@ export class Node implements ClusterNode {
   handle(input: Input, now: Now): Step {
     this.#state.enter(now);
     const outcome = this.#perform(input);
-    this.#afterApply.settle();
+    this.#afterApply.run();
     if (this.#state.isTakingPart()) this.#state.timers.runDue();
-    this.#afterApply.settle();
+    this.#afterApply.run();
     return { effects: this.#state.outbox.take(), ...outcome };
   }
 
-  #perform(input: Input): Omit<Step, "effects"> {
+  #perform(input: Input): Outcome {
     switch (input.type) {
       case "opened":
         return rejected(this.#open(input));
@@ -173,7 +183,7 @@ export class Node implements ClusterNode {
       case "answer":
         return rejected(this.#calls.answer(input.peer, input.call, input.body));
       case "license":
-        return rejected(this.#takeOperatorsLicense(input));
+        return rejected(this.#handleOperatorsLicense(input));
       case "leave":
         return this.#leave();
       case "sync":
@@ -199,7 +209,7 @@ export class Node implements ClusterNode {
     return rejection;
   }
 
-  #dialNotOpened({ dial: id, reason }: InputOf<"dial_failed">): Omit<Step, "effects"> {
+  #dialNotOpened({ dial: id, reason }: InputOf<"dial_failed">): Outcome {
     const dial = this.#dialer.redeem(id);
     if (dial !== undefined) this.#dialer.failed(dial, rejectionOf("peer_unreachable", reason));
     return {};
@@ -214,7 +224,7 @@ export class Node implements ClusterNode {
     return rejection;
   }
 
-  #takeOperatorsLicense({ document }: InputOf<"license">): Rejection | undefined {
+  #handleOperatorsLicense({ document }: InputOf<"license">): Rejection | undefined {
     const rejection = this.#licensing.put(document);
     if (rejection === undefined) this.#heartbeats.sendAll();
     return rejection;
@@ -226,7 +236,7 @@ export class Node implements ClusterNode {
     return typeof outcome === "string" ? undefined : outcome;
   }
 
-  #leave(): Omit<Step, "effects"> {
+  #leave(): Outcome {
     const deleted = this.#own.delete("peer", this.#state.self);
     if (deleted.ok) this.#state.setFlags({ hasLeft: true });
     return written(deleted);
@@ -275,25 +285,25 @@ export class Node implements ClusterNode {
       else this.#links.end(link, decoded.rejection);
       return decoded.rejection;
     }
-    return link === undefined ? this.#handshakes.received(id, decoded.value) : this.#hear(link, decoded.value);
+    return link === undefined ? this.#handshakes.received(id, decoded.value) : this.#handleMessage(link, decoded.value);
   }
 
   /** Handles a message on a link. A guest may show why it is a member, and learns nothing else. */
-  #hear(link: Link, message: Message): Rejection | undefined {
-    if (message.type === "heartbeat") return this.#hearHeartbeat(link, message);
+  #handleMessage(link: Link, message: Message): Rejection | undefined {
+    if (message.type === "heartbeat") return this.#handleHeartbeat(link, message);
     this.#failureDetector.heard(link);
     switch (message.type) {
       case "push":
-        this.#receiver.take(link, message.records);
+        this.#receiver.receive(link, message.records);
         return undefined;
       case "ping":
-        this.#heartbeats.takePing(link, message);
+        this.#heartbeats.handlePing(link, message);
         return undefined;
       case "pong":
-        this.#hearPong(link, message);
+        this.#handlePong(link, message);
         return undefined;
       case "guest":
-        this.#guests.takeGuest(link, message);
+        this.#guests.handleGuest(link, message);
         return undefined;
       case "hello":
       case "welcome":
@@ -301,62 +311,62 @@ export class Node implements ClusterNode {
       case "refusal":
         return this.#refuse(link, message);
       default:
-        return this.#state.isMember(link.peer) ? this.#hearMember(link, message) : undefined;
+        return this.#state.isMember(link.peer) ? this.#handleMemberMessage(link, message) : undefined;
     }
   }
 
-  #hearHeartbeat(link: Link, message: MessageOf<"heartbeat">): Rejection | undefined {
-    if (!this.#heartbeats.take(link, message)) return rejectionOf("record_held", "the heartbeat was seen before");
+  #handleHeartbeat(link: Link, message: MessageOf<"heartbeat">): Rejection | undefined {
+    if (!this.#heartbeats.receive(link, message)) return rejectionOf("record_held", "the heartbeat was seen before");
     this.#failureDetector.heard(link);
-    this.#receiver.take(link, message.records);
+    this.#receiver.receive(link, message.records);
     if (!this.#state.isMember(link.peer)) return undefined;
     this.#licensing.pull(link, message);
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));
-    this.#antiEntropy.takeHeartbeat(link, message);
+    this.#antiEntropy.handleHeartbeat(link, message);
     return undefined;
   }
 
-  #hearPong(link: Link, message: MessageOf<"pong">): void {
-    this.#failureDetector.takePong(link, message);
-    this.#heartbeats.takePong(link, message);
-    this.#flowControl.takePong(link, message.nonce);
-    this.#duplicates.takePong(link, message);
+  #handlePong(link: Link, message: MessageOf<"pong">): void {
+    this.#failureDetector.handlePong(link, message);
+    this.#heartbeats.handlePong(link, message);
+    this.#flowControl.handlePong(link, message.nonce);
+    this.#duplicates.handlePong(link, message);
     // An answer refutes the suspicion of others.
     if (this.#state.isMember(link.peer) && this.#reports.isSuspected(link.peer)) this.#reports.reached(link.peer);
   }
 
-  #hearMember(link: Link, message: Message): Rejection | undefined {
+  #handleMemberMessage(link: Link, message: Message): Rejection | undefined {
     switch (message.type) {
       case "offer":
-        this.#gossip.takeOffer(link, message);
+        this.#gossip.handleOffer(link, message);
         return undefined;
       case "want":
-        this.#gossip.takeWant(link, message);
+        this.#gossip.handleWant(link, message);
         return undefined;
       case "buckets":
-        this.#antiEntropy.takeBuckets(link, message);
+        this.#antiEntropy.handleBuckets(link, message);
         return undefined;
       case "license_wanted":
         this.#licensing.answer(link, message.hash);
         return undefined;
       case "license":
-        if (this.#licensing.take(message.document)) this.#heartbeats.sendAll();
+        if (this.#licensing.receive(message.document)) this.#heartbeats.sendAll();
         return undefined;
       case "voucher":
-        this.#vouching.take(link, message.voucher);
+        this.#vouching.receive(link, message.voucher);
         return undefined;
       case "voucher_wanted":
-        this.#vouching.takeWanted(link);
+        this.#vouching.handleWanted(link);
         return undefined;
       case "duplicate":
-        this.#duplicates.takeDuplicate(link, message);
+        this.#duplicates.handleDuplicate(link, message);
         return undefined;
       case "call":
-        this.#calls.takeCall(link, message);
+        this.#calls.handleCall(link, message);
         return undefined;
       case "answer":
-        this.#calls.takeAnswer(link, message);
+        this.#calls.handleAnswer(link, message);
         return undefined;
       default:
         return this.#refuse(link, message);
@@ -368,4 +378,12 @@ export class Node implements ClusterNode {
     this.#links.end(link, rejection);
     return rejection;
   }
+}
+
+function rejected(rejection: Rejection | undefined): Outcome {
+  return rejection === undefined ? {} : { rejection };
+}
+
+function written(result: Result<SignedRecord>): Outcome {
+  return result.ok ? { record: result.value } : { rejection: result.rejection };
 }

@@ -2,7 +2,7 @@ import * as LIMITS from "../base/limits.ts";
 import { err, ok, type Result } from "../base/result.ts";
 import type { Millis } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { isSealedBy, seal, signedBytes } from "../crypto/signed.ts";
+import { isSignedBy, signedBytes, signObject } from "../crypto/signed.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../encoding/base64url.ts";
 import { isJsonObject, type JsonObject } from "../encoding/json.ts";
 import { type CustomerId, doesIdCommitToKey, isId, isOperatorKeyId, type OwnerId } from "../identity/id.ts";
@@ -76,7 +76,7 @@ export function issueRecord(
     customer_id: head.customerId,
     ...content,
   };
-  return seal(crypto, "record", owner.secretKey, unsigned as unknown as JsonObject) as unknown as SignedRecord;
+  return signObject(crypto, "record", owner.secretKey, unsigned as unknown as JsonObject) as unknown as SignedRecord;
 }
 
 const KIND = /^[a-z][a-z0-9._-]{0,62}!?$/;
@@ -130,13 +130,13 @@ export function checkRecordProof(crypto: Crypto, record: SignedRecord, bytes?: U
   const publicKey = bytesFromBase64url(record.key);
   if (publicKey === undefined) return err("record_key_mismatch", "the key is not base64url");
   if (!doesIdCommitToKey(crypto, record.owner, publicKey)) return err("record_key_mismatch");
-  let isSealed: boolean;
+  let isSigned: boolean;
   try {
-    isSealed = isSealedBy(crypto, "record", publicKey, record as unknown as JsonObject, bytes);
+    isSigned = isSignedBy(crypto, "record", publicKey, record as unknown as JsonObject, bytes);
   } catch (error) {
     // A value without a canonical JSON form cannot have been signed.
     return err("record_malformed", error instanceof TypeError ? error.message : undefined);
   }
-  if (!isSealed) return err("record_signature_invalid");
+  if (!isSigned) return err("record_signature_invalid");
   return ok(record);
 }

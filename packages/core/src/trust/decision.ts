@@ -1,4 +1,4 @@
-import { groupBy } from "../base/group-by.ts";
+import { groupBy } from "../base/collections.ts";
 import { hasShape, type Shape, type Shaped } from "../encoding/shape.ts";
 import { type ClientId, isId, type OperatorKeyId, type OwnerId, type PeerId, type RotationId } from "../identity/id.ts";
 import type { ownAdmissionShape } from "../kinds/admission.ts";

@@ -2,7 +2,7 @@ import * as LIMITS from "../base/limits.ts";
 import { err, ok, type Result } from "../base/result.ts";
 import { type Millis, msFromRfc3339, rfc3339FromMs } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { isSealedBy, seal } from "../crypto/signed.ts";
+import { isSignedBy, signObject } from "../crypto/signed.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../encoding/base64url.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { complaintText, object, text } from "../encoding/shape.ts";
@@ -51,7 +51,7 @@ export function issueVoucher(
   customerId: CustomerId,
   now: Millis,
 ): Voucher {
-  return seal(crypto, "voucher", signer.secretKey, {
+  return signObject(crypto, "voucher", signer.secretKey, {
     voucher_id: createId("vou", crypto, now),
     peer_id: newcomer.peerId,
     public_key: base64urlFromBytes(newcomer.publicKey),
@@ -85,13 +85,13 @@ export function checkVoucher(
   if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it lives longer than 24 hours");
   if (issuedAt > now + LIMITS.clockToleranceMs) return err("voucher_invalid", "issued in the future");
   if (expiresAt < now - LIMITS.clockToleranceMs) return err("voucher_invalid", "expired");
-  if (!isSealedSafely(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
+  if (!isLicenseSignedBy(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
   return ok(voucher);
 }
 
-function isSealedSafely(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {
+function isLicenseSignedBy(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {
   try {
-    return isSealedBy(crypto, "voucher", signerKey, voucher as unknown as JsonObject);
+    return isSignedBy(crypto, "voucher", signerKey, voucher as unknown as JsonObject);
   } catch {
     // Unknown fields without canonical JSON were never signed.
     return false;

@@ -5,7 +5,7 @@ import type { License, LicenseRoot } from "../../src/license/license.ts";
 import type { ClusterNode, NodeOptions, Step } from "../../src/node/contract/cluster-node.ts";
 import type { Effect, NodeFlags, Notice } from "../../src/node/contract/effect.ts";
 import type { Input } from "../../src/node/contract/input.ts";
-import { createClusterNode } from "../../src/node/create-cluster-node.ts";
+import { createClusterNode } from "../../src/node/node.ts";
 import { type RecordKey, recordKey, type SignedRecord } from "../../src/registry/record.ts";
 import type { PeerBookEntry } from "../../src/trust/peer-book.ts";
 import { createTestCrypto } from "./crypto.ts";

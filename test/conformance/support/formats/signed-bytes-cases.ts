@@ -1,4 +1,4 @@
-import { domain, type Purpose, seal, signedBytes } from "../../../../packages/core/src/crypto/signed.ts";
+import { domain, type Purpose, signedBytes, signObject } from "../../../../packages/core/src/crypto/signed.ts";
 import { lengthPrefixed } from "../../../../packages/core/src/encoding/framing.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
 import { crypto, hexFromBytes, identityOf } from "../../../../packages/core/test/support/fixtures.ts";
@@ -27,7 +27,7 @@ export function signedBytesVectors() {
 
 function signed(purpose: Purpose, object: JsonObject) {
   const { publicKey, secretKey } = identityOf("signer");
-  const sealed = seal(crypto, purpose, secretKey, object);
+  const sealed = signObject(crypto, purpose, secretKey, object);
   return {
     purpose,
     signer_label: "arctic test: key of signer",

@@ -1,5 +1,5 @@
 import { DAY_MS, HOUR_MS, MINUTE_MS, rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
-import { seal } from "../../../../packages/core/src/crypto/signed.ts";
+import { signObject } from "../../../../packages/core/src/crypto/signed.ts";
 import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
 import type { Identity } from "../../../../packages/core/src/identity/identity.ts";
@@ -61,7 +61,7 @@ export function voucherVectors() {
 
 function sealed(changes: Record<string, string>, by: Identity = signer): Voucher {
   const { signature: _, ...unsigned } = voucher;
-  return seal(crypto, "voucher", by.secretKey, { ...unsigned, ...changes } as JsonObject) as unknown as Voucher;
+  return signObject(crypto, "voucher", by.secretKey, { ...unsigned, ...changes } as JsonObject) as unknown as Voucher;
 }
 
 function at(offsetMs: number): string {

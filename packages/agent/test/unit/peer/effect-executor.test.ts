@@ -80,27 +80,27 @@ const moved = notify({ type: "cluster_changed", clusterId: newClusterId() });
 
 it("sends own records, and everything after them, only when they are on disk", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
-  executor.executeInTurn([persist(self), send("own"), moved]);
-  executor.executeInTurn([send("later")]);
-  executor.tell();
+  executor.executeAsync([persist(self), send("own"), moved]);
+  executor.executeAsync([send("later")]);
+  executor.deliverNotices();
   expect(happened()).toEqual(["written"]);
   expect(await diskEnds()).toEqual(["sent own", "sent later", "told cluster_changed"]);
-  executor.executeInTurn([send("much later")]);
+  executor.executeAsync([send("much later")]);
   expect(happened()).toEqual(["sent much later"]);
 });
 
 it("forwards received records at once, and reports them when they are on disk", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
-  executor.executeInTurn([persist(other), send("received"), moved]);
-  executor.tell();
+  executor.executeAsync([persist(other), send("received"), moved]);
+  executor.deliverNotices();
   expect(happened()).toEqual(["written", "sent received"]);
   expect(await diskEnds()).toEqual(["told cluster_changed"]);
 });
 
 it("waits once more for what was written while the disk worked", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
-  executor.executeInTurn([persist(self), send("one")]);
-  executor.executeInTurn([persist(self), send("two")]);
+  executor.executeAsync([persist(self), send("one")]);
+  executor.executeAsync([persist(self), send("two")]);
   expect(happened()).toEqual(["written", "written"]);
   expect(await diskEnds()).toEqual(["sent one"]);
   expect(await diskEnds()).toEqual(["sent two"]);
@@ -108,67 +108,67 @@ it("waits once more for what was written while the disk worked", async () => {
 
 it("syncs an operator's change at once, and sends earlier messages first", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
-  executor.executeInTurn([persist(self), send("one")]);
-  executor.executeNow([persist(self), send("two"), moved]);
-  executor.tell();
+  executor.executeAsync([persist(self), send("one")]);
+  executor.executeSync([persist(self), send("two"), moved]);
+  executor.deliverNotices();
   expect(happened()).toEqual(["written", "committed", "sent one", "sent two", "told cluster_changed"]);
   expect(await diskEnds()).toEqual([]);
 });
 
 it("sends nothing that could not be stored, and reports the error to the caller", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
-  executor.executeInTurn([persist(self), send("own")]);
+  executor.executeAsync([persist(self), send("own")]);
   happened();
   expect(await diskEnds(new StoreError("failed", "the disk is gone"))).toEqual(["failed: failed"]);
   executor.clear();
-  executor.executeInTurn([send("again")]);
+  executor.executeAsync([send("again")]);
   expect(happened()).toEqual(["sent again"]);
 });
 
 it("syncs in the foreground if too many effects wait for the disk", () => {
   const { executor, happened } = executorOnSlowDisk();
-  executor.executeInTurn([persist(self)]);
-  executor.executeInTurn(Array.from({ length: 10_000 }, (_, index) => send(String(index))));
+  executor.executeAsync([persist(self)]);
+  executor.executeAsync(Array.from({ length: 10_000 }, (_, index) => send(String(index))));
   expect(happened()).toEqual(["written"]);
-  executor.executeInTurn([send("one more")]);
+  executor.executeAsync([send("one more")]);
   expect(happened().slice(0, 2)).toEqual(["committed", "sent 0"]);
 });
 
 it("defers peer book entries until the next write, and keeps a peer's newest entry", () => {
   const { executor, happened, clock, flushes } = executorOnSlowDisk();
-  executor.executeInTurn([bookAlone(self, "a:old"), bookAlone(other, "b:old"), send("at once")]);
-  executor.executeInTurn([bookAlone(self, "a:new")]);
+  executor.executeAsync([bookAlone(self, "a:old"), bookAlone(other, "b:old"), send("at once")]);
+  executor.executeAsync([bookAlone(self, "a:new")]);
   expect(happened()).toEqual(["sent at once"]);
   expect(flushes()).toBe(0);
-  executor.executeInTurn([persist(other, entry(other, "b:new"))]);
+  executor.executeAsync([persist(other, entry(other, "b:new"))]);
   expect(happened()).toEqual(["written with a:new b:new"]);
-  executor.executeInTurn([bookAlone(self, "a:newest")]);
-  executor.executeNow([persist(self)]);
+  executor.executeAsync([bookAlone(self, "a:newest")]);
+  executor.executeSync([persist(self)]);
   expect(happened()).toEqual(["committed with a:newest"]);
-  executor.executeInTurn([persist(other)]);
+  executor.executeAsync([persist(other)]);
   clock.pass(5000);
   expect(happened()).toEqual(["written"]);
 });
 
 it("writes the peer book a second after the first deferred entry", async () => {
   const { executor, happened, diskEnds, clock, flushes } = executorOnSlowDisk();
-  executor.executeInTurn([bookAlone(self, "a:1")]);
+  executor.executeAsync([bookAlone(self, "a:1")]);
   clock.pass(600);
-  executor.executeInTurn([bookAlone(other, "b:1")]);
+  executor.executeAsync([bookAlone(other, "b:1")]);
   clock.pass(399);
   expect(happened()).toEqual([]);
   clock.pass(1);
   expect(happened()).toEqual(["written with a:1 b:1"]);
   expect(flushes()).toBe(1);
-  executor.executeInTurn([moved]);
-  executor.tell();
+  executor.executeAsync([moved]);
+  executor.deliverNotices();
   expect(happened()).toEqual([]);
   expect(await diskEnds()).toEqual(["told cluster_changed"]);
   clock.pass(5000);
   expect(happened()).toEqual([]);
-  executor.executeInTurn([bookAlone(self, "a:2")]);
+  executor.executeAsync([bookAlone(self, "a:2")]);
   clock.pass(600);
-  executor.executeInTurn([persist(other), bookAlone(self, "a:3")]);
+  executor.executeAsync([persist(other), bookAlone(self, "a:3")]);
   expect(happened()).toEqual(["written with a:2"]);
   clock.pass(999);
   expect(happened()).toEqual([]);
@@ -182,7 +182,7 @@ it("writes a change at once if it has more than peer book entries", () => {
   const license = authority.issue();
   authority.remove();
   for (const more of [{ drop: [recordKey(recordOf(other, "app.note", "one", {}))] }, { license }, { flags: {} }]) {
-    executor.executeInTurn([{ ...bookAlone(self, "a:1"), ...more } as Effect]);
+    executor.executeAsync([{ ...bookAlone(self, "a:1"), ...more } as Effect]);
     expect(happened()).toEqual(["written with a:1"]);
   }
 });
@@ -192,7 +192,7 @@ it("writes deferred peer book entries once when it stops", () => {
   idle.executor.stop();
   expect(idle.happened()).toEqual([]);
   const { executor, happened, clock } = executorOnSlowDisk();
-  executor.executeInTurn([bookAlone(self, "a:1")]);
+  executor.executeAsync([bookAlone(self, "a:1")]);
   executor.stop();
   expect(happened()).toEqual(["written with a:1"]);
   clock.pass(5000);
@@ -201,21 +201,21 @@ it("writes deferred peer book entries once when it stops", () => {
 
 it("drops deferred peer book entries when the store is cleared", () => {
   const { executor, happened, clock } = executorOnSlowDisk();
-  executor.executeInTurn([bookAlone(self, "a:1")]);
+  executor.executeAsync([bookAlone(self, "a:1")]);
   executor.clear();
   clock.pass(5000);
   expect(happened()).toEqual([]);
-  executor.executeInTurn([persist(other)]);
+  executor.executeAsync([persist(other)]);
   expect(happened()).toEqual(["written"]);
 });
 
 it("reports a failed write of the peer book, except while it stops", () => {
   const { executor, happened, clock, fail } = executorOnSlowDisk();
-  executor.executeInTurn([bookAlone(self, "a:1")]);
+  executor.executeAsync([bookAlone(self, "a:1")]);
   fail(new StoreError("full", "there is no space on the disk"));
   clock.pass(1000);
   expect(happened()).toEqual(["failed: full"]);
-  executor.executeInTurn([bookAlone(self, "a:2")]);
+  executor.executeAsync([bookAlone(self, "a:2")]);
   executor.stop();
   expect(happened()).toEqual([]);
 });

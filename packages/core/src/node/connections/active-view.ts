@@ -3,7 +3,7 @@ import { rejectionOf } from "../../base/rejection.ts";
 import { type Neighbours, neighboursOf, nextDrawAt } from "../../gossip/overlay.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
-import type { Links } from "./links.ts";
+import type { LinkLifecycle } from "./link-lifecycle.ts";
 import type { RelayedCalls } from "./relayed-calls.ts";
 
 /**
@@ -12,12 +12,12 @@ import type { RelayedCalls } from "./relayed-calls.ts";
  */
 export class ActiveView {
   readonly #state: NodeState;
-  readonly #links: Links;
+  readonly #links: LinkLifecycle;
   readonly #calls: RelayedCalls;
   readonly #onChange: () => void;
   #neighbours: Neighbours = { targets: new Set(), dialled: new Set(), pingEveryMs: new Map() };
 
-  constructor(state: NodeState, links: Links, calls: RelayedCalls, onChange: () => void) {
+  constructor(state: NodeState, links: LinkLifecycle, calls: RelayedCalls, onChange: () => void) {
     this.#state = state;
     this.#links = links;
     this.#calls = calls;

@@ -206,7 +206,7 @@ export class Dialer {
     const failed = (this.#failedJoinsByAddress.get(address) ?? 0) + 1;
     this.#failedJoinsByAddress.set(address, failed);
     // A refusal is an answer. A broken connection is none: the other side may already have moved into this cluster.
-    const isUnanswered = rejection.code === "peer_unreachable" || rejection.code === "link_replaced";
+    const isUnanswered = rejection.code === "peer_unreachable" || rejection.code === "link_closed";
     if (isUnanswered && failed < LIMITS.dialTries) {
       this.#state.timers.set(`join ${address}`, this.#backoffMs(failed), () => this.#dial(cause, address));
       return;

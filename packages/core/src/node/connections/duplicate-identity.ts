@@ -34,7 +34,7 @@ export class DuplicateIdentity {
    * Handles the answer to a ping. If it is the one on the older link, the older host is still running. Other messages on
    * the older link prove nothing, because they may have been on their way for long.
    */
-  takePong(older: Link, { nonce }: MessageOf<"pong">): void {
+  handlePong(older: Link, { nonce }: MessageOf<"pong">): void {
     const newer = this.#state.links.to(older.peer);
     if (nonce !== this.#pings.of(older).nonce || newer === undefined) return;
     const [olderBoot, newerBoot] = [older.heartbeat?.boot, newer.heartbeat?.boot];
@@ -43,11 +43,11 @@ export class DuplicateIdentity {
       this.#state.outbox.send(id, { type: "duplicate", boots: [olderBoot, newerBoot] });
   }
 
-  takeDuplicate({ peer }: Link, { boots }: MessageOf<"duplicate">): void {
+  handleDuplicate({ peer }: Link, { boots }: MessageOf<"duplicate">): void {
     const { bootId, outbox, now } = this.#state;
     const isAboutUs = boots.includes(bootId) && boots.some((boot) => boot !== bootId);
     if (!isAboutUs || now.monotonic < this.#reportedAt + REPORTED_AT_MOST_EVERY_MS) return;
     this.#reportedAt = now.monotonic;
-    outbox.notify({ type: "duplicate_identity", toldBy: peer });
+    outbox.notify({ type: "duplicate_identity", reportedBy: peer });
   }
 }

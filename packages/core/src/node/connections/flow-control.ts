@@ -65,7 +65,7 @@ export class FlowControl {
   }
 
   /** Sends the next window if the pong confirms the last one. */
-  takePong(link: Link, nonce: string): void {
+  handlePong(link: Link, nonce: string): void {
     const window = this.#windows.of(link);
     if (window.nonce !== nonce) return;
     window.nonce = undefined;

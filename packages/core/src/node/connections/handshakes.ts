@@ -1,4 +1,4 @@
-import { groupBy } from "../../base/group-by.ts";
+import { groupBy } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { REJECTIONS, type Rejection, type RejectionCode, rejectionOf } from "../../base/rejection.ts";
 import type { Millis } from "../../base/time.ts";
@@ -22,7 +22,7 @@ import { invitationBy } from "../membership/introduction.ts";
 import { checkOwnLicense } from "../membership/licensing.ts";
 import type { Dial } from "../state/dial.ts";
 import type { NodeState } from "../state/state.ts";
-import type { Links } from "./links.ts";
+import type { LinkLifecycle } from "./link-lifecycle.ts";
 
 /** How a connection was opened. */
 export type Origin =
@@ -62,11 +62,11 @@ interface HandshakeEvents {
 /** Both sides of the handshake. After its three messages each side knows the other's identity. */
 export class Handshakes {
   readonly #state: NodeState;
-  readonly #links: Links;
+  readonly #links: LinkLifecycle;
   readonly #events: HandshakeEvents;
   readonly #connectionById = new Map<LinkId, Connection>();
 
-  constructor(state: NodeState, links: Links, events: HandshakeEvents) {
+  constructor(state: NodeState, links: LinkLifecycle, events: HandshakeEvents) {
     this.#state = state;
     this.#links = links;
     this.#events = events;
@@ -118,8 +118,7 @@ export class Handshakes {
   /** Handles the end of a connection. */
   closed(id: LinkId): void {
     const connection = this.#connectionById.get(id);
-    if (connection !== undefined)
-      this.#forget(connection, rejectionOf("link_replaced", "the connection was closed by the other side"));
+    if (connection !== undefined) this.#forget(connection, rejectionOf("link_closed"));
   }
 
   /** If too many inbound connections are pending, closes the oldest one of the address with the most. */
@@ -143,9 +142,9 @@ export class Handshakes {
     if (phase.type === "waiting" && message.type === "hello") return this.#answerHello(connection, message);
     if (phase.type === "greeted" && message.type === "welcome" && origin.direction === "out")
       return this.#answerWelcome(connection, origin.dial, phase.own, message);
-    if (phase.type === "proving" && message.type === "proof") return this.#takeProof(connection, phase, message);
+    if (phase.type === "proving" && message.type === "proof") return this.#handleProof(connection, phase, message);
     if (phase.type === "awaiting_license" && message.type === "license" && origin.direction === "out")
-      return this.#takeLicense(connection, origin.dial, phase, message.document);
+      return this.#handleLicense(connection, origin.dial, phase, message.document);
     return rejectionOf("message_unexpected", message.type);
   }
 
@@ -191,7 +190,7 @@ export class Handshakes {
     return undefined;
   }
 
-  #takeProof(
+  #handleProof(
     connection: Connection,
     { own, theirs, publicKey }: Phase & { readonly type: "proving" },
     proof: MessageOf<"proof">,
@@ -217,7 +216,7 @@ export class Handshakes {
     return this.#finish(connection, theirs, publicKey, invitation !== undefined, voucher);
   }
 
-  #takeLicense(
+  #handleLicense(
     connection: Connection,
     dial: Dial,
     { theirs, publicKey }: Phase & { readonly type: "awaiting_license" },

@@ -27,7 +27,7 @@ export class RelayedCalls {
   /** Sends a call to a member. Returns `dial` if the call has to wait for a link. */
   call(peer: PeerId, call: CallId, body: string): Rejection | "sent" | "dial" {
     const refused = this.#state.isMember(peer)
-      ? objectionTo({ type: "call", call, body })
+      ? checkSendable({ type: "call", call, body })
       : rejectionOf("peer_unreachable", `${peer} is not a member`);
     if (refused !== undefined) return this.#fail(peer, call, refused);
     const link = this.#state.links.to(peer);
@@ -58,16 +58,16 @@ export class RelayedCalls {
   answer(peer: PeerId, call: CallId, body: string): Rejection | undefined {
     const link = this.#state.isMember(peer) ? this.#state.links.to(peer) : undefined;
     if (link === undefined) return rejectionOf("peer_unreachable", peer);
-    const refused = objectionTo({ type: "answer", call, body });
+    const refused = checkSendable({ type: "answer", call, body });
     if (refused === undefined) this.#state.outbox.send(link.id, { type: "answer", call, body });
     return refused;
   }
 
-  takeCall({ peer }: Link, { call, body }: MessageOf<"call">): void {
+  handleCall({ peer }: Link, { call, body }: MessageOf<"call">): void {
     this.#state.outbox.notify({ type: "called", peer, call, body });
   }
 
-  takeAnswer(link: Link, { call, body }: MessageOf<"answer">): void {
+  handleAnswer(link: Link, { call, body }: MessageOf<"answer">): void {
     if (this.#unanswered.of(link).delete(call))
       this.#state.outbox.notify({ type: "answered", peer: link.peer, call, body });
   }
@@ -93,7 +93,7 @@ export class RelayedCalls {
 }
 
 /** Refuses a message for which the other side would close the link. */
-function objectionTo(message: MessageOf<"call"> | MessageOf<"answer">): Rejection | undefined {
+function checkSendable(message: MessageOf<"call"> | MessageOf<"answer">): Rejection | undefined {
   if (!isWellFormed(message.body)) return rejectionOf("write_refused", "the body holds a lone surrogate");
   const length = utf8Length(encodeMessage(message));
   return length > LIMITS.frameBytes ? rejectionOf("frame_too_large", `${length} bytes`) : undefined;

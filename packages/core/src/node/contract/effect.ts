@@ -98,10 +98,10 @@ export type Notice =
   | { readonly type: "license_changed"; readonly license: License }
   | { readonly type: "license_state"; readonly state: LicenseState; readonly before: LicenseState }
   /**
-   * Another running host uses this peer's key. It wrote `record` in this peer's name, or the neighbour `toldBy` has
+   * Another running host uses this peer's key. It wrote `record` in this peer's name, or the neighbour `reportedBy` has
    * links to both.
    */
-  | { readonly type: "duplicate_identity"; readonly record?: SignedRecord; readonly toldBy?: PeerId }
+  | { readonly type: "duplicate_identity"; readonly record?: SignedRecord; readonly reportedBy?: PeerId }
   | { readonly type: "called"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "answered"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "call_failed"; readonly peer: PeerId; readonly call: CallId; readonly wasSent: boolean };

@@ -35,7 +35,7 @@ export class AntiEntropy {
   }
 
   /** Compares each group whose hash differs from the one in a heartbeat. */
-  takeHeartbeat(link: Link, { hashes }: MessageOf<"heartbeat">): void {
+  handleHeartbeat(link: Link, { hashes }: MessageOf<"heartbeat">): void {
     const own = this.#state.registry.hashes;
     const now = this.#state.now.monotonic;
     const differing = DIGEST_GROUPS.filter((group) => own[group] !== hashes[group]);
@@ -62,7 +62,7 @@ export class AntiEntropy {
   }
 
   /** Sends the records in the buckets that differ, and own hashes so that the other side does the same. */
-  takeBuckets(link: Link, { group, hashes, is_answer }: MessageOf<"buckets">): void {
+  handleBuckets(link: Link, { group, hashes, is_answer }: MessageOf<"buckets">): void {
     if (this.#flowControl.isBusy(link)) return;
     // Hashes are cheap to send, but the answer may contain the whole registry. So answers are limited.
     const answeredAt = this.#answeredAt.of(link);

@@ -52,7 +52,7 @@ export class Gossip {
     this.#spreadByKey.get(key)?.holders.add(link);
   }
 
-  takeOffer(link: Link, { entries }: MessageOf<"offer">): void {
+  handleOffer(link: Link, { entries }: MessageOf<"offer">): void {
     const missing = entries.flatMap(([kind, owner, id, version]) => {
       const key = recordKey({ kind, owner, id });
       const held = this.#state.registry.entry(key)?.record;
@@ -63,7 +63,7 @@ export class Gossip {
     if (missing.length > 0) this.#state.outbox.send(link.id, { type: "want", keys: missing });
   }
 
-  takeWant(link: Link, { keys }: MessageOf<"want">): void {
+  handleWant(link: Link, { keys }: MessageOf<"want">): void {
     const wanted = new Set(keys.map(([kind, owner, id]) => recordKey({ kind, owner, id })));
     this.#flowControl.pushMissing(
       link,

@@ -61,7 +61,7 @@ export class Heartbeats {
   }
 
   /** Keeps what a heartbeat reports. Returns false for a repeated one, which refreshes nothing. */
-  take(link: Link, message: MessageOf<"heartbeat">): boolean {
+  receive(link: Link, message: MessageOf<"heartbeat">): boolean {
     const { boot, seq, time, hashes, license_hash: licenseHash = link.heartbeat?.licenseHash } = message;
     const { observed_host: observedHost } = message;
     if (boot === link.heartbeat?.boot && seq <= link.heartbeat.seq) return false;
@@ -74,7 +74,7 @@ export class Heartbeats {
   }
 
   /** Answers a ping. A member gets this peer's hashes too, if they have changed since it was told, or it sent a heartbeat. */
-  takePing(link: Link, { nonce }: MessageOf<"ping">): void {
+  handlePing(link: Link, { nonce }: MessageOf<"ping">): void {
     const { registry, outbox } = this.#state;
     const sent = this.#sent.of(link);
     const hasChanged = this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
@@ -83,7 +83,7 @@ export class Heartbeats {
   }
 
   /** Keeps the hashes of a pong for status only. Records may still be on their way, so they do not start anti-entropy. */
-  takePong(link: Link, { hashes }: MessageOf<"pong">): void {
+  handlePong(link: Link, { hashes }: MessageOf<"pong">): void {
     if (hashes !== undefined && link.heartbeat !== undefined) link.heartbeat = { ...link.heartbeat, hashes };
   }
 

@@ -4,7 +4,7 @@ import type { Millis } from "../../base/time.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import type { ActiveView } from "../connections/active-view.ts";
-import type { Links } from "../connections/links.ts";
+import type { LinkLifecycle } from "../connections/link-lifecycle.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
@@ -31,7 +31,7 @@ interface Health {
  */
 export class FailureDetector {
   readonly #state: NodeState;
-  readonly #links: Links;
+  readonly #links: LinkLifecycle;
   readonly #activeView: ActiveView;
   readonly #onLost: (peer: PeerId, lastSeenAt: Millis) => void;
   readonly #health = new PerLink(
@@ -46,7 +46,7 @@ export class FailureDetector {
   /** @param onLost called when a member's link is closed because it does not answer; with the wall-clock time */
   constructor(
     state: NodeState,
-    links: Links,
+    links: LinkLifecycle,
     activeView: ActiveView,
     onLost: (peer: PeerId, lastSeenAt: Millis) => void,
   ) {
@@ -91,7 +91,7 @@ export class FailureDetector {
     if (link !== undefined && this.#health.of(link).ping === undefined) this.#ping(link);
   }
 
-  takePong(link: Link, { nonce }: MessageOf<"pong">): void {
+  handlePong(link: Link, { nonce }: MessageOf<"pong">): void {
     const health = this.#health.of(link);
     const { ping } = health;
     if (ping?.nonce !== nonce) return;

@@ -41,7 +41,7 @@ interface OwnRecord extends SerializedRecord {
 
 interface ReceivedReport {
   readonly version: number;
-  readonly takenAt: Millis;
+  readonly receivedAt: Millis;
   readonly entryByPeer: ReadonlyMap<string, ConnectivityBody["peers"][number]>;
 }
 
@@ -91,25 +91,25 @@ export class ReachabilityReports {
   }
 
   /** Handles a connectivity record from a link. */
-  take(value: unknown, from: LinkId): Rejection | undefined {
+  receive(value: unknown, from: LinkId): Rejection | undefined {
     const shaped = checkRecordShape(value);
     if (!shaped.ok) return shaped.rejection;
     const record = shaped.value;
     const { owner } = record;
     if (!isId("peer", owner)) return rejectionOf("record_malformed", "the owner is not a peer");
-    const refused = this.#objectionTo(record, owner);
+    const refused = this.#checkReport(record, owner);
     if (refused !== undefined) return refused;
-    // A newer version may know this form. Nobody is at fault, and it tells this version nothing.
+    // A newer version may know this form, so the sender is not at fault.
     if (isTombstone(record) || !hasShape(connectivityShape, record.body)) return undefined;
     const before = this.#receivedByOwner.get(owner)?.entryByPeer;
     const entryByPeer = new Map(record.body.peers.map((entry) => [entry.peer_id as string, entry]));
-    const takenAt = this.#state.now.monotonic;
-    this.#receivedByOwner.set(owner, { version: record.version, takenAt, entryByPeer });
+    const receivedAt = this.#state.now.monotonic;
+    this.#receivedByOwner.set(owner, { version: record.version, receivedAt, entryByPeer });
     let isNew = false;
     for (const [peer, entry] of entryByPeer) {
       // Reports about peers that are not members are neither kept nor passed on.
       if (!this.#state.isMember(peer as PeerId)) continue;
-      isNew = this.#takeEntry(peer as PeerId, owner, entry, before?.get(peer)) || isNew;
+      isNew = this.#handleEntry(peer as PeerId, owner, entry, before?.get(peer)) || isNew;
     }
     if (isNew) this.#relay.add(owner, { text: JSON.stringify(record), from });
     return undefined;
@@ -154,7 +154,7 @@ export class ReachabilityReports {
     return [this.#own];
   }
 
-  #objectionTo(record: SignedRecord, owner: PeerId): Rejection | undefined {
+  #checkReport(record: SignedRecord, owner: PeerId): Rejection | undefined {
     const { customerId, self, crypto, now } = this.#state;
     if (record.customer_id !== customerId) return rejectionOf("record_foreign", record.customer_id);
     if (record.id !== owner) return rejectionOf("record_malformed", "not the owner's peer id");
@@ -168,7 +168,7 @@ export class ReachabilityReports {
     if (standing !== "member") return rejectionOf("record_owner_ended", owner);
     // Two records may arrive together although they were sent apart. Nobody is at fault, and the next one contains the
     // same.
-    if (held !== undefined && now.monotonic < held.takenAt + LIMITS.connectivityEveryMs)
+    if (held !== undefined && now.monotonic < held.receivedAt + LIMITS.connectivityEveryMs)
       return rejectionOf("record_superseded", "too soon after the last one");
     const bytes = checkSignedBytes(record);
     const proof = bytes.ok ? checkRecordProof(crypto, record, bytes.value) : bytes;
@@ -176,7 +176,7 @@ export class ReachabilityReports {
   }
 
   /** Handles what a member reports about a peer. True if others should hear of it. */
-  #takeEntry(
+  #handleEntry(
     peer: PeerId,
     owner: PeerId,
     entry: ConnectivityBody["peers"][number],

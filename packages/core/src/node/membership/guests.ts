@@ -10,7 +10,7 @@ import type { NodeState } from "../state/state.ts";
 import { introductionOf } from "./introduction.ts";
 
 /**
- * Talks to peers that are not members here, or to which this peer is none. Each side shows the other the decisions that
+ * Handles links on which one side does not know the other as a member. Each side shows the other the decisions that
  * it may have missed.
  */
 export class Guests {
@@ -29,15 +29,15 @@ export class Guests {
   linked({ id, peer }: Link): void {
     const { outbox, registry, authority, now } = this.#state;
     const standing = this.#state.standingOf(peer);
-    const told = standing === undefined || standing === "member" ? "unknown" : standing;
-    outbox.send(id, { type: "guest", standing: told });
+    const reported = standing === undefined || standing === "member" ? "unknown" : standing;
+    outbox.send(id, { type: "guest", standing: reported });
     if (!authority.admitted().has(peer)) return;
     this.#send(id, allDecisions(registry));
     this.#state.updateBook(peer, { lastHandshakeAt: now.wall });
   }
 
   /** Answers a host that does not count this peer as a member. Shows it the decisions that make this peer a member. */
-  takeGuest(link: Link, { standing }: MessageOf<"guest">): void {
+  handleGuest(link: Link, { standing }: MessageOf<"guest">): void {
     const { registry, authority } = this.#state;
     // Any peer can send this message. One that never belonged to this cluster learns nothing about it.
     if (this.#shown.of(link).has("standing") || !authority.admitted().has(link.peer)) return;
@@ -54,16 +54,16 @@ export class Guests {
    * Sends all decisions to a stranger that shows an admission by a key of this cluster which had ended by then. Such a
    * peer belonged to another part of the cluster, and learns what ended its membership.
    */
-  takeRecords(link: Link, records: readonly unknown[]): void {
+  handleRecords(link: Link, records: readonly unknown[]): void {
     const { authority, crypto, registry } = this.#state;
     if (this.#shown.of(link).has("decisions") || this.#state.standingOf(link.peer) !== undefined) return;
-    const isVain = records.some((record) => {
+    const showsAdmission = records.some((record) => {
       if (!isJsonObject(record) || record.kind !== "admission" || record.id !== link.peer) return false;
       if (authority.clients.key(record.owner as OperatorKeyId) === undefined) return false;
       const shaped = checkRecordShape(record);
       return shaped.ok && checkRecordProof(crypto, shaped.value).ok;
     });
-    if (!isVain) return;
+    if (!showsAdmission) return;
     this.#shown.of(link).add("decisions");
     this.#send(link.id, allDecisions(registry));
   }

@@ -1,3 +1,4 @@
+import { keepLatest } from "../../base/collections.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
 import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
@@ -71,11 +72,9 @@ export class Licensing {
     const asked = this.#askedByHash.get(hash);
     if (asked !== undefined && (asked.isSettled || now < asked.at + ASK_AGAIN_MS)) return;
     if (asked !== undefined && asked.tries >= TRIES && asked.peers.has(peer)) return;
-    const [oldest] = this.#askedByHash.keys();
-    if (asked === undefined && this.#askedByHash.size >= HASHES_REMEMBERED && oldest !== undefined)
-      this.#askedByHash.delete(oldest);
     const peers = (asked?.peers ?? new Set()).add(peer);
     this.#askedByHash.set(hash, { at: now, peers, tries: (asked?.tries ?? 0) + 1, isSettled: false });
+    keepLatest(this.#askedByHash, HASHES_REMEMBERED);
     this.#state.outbox.send(id, { type: "license_wanted", hash });
   }
 
@@ -85,7 +84,7 @@ export class Licensing {
   }
 
   /** Adopts a license from a neighbour if it succeeds the held one. True if it did. */
-  take(document: JsonValue): boolean {
+  receive(document: JsonValue): boolean {
     const checked = checkOwnLicense(this.#state, document);
     // A document that is not a successor now will never become one.
     if (checked.ok) this.#settle(licenseHash(this.#state.crypto, checked.value));
@@ -124,5 +123,5 @@ export function checkServiceLimit(state: NodeState): Result<undefined> {
   const { max_services } = state.license;
   return count < max_services
     ? ok(undefined)
-    : err("service_limit_exceeded", `${count} of ${max_services}: delete one, or put in a larger license`);
+    : err("service_limit_exceeded", `${count} of ${max_services}: delete one, or install a larger license`);
 }

@@ -33,12 +33,12 @@ export class Vouching {
   }
 
   /** Answers a member that asks for a new voucher, at most once a minute. */
-  takeWanted(link: Link): void {
+  handleWanted(link: Link): void {
     if (this.#state.now.monotonic >= this.#given.of(link).at + GIVEN_AT_MOST_EVERY_MS) this.give(link);
   }
 
   /** Keeps a voucher from the other side of a link if that side signed it for this peer and it is valid. */
-  take(link: Link, value: JsonValue): void {
+  receive(link: Link, value: JsonValue): void {
     const { crypto, customerId, now, self } = this.#state;
     const checked = checkVoucher(crypto, value, link.publicKey, customerId, now.wall);
     if (!checked.ok || checked.value.signer !== link.peer || checked.value.peer_id !== self) return;

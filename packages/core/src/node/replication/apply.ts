@@ -1,7 +1,8 @@
+import { keepLatest } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
-import { isSealedBy } from "../../crypto/signed.ts";
+import { isSignedBy } from "../../crypto/signed.ts";
 import { isAcceptableKey } from "../../crypto/strict-ed25519.ts";
 import { bytesFromBase64url } from "../../encoding/base64url.ts";
 import type { JsonObject } from "../../encoding/json.ts";
@@ -22,7 +23,6 @@ import { isAhead, isDurable, isExpired } from "../../registry/retention.ts";
 import type { Authority } from "../../trust/authority.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
-import { keepLatest } from "../state/keep-latest.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
 
@@ -56,7 +56,7 @@ export class Apply {
    * Applies the valid records of one frame, and returns the refusals. Stops after more than `faultsLeft` faults of the
    * sender, so that bad signatures cost no more than good ones.
    */
-  take(values: readonly unknown[], from: LinkId | undefined, faultsLeft: number): readonly Rejection[] {
+  applyAll(values: readonly unknown[], from: LinkId | undefined, faultsLeft: number): readonly Rejection[] {
     const rejections: Rejection[] = [];
     const shaped = values.flatMap((value) => {
       const checked = checkRecordShape(value);
@@ -68,7 +68,7 @@ export class Apply {
     const unknownByOwner = new Map<string, SignedRecord[]>();
     for (const record of queue) {
       if (faults > faultsLeft) return rejections;
-      const rejection = this.#takeOne(record, from);
+      const rejection = this.#applyOne(record, from);
       if (rejection === undefined) {
         // A decision may come after the records of the owner that it names. They are tried again.
         queue.push(...(unknownByOwner.get(record.id) ?? []));
@@ -85,8 +85,8 @@ export class Apply {
   }
 
   /** Applies decisions that were checked before. A decision that is already held is no fault. */
-  takeDecisions(records: readonly SignedRecord[]): Rejection | undefined {
-    const rejections = this.take(records, undefined, records.length);
+  applyDecisions(records: readonly SignedRecord[]): Rejection | undefined {
+    const rejections = this.applyAll(records, undefined, records.length);
     return rejections.find(({ code }) => code !== "record_held" && code !== "record_superseded");
   }
 
@@ -99,7 +99,7 @@ export class Apply {
     this.#events.onApplied(entry, from);
   }
 
-  #takeOne(record: SignedRecord, from: LinkId | undefined): Rejection | undefined {
+  #applyOne(record: SignedRecord, from: LinkId | undefined): Rejection | undefined {
     const validated = this.#validate(record, from);
     if (!validated.ok) {
       if (validated.rejection.code === "record_held" && from !== undefined)
@@ -170,7 +170,7 @@ export class Apply {
     const isFirstOfItsState = held === undefined || (isTombstone(record) && !isTombstone(held.record));
     const quota: QuotaResult = isFirstOfItsState ? checkQuota(registry, record, kind) : { type: "free" };
     if (quota.type === "full" && held === undefined) return err("record_quota", `${record.kind}: ${quota.limit}`);
-    if (!isSealedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value))
+    if (!isSignedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value))
       return err("record_signature_invalid");
     if (!isKnownKey && !isAcceptableKey(publicKey, crypto))
       return err("record_key_mismatch", "the key is not acceptable");

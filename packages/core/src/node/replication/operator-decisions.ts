@@ -33,11 +33,12 @@ export function applyOperatorDecisions(
   }
   const held = allDecisions(state.registry).map(({ record }) => record);
   const authority = state.authorityOf(state.cluster, [...held, ...records]);
-  const idle = records.find((record) => !hasEffect(authority, record));
-  if (idle !== undefined) return rejectionOf("decision_without_right", `${idle.kind} of ${idle.id}`);
-  const vain = records.find(({ kind, id }) => kind === "admission" && hasEnded(authority, id as PeerId));
-  if (vain !== undefined) return rejectionOf("peer_ended", vain.id);
-  return apply.takeDecisions(records);
+  const ineffective = records.find((record) => !hasEffect(authority, record));
+  if (ineffective !== undefined)
+    return rejectionOf("decision_without_right", `${ineffective.kind} of ${ineffective.id}`);
+  const readmission = records.find(({ kind, id }) => kind === "admission" && hasEnded(authority, id as PeerId));
+  if (readmission !== undefined) return rejectionOf("peer_ended", readmission.id);
+  return apply.applyDecisions(records);
 }
 
 /** True if a decision has an effect. It has none if its signer had no right to it. */

@@ -1,5 +1,5 @@
+import { keepLatest, median } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
-import { median } from "../../base/median.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
 import { type Millis, rfc3339FromMs } from "../../base/time.ts";
@@ -16,7 +16,6 @@ import {
 } from "../../registry/record.ts";
 import { isAhead, isDurable, isExpired, renewAt } from "../../registry/retention.ts";
 import { checkLicensed, checkServiceLimit } from "../membership/licensing.ts";
-import { keepLatest } from "../state/keep-latest.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Apply } from "./apply.ts";
 import { limitOf } from "./quota.ts";
@@ -41,7 +40,7 @@ export class OwnRecords {
     this.#highestStored = Math.max(0, ...state.registry.ofOwner(state.self).map(({ record }) => record.version));
     const mayLackOwn = state.hasOtherMembers();
     this.#writesFrom = mayLackOwn && !state.writesAtOnce ? state.startedAt.monotonic + LIMITS.initialSyncMs : 0;
-    // After a long absence only outdated records say where the other members are. So nothing is dropped before.
+    // After a long absence only outdated records say where the other members are. So they stay until the initial sync ends.
     this.#maintainAfter(mayLackOwn ? LIMITS.initialSyncMs : 0);
   }
 
@@ -110,9 +109,8 @@ export class OwnRecords {
   }
 
   /**
-   * A record in this peer's name became current that another peer sent. If it is newer than all on the disk, the disk
-   * was restored. Then drops own live records expired: other peers have forgotten records that old, and their
-   * tombstones too.
+   * Handles an own record that came back from another peer. If it is newer than all stored ones, the disk was restored.
+   * This peer then drops its expired records: it may have deleted them, and those tombstones have expired, too.
    */
   recovered({ version }: SignedRecord): void {
     if (version <= this.#highestStored) return;
@@ -154,7 +152,7 @@ export class OwnRecords {
     }
   }
 
-  /** Drops records expired, except durable ones and own live ones. */
+  /** Drops expired records, except durable ones and own live ones. */
   #prune(): void {
     const { registry, kinds, self, now } = this.#state;
     // A wrong clock must not make this peer drop records that all others keep.

@@ -1,9 +1,9 @@
-import { groupBy } from "../../base/group-by.ts";
+import { groupBy } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { MINUTE_MS, type Millis } from "../../base/time.ts";
 import { isJsonObject } from "../../encoding/json.ts";
-import type { Links } from "../connections/links.ts";
+import type { LinkLifecycle } from "../connections/link-lifecycle.ts";
 import type { ReachabilityReports } from "../failure-detection/reachability-reports.ts";
 import type { Guests } from "../membership/guests.ts";
 import { type Link, PerLink } from "../state/link.ts";
@@ -21,7 +21,7 @@ export class Receiver {
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #reports: ReachabilityReports;
-  readonly #links: Links;
+  readonly #links: LinkLifecycle;
   readonly #guests: Guests;
   readonly #onIncomplete: (link: Link) => void;
   readonly #charged = new PerLink((): Charged => ({ since: this.#state.now.monotonic, faults: 0 }));
@@ -31,7 +31,7 @@ export class Receiver {
     state: NodeState,
     apply: Apply,
     reports: ReachabilityReports,
-    links: Links,
+    links: LinkLifecycle,
     guests: Guests,
     onIncomplete: (link: Link) => void,
   ) {
@@ -43,18 +43,18 @@ export class Receiver {
     this.#onIncomplete = onIncomplete;
   }
 
-  take(link: Link, records: readonly unknown[]): void {
+  receive(link: Link, records: readonly unknown[]): void {
     const charged = this.#charged.of(link);
     const now = this.#state.now.monotonic;
     if (now >= charged.since + MINUTE_MS) Object.assign(charged, { since: now, faults: 0 });
     const stored = records.filter((record) => !isConnectivity(record));
-    const rejections = [...this.#apply.take(stored, link.id, LIMITS.refusalsPerMinute - charged.faults)];
+    const rejections = [...this.#apply.applyAll(stored, link.id, LIMITS.refusalsPerMinute - charged.faults)];
     // Only the newest connectivity record of an owner counts, so a few are enough.
     for (const record of records.filter(isConnectivity).slice(0, LIMITS.refusalsPerMinute))
-      rejections.push(...[this.#reports.take(record, link.id) ?? []].flat());
+      rejections.push(...[this.#reports.receive(record, link.id) ?? []].flat());
     this.#report(link, rejections);
     charged.faults += rejections.filter(({ fault }) => fault === "sender").length;
-    this.#guests.takeRecords(link, stored);
+    this.#guests.handleRecords(link, stored);
     if (rejections.some(({ code }) => code === "record_owner_unknown")) this.#onIncomplete(link);
     if (charged.faults > LIMITS.refusalsPerMinute) this.#links.end(link, rejectionOf("link_failures"));
   }

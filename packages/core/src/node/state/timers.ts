@@ -52,7 +52,7 @@ export class Timers {
     for (const name of this.#timerByName.keys()) if (name.startsWith(prefix)) this.cancel(name);
   }
 
-  /** Tells the time. To be called before every input. */
+  /** Sets the present time. Call it before every input. */
   advance(now: Now): void {
     this.#now = now.monotonic;
   }

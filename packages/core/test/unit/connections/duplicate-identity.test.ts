@@ -31,7 +31,7 @@ describe("a member that reports a duplicate of this peer", () => {
   it("only causes a notice: the peer keeps writing, also after a restart", () => {
     const { bob, link, boot } = told();
     link.say({ type: "duplicate", boots: [boot, "x"] });
-    expect(duplicatesOf(bob)).toEqual([{ type: "duplicate_identity", toldBy: alice.peerId }]);
+    expect(duplicatesOf(bob)).toEqual([{ type: "duplicate_identity", reportedBy: alice.peerId }]);
     expect(write(bob, "now", NOW).rejection).toBeUndefined();
     bob.restart(NOW + HOUR_MS);
     expect(write(bob, "later", NOW + HOUR_MS + 11 * SECOND_MS).rejection).toBeUndefined();
@@ -124,7 +124,7 @@ describe("two running hosts with one identity", () => {
       network.add(twin);
       network.advance(5 * MINUTE_MS);
       for (const peer of [one, twin]) {
-        expect(duplicatesOf(peer), peer.name).toContainEqual({ type: "duplicate_identity", toldBy: neighbour.id });
+        expect(duplicatesOf(peer), peer.name).toContainEqual({ type: "duplicate_identity", reportedBy: neighbour.id });
         expect(write(peer, peer.name, network.now).rejection, peer.name).toBeUndefined();
       }
     },

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { voucherVectors } from "../../../../../test/conformance/support/rules/voucher-cases.ts";
 import { DAY_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { nobleCrypto } from "../../../src/crypto/noble-crypto.ts";
-import { seal } from "../../../src/crypto/signed.ts";
+import { signObject } from "../../../src/crypto/signed.ts";
 import { checkVoucher, issueVoucher } from "../../../src/trust/voucher.ts";
 import { createTestCrypto } from "../../support/crypto.ts";
 import { CUSTOMER, crypto, identityOf, NOW } from "../../support/fixtures.ts";
@@ -33,7 +33,7 @@ describe("a voucher", () => {
   });
   it("keeps unknown fields under the signature", () => {
     const { signature: _, ...unsigned } = voucher;
-    const extended = seal(crypto, "voucher", signer.secretKey, { ...unsigned, note: "later" });
+    const extended = signObject(crypto, "voucher", signer.secretKey, { ...unsigned, note: "later" });
     expect(isTaken(extended)).toBe(true);
     expect(isTaken({ ...extended, note: "changed" })).toBe(false);
   });

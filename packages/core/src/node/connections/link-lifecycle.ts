@@ -14,7 +14,7 @@ interface LinkEvents {
 }
 
 /** Adds links after their handshakes, and ends them. */
-export class Links {
+export class LinkLifecycle {
   readonly #state: NodeState;
   readonly #events: LinkEvents;
 
@@ -47,8 +47,7 @@ export class Links {
   /** Handles the end of a connection. */
   closed(id: LinkId): void {
     const link = this.#state.links.get(id);
-    if (link !== undefined)
-      this.#forget(link, rejectionOf("link_replaced", "the connection was closed by the other side"));
+    if (link !== undefined) this.#forget(link, rejectionOf("link_closed"));
   }
 
   #doesNewStay(before: Link, next: Link): boolean {
