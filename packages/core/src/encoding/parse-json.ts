@@ -68,7 +68,7 @@ function readString(reader: Reader): string {
   return wellFormed(JSON.parse(text.slice(start - 1, end + 1)) as string);
 }
 
-const LITERAL = /(-?[0-9][0-9.eE+-]*)|true|false|null/y;
+const LITERAL = /([-0-9][0-9.eE+-]*)|true|false|null/y;
 
 function readLiteral(reader: Reader): JsonValue {
   LITERAL.lastIndex = reader.at;
