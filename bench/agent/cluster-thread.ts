@@ -18,13 +18,13 @@ export interface Started {
   readonly made: Bootstrapped;
 }
 
-export type Asked =
+export type Command =
   | { readonly type: "renew" }
-  | { readonly type: "tell"; readonly links: number; readonly records: number }
+  | { readonly type: "progress"; readonly links: number; readonly records: number }
   | { readonly type: "stop" };
 
-export interface Told {
-  /** The lowest number of links, and of records about other peers, among this thread's agents. */
+export interface Progress {
+  /** True if each agent of this thread has enough links and records. */
   readonly isComplete: boolean;
   /** When agents stored the services that arrived since the last call, in milliseconds since the epoch. */
   readonly servicesAt: readonly number[];
@@ -66,7 +66,7 @@ function noticed({ peerId, links, keys }: Member, notice: Notice): void {
   }
 }
 
-function told({ links, records }: Extract<Asked, { type: "tell" }>): Told {
+function progress({ links, records }: Extract<Command, { type: "progress" }>): Progress {
   const isComplete = members.every((member) => member.keys.size >= records && member.links.size >= links);
   const since = servicesAt;
   servicesAt = [];
@@ -84,10 +84,10 @@ async function removeAll(): Promise<void> {
   [agents, members, servicesAt] = [[], [], []];
 }
 
-parentPort?.on("message", async (asked: Asked) => {
-  switch (asked.type) {
-    case "tell":
-      parentPort?.postMessage(told(asked));
+parentPort?.on("message", async (command: Command) => {
+  switch (command.type) {
+    case "progress":
+      parentPort?.postMessage(progress(command));
       return;
     case "renew":
       await removeAll();

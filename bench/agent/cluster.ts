@@ -2,11 +2,11 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { ApiError, type Client, ConnectionError, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { type Authority, createAuthority } from "../../packages/agent/test/helpers/authority.ts";
-import type { Asked, Part, Started, Told } from "./cluster-thread.ts";
+import type { Command, Part, Progress, Started } from "./cluster-thread.ts";
 
 /** An agent accepts 32 unauthenticated connections from one address, including those of this client. */
 const ADDS_AT_ONCE = 24;
-const LOOK_EVERY_MS = 20;
+const POLL_EVERY_MS = 20;
 
 /**
  * Real agents on several threads of this process, with SQLite, TLS, WebSocket and API on loopback. They are bootstrapped
@@ -58,7 +58,7 @@ export class AgentCluster {
     await Promise.all(Array.from({ length: ADDS_AT_ONCE }, lane));
     while (!(await this.#isComplete(links))) {
       if (performance.now() - startedAt > limitMs) return Number.POSITIVE_INFINITY;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
     }
     return performance.now() - startedAt;
   }
@@ -66,11 +66,11 @@ export class AgentCluster {
   /** Resolves to the milliseconds from storing a service at its owner until `wanted` agents have stored it. */
   async spreadOf(write: () => Promise<unknown>, wanted: number): Promise<number> {
     const servicesAt: number[] = [];
-    await this.#tell(0, 0);
+    await this.#progress(0, 0);
     await write();
     while (servicesAt.length < wanted) {
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
-      for (const told of await this.#tell(0, 0)) servicesAt.push(...told.servicesAt);
+      await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
+      for (const progress of await this.#progress(0, 0)) servicesAt.push(...progress.servicesAt);
     }
     servicesAt.sort((a, b) => a - b);
     return (servicesAt[wanted - 1] ?? Number.NaN) - (servicesAt[0] ?? Number.NaN);
@@ -80,7 +80,7 @@ export class AgentCluster {
     this.client.close();
     await Promise.all(
       this.#threads.map((thread) => {
-        thread.postMessage({ type: "stop" } satisfies Asked);
+        thread.postMessage({ type: "stop" } satisfies Command);
         return once(thread, "exit");
       }),
     );
@@ -95,8 +95,8 @@ export class AgentCluster {
         return;
       } catch (error) {
         if (error instanceof ApiError && error.code === "ALREADY_EXISTS") return;
-        const isWorthAnother = error instanceof ConnectionError || (error instanceof ApiError && error.status === 422);
-        if (!isWorthAnother) throw error;
+        const canRetry = error instanceof ConnectionError || (error instanceof ApiError && error.status === 422);
+        if (!canRetry) throw error;
         await new Promise((resolve) => setTimeout(resolve, 50));
       }
     }
@@ -105,18 +105,18 @@ export class AgentCluster {
   async #isComplete(links: number): Promise<boolean> {
     // The peer record and the admission of every other peer.
     const records = 2 * (this.size - 1);
-    const told = await this.#tell(Math.min(links, this.size - 1), records);
-    return told.every(({ isComplete }) => isComplete);
+    const progress = await this.#progress(Math.min(links, this.size - 1), records);
+    return progress.every(({ isComplete }) => isComplete);
   }
 
-  #tell(links: number, records: number): Promise<Told[]> {
-    return this.#ask({ type: "tell", links, records });
+  #progress(links: number, records: number): Promise<Progress[]> {
+    return this.#ask({ type: "progress", links, records });
   }
 
-  #ask<T>(asked: Asked): Promise<T[]> {
+  #ask<T>(command: Command): Promise<T[]> {
     return Promise.all(
       this.#threads.map((thread) => {
-        thread.postMessage(asked);
+        thread.postMessage(command);
         return answerOf<T>(thread);
       }),
     );
@@ -125,7 +125,7 @@ export class AgentCluster {
 
 /** A client of the first agent, and the addresses of the others. */
 function firstOf(started: readonly Started[]) {
-  const [first, ...others] = inTurn(started.map(({ addresses }) => addresses));
+  const [first, ...others] = interleaved(started.map(({ addresses }) => addresses));
   const made = started[0]?.made;
   if (first === undefined || made === undefined) throw new Error("the cluster is empty");
   const client = createClient({
@@ -149,7 +149,7 @@ function bounds(size: number, threads: number): [number, number][] {
 }
 
 /** Interleaves the lists, so that all threads are busy at any time. */
-function inTurn(lists: readonly (readonly string[])[]): string[] {
+function interleaved(lists: readonly (readonly string[])[]): string[] {
   const longest = Math.max(...lists.map(({ length }) => length));
   return Array.from({ length: longest }, (_, index) => lists.flatMap((list) => list[index] ?? [])).flat();
 }

@@ -36,7 +36,7 @@ export class Guests {
     this.#state.updateBook(peer, { lastHandshakeAt: now.wall });
   }
 
-  /** Answers a host that does not count this peer as a member. Shows it the decisions that make this peer a member. */
+  /** Answers a peer that does not count this peer as a member. Shows it the decisions that make this peer a member. */
   handleGuest(link: Link, { standing }: MessageOf<"guest">): void {
     const { registry, authority } = this.#state;
     // Any peer can send this message. One that never belonged to this cluster learns nothing about it.
