@@ -26,8 +26,6 @@ export interface ProcessOptions {
   readonly user?: number;
   /** A wrapper that executes another command, as `nsenter` does. */
   readonly within?: readonly string[];
-  /** Called with each chunk of its log. */
-  readonly onLog?: (text: string) => void;
 }
 
 /** Settings for an agent on loopback whose state is in the directory. */
@@ -54,7 +52,7 @@ export interface LaunchedAgent extends Pick<AgentProcess, "child" | "log" | "lin
 }
 
 export function launchAgentProcess(options: ProcessOptions): LaunchedAgent {
-  const { environment, args = [], user, within = [], onLog } = options;
+  const { environment, args = [], user, within = [] } = options;
   const [command = process.execPath, ...rest] = [...within, process.execPath, ...NODE_ARGUMENTS, ...args];
   const child = spawn(command, rest, {
     env: { ...baseEnvironment(), ...environment },
@@ -63,9 +61,7 @@ export function launchAgentProcess(options: ProcessOptions): LaunchedAgent {
   });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => {
-    const text = chunk.toString("utf8");
-    log += text;
-    onLog?.(text);
+    log += chunk.toString("utf8");
   });
   const lines = (event: string) =>
     log
