@@ -12,13 +12,13 @@ const coreOrder = [
   "node",
   "host",
 ];
-const coreLayers = coreOrder.slice(0, -1).map((layer, index) => ({
+const coreLayers = coreOrder.map((layer, index) => ({
   name: `core-${layer}-imports-only-lower-layers`,
   comment:
     "Inside core, a folder imports only folders before it in this list, so that each can be read without later ones.",
   severity: "error",
   from: { path: `^packages/core/src/${layer}/` },
-  to: { path: `^packages/core/src/(${coreOrder.slice(index + 1).join("|")})/` },
+  to: { path: "^packages/core/src/", pathNot: `^packages/core/src/(${coreOrder.slice(0, index + 1).join("|")})/` },
 }));
 
 module.exports = {
@@ -95,7 +95,7 @@ module.exports = {
       comment: "Only the data plane's runner starts processes.",
       severity: "error",
       from: {
-        path: "^packages/(core|agent|dataplane|cli)/src",
+        path: "^packages/[^/]+/src",
         pathNot: "^packages/dataplane/src/linux/runner\\.ts$",
       },
       // A type says what a child process is; only a value can start one.

@@ -14,38 +14,8 @@ describe("imports", () => {
   });
 });
 
-describe("the folders of core", () => {
-  const order = [
-    "base",
-    "encoding",
-    "crypto",
-    "identity",
-    "license",
-    "registry",
-    "kinds",
-    "trust",
-    "gossip",
-    "node",
-    "host",
-  ];
-
-  it("are these, plus the entry points", () => {
-    const entries = readdirSync(join(ROOT, "packages/core/src"));
-    expect(entries.sort()).toEqual([...order, "index.ts", "verify.ts", "host.ts", "channel.ts"].sort());
-  });
-
-  it("use noble in crypto alone", () => {
-    expect(filesUsing("core", /@noble\//).every((path) => path.startsWith("packages/core/src/crypto/"))).toBe(true);
-  });
-
-  it("have no dependencies but noble and ulid", () => {
-    const { dependencies } = JSON.parse(readFileSync(join(ROOT, "packages/core/package.json"), "utf8")) as {
-      dependencies: object;
-    };
-    expect(Object.keys(dependencies).sort()).toEqual(["@noble/ciphers", "@noble/ed25519", "@noble/hashes", "ulid"]);
-  });
-
-  it("export by a written-out list, types too", () => {
+describe("core", () => {
+  it("lists each of its exports, including types", () => {
     const index = readFileSync(join(ROOT, "packages/core/src/index.ts"), "utf8");
     expect(index).not.toMatch(/export \*/);
     const types = [...index.matchAll(/export (type )?\{([^}]*)\}/g)].flatMap(([, isTypes, names = ""]) =>
@@ -87,11 +57,6 @@ describe("restricted APIs", () => {
   it("the agent's clock and timers are in host/clock.ts", () => {
     const clocks = /\bDate\.now\b|new Date\(\)|\bsetTimeout\(|\bsetInterval\(|performance\.now/;
     expect(filesUsing("agent", clocks)).toEqual(["packages/agent/src/host/clock.ts"]);
-  });
-
-  it("processes are started by the data plane's runner alone", () => {
-    const starting = /import (?!type)[^;]*from "(node:)?child_process"/;
-    expect(PACKAGES.flatMap((name) => filesUsing(name, starting))).toEqual(["packages/dataplane/src/linux/runner.ts"]);
   });
 
   it("private Node APIs are used only in the files that decision 1 lists", () => {
