@@ -5,7 +5,7 @@ import { targetsOf } from "./targets.ts";
 
 /** Inputs a batch. The seed of a batch reproduces its failures. */
 export const RUNS_A_BATCH = 1000;
-/** An input that takes longer would allow denial of service. */
+/** An input that takes more processor time would allow denial of service. */
 const SLOW_MS = 2000;
 
 export interface BatchResult {
@@ -39,7 +39,7 @@ export function runBatch(seed: number): BatchResult {
     const [name, target] = picked;
     const text = mutated(random.pick(sources) ?? "", sources, random);
     triesByTarget[name] = (triesByTarget[name] ?? 0) + 1;
-    const startedAt = performance.now();
+    const before = process.cpuUsage();
     try {
       target(text, random);
     } catch (error) {
@@ -49,7 +49,8 @@ export function runBatch(seed: number): BatchResult {
           : String(error);
       if (failures.length < 5) failures.push(`${name}, input ${run}: ${where.slice(0, 300)}`);
     }
-    const tookMs = performance.now() - startedAt;
+    const { user, system } = process.cpuUsage(before);
+    const tookMs = (user + system) / 1000;
     if (tookMs > SLOW_MS) failures.push(`${name}, input ${run}: it took ${Math.round(tookMs)} ms`);
     slowestMs = Math.max(slowestMs, tookMs);
   }

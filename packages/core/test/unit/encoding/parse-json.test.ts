@@ -69,13 +69,14 @@ describe("JSON from another peer", () => {
       `"${'\\"'.repeat(500_000)}"`,
     ];
     for (const text of texts) {
-      const startedAt = performance.now();
+      const before = process.cpuUsage();
       try {
         parseJson(text);
       } catch (error) {
         expect(error).toBeInstanceOf(SyntaxError);
       }
-      expect(performance.now() - startedAt).toBeLessThan(2000);
+      const { user, system } = process.cpuUsage(before);
+      expect((user + system) / 1000).toBeLessThan(2000);
     }
   });
 });
