@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 
-it("the program in the README runs unchanged", { timeout: 30_000 }, () => {
+it("the program in the README runs unchanged", () => {
   const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
   const [, program = ""] = /```ts\n(.*?)```/s.exec(readme) ?? [];
   const options = ["--conditions=arctic-source", "--input-type=module-typescript", "--eval", program];

@@ -27,9 +27,7 @@ function crowded(count: number, addressOf: (index: number) => string = () => VIC
 }
 
 describe("hundreds of strangers that an operator admitted", () => {
-  it("cause few dials: only neighbours are dialled, and left alone after that", {
-    timeout: 30_000,
-  }, () => {
+  it("cause few dials: only neighbours are dialled, and left alone after that", () => {
     const { bob, link, strangers, effects } = crowded(300);
     expect(bob.node.peers.list()).toHaveLength(strangers.length + 2);
     const dials = effects.filter((effect) => effect.type === "dial");
@@ -57,9 +55,7 @@ describe("hundreds of strangers that an operator admitted", () => {
     expect(bob.node.peers.isMember(first.peerId)).toBe(true);
   });
 
-  it("are removed by one decision if a stolen key admitted them: their links close, and none of their records arrives", {
-    timeout: 30_000,
-  }, () => {
+  it("are removed by one decision if a stolen key admitted them: their links close, and none of their records arrives", () => {
     const [thief, strangers] = [operatorOf("thief"), ["one", "two", "three"].map((name) => identityOf(name))];
     const { bob, link, operator } = memberLink({ others: [carol] });
     const [theftAt, theirs] = [NOW - 30 * MINUTE_MS, strangers.map(({ peerId }) => admissionOf(thief, peerId, NOW))];

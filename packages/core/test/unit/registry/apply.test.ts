@@ -311,7 +311,7 @@ describe("quotas", () => {
     expect(verified()).toBe(before);
   });
 
-  it("an owner's tombstones are limited, too", { timeout: 30_000 }, () => {
+  it("an owner's tombstones are limited, too", () => {
     const { bob, link } = memberLink();
     const count = LIMITS.unknownKindPerOwner * LIMITS.tombstonesPerLive + 100;
     for (let index = 0; index < count; index += 50) {

@@ -38,7 +38,7 @@ describe("records that one side refuses for a reason of its own", () => {
     ["the kind is not known there, and the owner has far more", 600, {}, 256],
     ["fewer are allowed there", 300, { kinds: [{ ...note, limitPerOwner: 50 }] }, 50],
     ["the ids are not allowed there", 300, { kinds: [{ ...note, checkId: () => "not one of ours" }] }, 0],
-  ])("are not sent again and again: %s", { timeout: 30_000 }, (_, count, bob, held) => {
+  ])("are not sent again and again: %s", (_, count, bob, held) => {
     const world = notesAt(count, bob);
     expect(heldBy(world)).toBe(held);
     const { network, alice } = world;
