@@ -1,5 +1,3 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { within } from "../../examples/quickstart/cluster.ts";
 import { addresses } from "../../examples/quickstart/host/world.ts";
 import type { LivingCluster } from "../support/living-cluster.ts";
 
@@ -22,13 +20,12 @@ setInterval(() => console.log("read " + read), 200);
 `;
 
 export async function watchFlows(cluster: LivingCluster): Promise<WatchedFlows> {
-  const namespace = cluster.world.namespaceByPlace.client;
-  const reader = start(within(namespace, [process.execPath, "-e", SLOW_READER]));
-  const echoes = start(within(namespace, ["ping", "-n", "-q", "-i", "0.02", addresses.server]));
+  const reader = cluster.startInClient([process.execPath, "-e", SLOW_READER]);
+  const endPing = await cluster.startPing();
   let lastRead = 0;
   const noticed = (): string[] => {
-    const [, read = "0"] = [...reader.text().matchAll(/^read (\d+)$/gm)].at(-1) ?? [];
-    const [, why] = /^ended (.*)$/m.exec(reader.text()) ?? [];
+    const [, read = "0"] = [...reader.output().matchAll(/^read (\d+)$/gm)].at(-1) ?? [];
+    const [, why] = /^ended (.*)$/m.exec(reader.output()) ?? [];
     const found =
       why === undefined && Number(read) > lastRead ? [] : [`the TCP flow stands still: ${why ?? "nothing"}`];
     lastRead = Number(read);
@@ -37,23 +34,11 @@ export async function watchFlows(cluster: LivingCluster): Promise<WatchedFlows> 
   return {
     noticed,
     end: async () => {
-      echoes.child.kill("SIGINT");
-      await echoes.ended;
-      reader.child.kill("SIGKILL");
-      await reader.ended;
-      const [, sent = "0", answered = "0"] = /(\d+) packets transmitted, (\d+) received/.exec(echoes.text()) ?? [];
-      if (Number(sent) > 0 && sent === answered) return [];
-      return [`${Number(sent) - Number(answered)} of ${sent} echoes were lost`];
+      await reader.end("SIGKILL");
+      return endPing().then(
+        (lost) => (lost === 0 ? [] : [`${lost} echoes were lost`]),
+        (error: Error) => [error.message],
+      );
     },
   };
-}
-
-function start(argv: readonly string[]): { child: ChildProcess; text(): string; ended: Promise<unknown> } {
-  const [command = "", ...args] = argv;
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
-  let text = "";
-  child.stdout.on("data", (part) => {
-    text += String(part);
-  });
-  return { child, text: () => text, ended: new Promise((resolve) => child.on("close", resolve)) };
 }

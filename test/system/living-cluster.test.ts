@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -30,22 +29,21 @@ describeSystem("a running cluster", allCapabilities, () => {
   });
 
   test("a download, UDP and ICMP lose nothing while agents are killed and restarted", async () => {
-    const echoes = startSteady(["ping", "-n", "-i", "0.02", addresses.server]);
-    const datagrams = startSteady(DATAGRAMS);
-    const download = startSteady(SLOW_DOWNLOAD);
+    const endPing = await cluster.startPing();
+    const datagrams = cluster.startInClient(DATAGRAMS);
+    await expect.poll(datagrams.output).toContain("sending");
+    const download = cluster.startInClient(SLOW_DOWNLOAD);
     await poll(60_000, async () => ((await flowsOpen()) > 0 ? undefined : "alpha counts no open flow"));
     for (const host of ["alpha", "gamma"] as const) await restartAgent(host);
     // The download must outlast the restarts to prove anything.
     expect(download.isRunning()).toBe(true);
 
     expect(JSON.parse(await download.end("SIGTERM"))).toEqual({ sha256: expectedHash() });
-    const answered = new Set(
-      [...(await echoes.end("SIGINT")).matchAll(/icmp_seq=(\d+)/g)].map(([, seq]) => Number(seq)),
-    );
-    expect(answered.size).toBeGreaterThan(100);
-    // The last requests may still be on their way.
-    expect(Math.max(...answered)).toBe(answered.size);
-    const udp = JSON.parse(await datagrams.end("SIGTERM")) as { sent: number; answered: number };
+    expect(await endPing()).toBe(0);
+    const udp = JSON.parse((await datagrams.end("SIGTERM")).replace("sending", "")) as {
+      sent: number;
+      answered: number;
+    };
     expect(udp.sent).toBeGreaterThan(100);
     expect(udp.answered).toBe(udp.sent);
   });
@@ -127,7 +125,7 @@ const DATAGRAMS = [
   "-e",
   `const socket = require("node:dgram").createSocket("udp4");
    let sent = 0, answered = 0;
-   socket.on("message", () => { answered += 1; });
+   socket.on("message", () => { if (++answered === 101) console.log("sending"); });
    const timer = setInterval(() => { sent += 1; socket.send(String(sent), 9001, ${JSON.stringify(addresses.server)}); }, 10);
    const conclude = () => { console.log(JSON.stringify({ sent, answered })); process.exit(); };
    process.on("SIGTERM", () => {
@@ -136,22 +134,3 @@ const DATAGRAMS = [
      setTimeout(conclude, 20_000);
    });`,
 ];
-
-/** Starts a command in the client's namespace. `end` sends it a signal and resolves with its output. */
-function startSteady(argv: readonly string[]): { isRunning(): boolean; end(signal: NodeJS.Signals): Promise<string> } {
-  const [command = "", ...args] = within(cluster.world.namespaceByPlace.client, argv);
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
-  let text = "";
-  child.stdout.on("data", (part) => {
-    text += String(part);
-  });
-  const ended = new Promise((resolve) => child.on("close", resolve));
-  return {
-    isRunning: () => child.exitCode === null && child.signalCode === null,
-    end: async (signal) => {
-      child.kill(signal);
-      await ended;
-      return text;
-    },
-  };
-}
