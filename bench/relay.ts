@@ -7,6 +7,7 @@ import {
   type Site,
   uplinkOf,
 } from "../packages/dataplane/test/system/support/nat-world.ts";
+import { withCleanup } from "../test/support/cleanup.ts";
 import { BUILT, NODE, program } from "./dataplane/worlds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
@@ -31,9 +32,7 @@ const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance
 
 async function main(): Promise<void> {
   const sites = await makeNatWorld(["restricted", "open"], ["restricted", "open"], BUILT);
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.on(signal, () => void sites.destroy().finally(() => process.exit(1)));
-  try {
+  await withCleanup(sites.destroy, async () => {
     const [[from, openFrom], [to, openTo]] = [sites.entries, sites.exits];
     if (from === undefined || openFrom === undefined || to === undefined || openTo === undefined) return;
     const lines = [await lengthen(sites, from), await lengthen(sites, to)];
@@ -51,9 +50,7 @@ async function main(): Promise<void> {
       }
     }
     report(rows);
-  } finally {
-    await sites.destroy();
-  }
+  });
 }
 
 /** Puts an emulated line between a site and the internet. */

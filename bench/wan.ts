@@ -3,6 +3,7 @@ import { parseArgs, promisify } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
 import type { World } from "../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../test/support/cleanup.ts";
 import { type LongPath, openLongPath } from "./dataplane/long-path.ts";
 import { BUILT, NODE, program, SERVICE } from "./dataplane/worlds.ts";
 import { type Row, report, row } from "./support/report.ts";
@@ -45,9 +46,7 @@ async function main(): Promise<void> {
     await pair.destroy();
     await run("ip", ["netns", "del", middle]).catch(() => {});
   };
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.on(signal, () => void remove().finally(() => process.exit(1)));
-  try {
+  await withCleanup(remove, async () => {
     const path = await lengthen(pair.world, middle);
     const rows: Row[] = [];
     process.stderr.write(`The path is made by ${path.madeBy}.\n`);
@@ -56,9 +55,7 @@ async function main(): Promise<void> {
       if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${index + 1} of ${cells().length} paths measured\n`);
     }
     report(rows);
-  } finally {
-    await remove();
-  }
+  });
 }
 
 function cells(): Cell[] {

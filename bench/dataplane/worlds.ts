@@ -7,6 +7,7 @@ import { DIVERT_CHAIN } from "../../packages/dataplane/test/system/pegasus/world
 import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, service } from "../../packages/dataplane/test/system/support/plans.ts";
 import { type Child, makeWorld, type World } from "../../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../../test/support/cleanup.ts";
 import { namespaceNamed, pidsOf } from "./load.ts";
 
 /** Separate namespaces for each contender (client, a, b, server), so that they do not affect each other. */
@@ -252,18 +253,12 @@ export async function withCourses<T>(
     for (const course of await Promise.allSettled(opening))
       if (course.status === "fulfilled") await course.value.destroy();
   };
-  const end = (): void => void destroy().finally(() => process.exit(1));
-  const signals = ["SIGINT", "SIGTERM"] as const;
-  for (const signal of signals) process.on(signal, end);
-  try {
-    return await use((course) => {
+  return withCleanup(destroy, () =>
+    use((course) => {
       opening.push(course);
       return course;
-    });
-  } finally {
-    for (const signal of signals) process.off(signal, end);
-    await destroy();
-  }
+    }),
+  );
 }
 
 /** Two data planes with one service that carries all protocols except TCP through the tunnel. */

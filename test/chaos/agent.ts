@@ -7,6 +7,7 @@ import { missingCapabilities } from "../../examples/quickstart/host/capabilities
 import { run } from "../../examples/quickstart/host/command.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { createRandom, type Random } from "../simulation/random.ts";
+import { withCleanup } from "../support/cleanup.ts";
 import { type LivingCluster, openLivingCluster } from "../support/living-cluster.ts";
 import type { ChaosOptions } from "./options.ts";
 import { watchFlows } from "./watched-flows.ts";
@@ -27,11 +28,9 @@ export async function killAgents({ kills, seed }: ChaosOptions, say: (text: stri
   const folder = await mkdtemp(join(tmpdir(), "arctic-chaos-"));
   const cluster = await openLivingCluster(join(folder, "run"));
   const close = (): Promise<void> => cluster.close().finally(() => rm(folder, { recursive: true, force: true }));
-  const end = (): void => void close().finally(() => process.exit(1));
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, end);
   const findings: string[] = [];
   const made = new Made();
-  try {
+  await withCleanup(close, async () => {
     const flows = await watchFlows(cluster);
     for (let kill = 1; kill <= kills; kill += 1) {
       const found = [...(await oneKill(cluster, made, random)), ...flows.noticed()];
@@ -41,10 +40,7 @@ export async function killAgents({ kills, seed }: ChaosOptions, say: (text: stri
     say("\n");
     findings.push(...(await flows.end()));
     if (made.acknowledged < kills / 10) findings.push(`only ${made.acknowledged} changes were acknowledged`);
-  } finally {
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.off(signal, end);
-    await close();
-  }
+  });
   return findings;
 }
 

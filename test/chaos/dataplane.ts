@@ -2,8 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { PlanService } from "@arctic/dataplane";
 import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
 import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "../../packages/dataplane/test/system/support/plans.ts";
-import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
 import { createRandom } from "../simulation/random.ts";
+import { withCleanup } from "../support/cleanup.ts";
 import type { ChaosOptions } from "./options.ts";
 import { startPressure } from "./pressure.ts";
 
@@ -15,15 +15,10 @@ const LONGEST_MS = 700;
  * route them unencrypted. Returns one line for each finding, with the number of the kill.
  */
 export async function killDataplane({ kills, seed }: ChaosOptions, say: (text: string) => void): Promise<string[]> {
-  const missing = await missingForWorld();
-  if (missing !== undefined) throw new Error(`this needs network namespaces, but: ${missing}`);
   const { next } = createRandom(seed);
   const pair = await startPair(["--log-level", "debug"]);
   const findings: string[] = [];
-  // Remove the namespaces and processes after a signal, too.
-  const end = (): void => void pair.destroy().finally(() => process.exit(1));
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, end);
-  try {
+  await withCleanup(pair.destroy, async () => {
     await pair.apply(PLANS[0]?.map(entryOf) ?? [], [routed("exit"), { ...onLan("exit"), fully_transparent: false }]);
     await pair.active("a");
     const pressure = await startPressure(pair.world);
@@ -38,9 +33,7 @@ export async function killDataplane({ kills, seed }: ChaosOptions, say: (text: s
     }
     say("\n");
     if ((await pressure.tried()) < kills) findings.push("the client sent less than one request for each kill");
-  } finally {
-    await pair.destroy();
-  }
+  });
   return findings;
 }
 

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { SILENCE, startTwoExits, type TwoExits } from "../../packages/dataplane/test/system/support/two-exits.ts";
-import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
 import { createRandom } from "../simulation/random.ts";
+import { withCleanup } from "../support/cleanup.ts";
 import type { Attempt } from "./new-connections.ts";
 import type { ChaosOptions } from "./options.ts";
 
@@ -19,14 +19,10 @@ const PROBES_MOST = 1_000;
 
 /** Silences one of two exits at random moments, as if it had lost its power. Returns one line for each finding. */
 export async function silenceExits({ kills, seed }: ChaosOptions, say: (text: string) => void): Promise<string[]> {
-  const missing = await missingForWorld();
-  if (missing !== undefined) throw new Error(`this needs network namespaces, but: ${missing}`);
   const { next } = createRandom(seed);
   const exits = await startTwoExits();
-  const end = (): void => void exits.destroy().finally(() => process.exit(1));
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, end);
   const findings: string[] = [];
-  try {
+  await withCleanup(exits.destroy, async () => {
     await exits.apply({ priority: 10 }, {});
     await sleep(BACK_MS);
     const rate = await probesASecond(exits);
@@ -37,9 +33,7 @@ export async function silenceExits({ kills, seed }: ChaosOptions, say: (text: st
       say(`death ${death} of ${kills}: new connections have moved after ${movedMs} ms\n`);
       if (movedMs > MOVED_MS) findings.push(`death ${death}: new connections moved only after ${movedMs} ms`);
     }
-  } finally {
-    await exits.destroy();
-  }
+  });
   return findings;
 }
 

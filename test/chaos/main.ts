@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
 import { killAgents } from "./agent.ts";
 import { killDataplane } from "./dataplane.ts";
 import { silenceExits } from "./exits.ts";
@@ -48,6 +49,8 @@ async function main(args: readonly string[]): Promise<number> {
     process.stderr.write(`${asked}\n\n${HELP}`);
     return 2;
   }
+  const missing = await missingForWorld();
+  if (missing !== undefined) throw new Error(`this needs network namespaces, but: ${missing}`);
   const say = (text: string): void => void process.stderr.write(text);
   const findings = await run(asked, say);
   for (const finding of findings) process.stdout.write(`${finding}\n`);

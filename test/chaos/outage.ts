@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Pair, startCarryingPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../support/cleanup.ts";
 import type { Totals } from "./steady-flows.ts";
 
 /** Something that happens to two hosts while TCP flows between them are busy. No flow may end or lose a byte. */
@@ -47,15 +47,11 @@ export async function outlast(
   flows: number,
   say: (text: string) => void,
 ): Promise<string[]> {
-  const missing = await missingForWorld();
-  if (missing !== undefined) throw new Error(`this needs network namespaces, but: ${missing}`);
   const pair = await startCarryingPair();
-  const end = (): void => void pair.destroy().finally(() => process.exit(1));
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, end);
   const program = (host: "client" | "server", ...args: string[]) =>
     pair.world.start(host, process.execPath, "--no-warnings", FLOWS, ...args);
   const findings: string[] = [];
-  try {
+  await withCleanup(pair.destroy, async () => {
     await program("server", "serve", String(PORT)).waitFor(/listening/);
     for (const { name, happen } of outages) {
       say(`${flows} flows, ${name}\n`);
@@ -70,8 +66,6 @@ export async function outlast(
       for (const [what, count] of Object.entries(totals))
         if (count > 0) findings.push(`${name}: ${count} of ${flows} flows ${what}`);
     }
-  } finally {
-    await pair.destroy();
-  }
+  });
   return findings;
 }

@@ -1,0 +1,19 @@
+const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+
+/** Runs `work`, then `cleanUp`. After SIGINT or SIGTERM, it runs `cleanUp` at once and exits with 1. */
+export async function withCleanup<T>(cleanUp: () => Promise<void>, work: () => Promise<T>): Promise<T> {
+  let cleaning: Promise<void> | undefined;
+  const cleanUpOnce = () => {
+    cleaning ??= cleanUp();
+    return cleaning;
+  };
+  const onSignal = (): void => void cleanUpOnce().finally(() => process.exit(1));
+  // Ctrl-C arrives more than once: from the terminal, and from the script that forwards signals.
+  for (const signal of SIGNALS) process.on(signal, onSignal);
+  try {
+    return await work();
+  } finally {
+    await cleanUpOnce();
+    for (const signal of SIGNALS) process.off(signal, onSignal);
+  }
+}
