@@ -1,7 +1,5 @@
-import { fork } from "node:child_process";
-import { availableParallelism } from "node:os";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { runJobs } from "../support/worker-pool.ts";
 import { type BatchResult, RUNS_A_BATCH, runBatch } from "./run.ts";
 
 const HELP = `Usage: npm run fuzz -- [--runs N] [--seed S]
@@ -35,7 +33,6 @@ async function lead(args: readonly string[]): Promise<number> {
   if (typeof asked === "number") return asked;
   const { batches, seed } = asked;
   const total = { runs: 0, failed: 0, slowestMs: 0, firstHeap: 0, lastHeap: 0 };
-  let next = 0;
   const onAnswer = ({ seed: of, result, heap }: Answer) => {
     total.runs += result.runs;
     total.slowestMs = Math.max(total.slowestMs, result.slowestMs);
@@ -46,10 +43,8 @@ async function lead(args: readonly string[]): Promise<number> {
       process.stdout.write(`FAILED npm run fuzz -- --runs ${RUNS_A_BATCH} --seed ${of}   # ${failure}\n`);
     if (process.stderr.isTTY) process.stderr.write(`\r${total.runs} runs, ${total.failed} failed`);
   };
-  const workers = Math.min(availableParallelism(), batches);
-  await Promise.all(
-    Array.from({ length: workers }, () => work(() => (next < batches ? seed + next++ : undefined), onAnswer)),
-  );
+  const seeds = Array.from({ length: batches }, (_, index) => seed + index);
+  await runJobs(new URL(import.meta.url), seeds, onAnswer);
   if (process.stderr.isTTY) process.stderr.write("\n");
   const megabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`;
   process.stdout.write(
@@ -78,27 +73,4 @@ function flagsFrom(args: readonly string[]): { readonly batches: number; readonl
     process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
   }
   return 2;
-}
-
-function work(nextSeed: () => number | undefined, onAnswer: (answer: Answer) => void): Promise<void> {
-  const child = fork(fileURLToPath(import.meta.url), { execArgv: [...process.execArgv, "--expose-gc"] });
-  return new Promise((resolve, reject) => {
-    let isDone = false;
-    const order = () => {
-      const seed = nextSeed();
-      isDone = seed === undefined;
-      if (seed === undefined) child.disconnect();
-      else child.send(seed);
-    };
-    child.on("message", (answer: Answer) => {
-      onAnswer(answer);
-      order();
-    });
-    child.on("exit", (code, signal) =>
-      isDone
-        ? resolve()
-        : reject(new Error(`a worker ended in the middle of a batch (${signal ?? code}): that is a crash of core`)),
-    );
-    order();
-  });
 }

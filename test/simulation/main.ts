@@ -1,6 +1,4 @@
-import { fork } from "node:child_process";
-import { availableParallelism } from "node:os";
-import { fileURLToPath } from "node:url";
+import { runJobs } from "../support/worker-pool.ts";
 import { type Fault, type FaultCounts, noFaults } from "./faults.ts";
 import { storyOf } from "./membership/scenario.ts";
 import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";
@@ -35,36 +33,10 @@ function tell({ from, seeds, isHostile }: Batch): number {
 
 async function run(asked: Batch): Promise<number> {
   const totals: Totals = { done: 0, failed: 0, slowestMs: 0, counts: noFaults() };
-  let next = asked.from;
-  const seedsLeft = () => (next < asked.from + asked.seeds ? next++ : undefined);
-  const workers = Math.min(availableParallelism(), asked.seeds);
-  await Promise.all(
-    Array.from({ length: workers }, () => work(asked, seedsLeft, (answer) => count(asked, totals, answer))),
-  );
+  const jobs = Array.from({ length: asked.seeds }, (_, index): Order => ({ ...asked, seed: asked.from + index }));
+  await runJobs<Answer>(new URL("worker.ts", import.meta.url), jobs, (answer) => count(asked, totals, answer));
   if (process.stderr.isTTY) process.stderr.write("\n");
   return conclude(asked, totals);
-}
-
-/** Runs seeds in a child process until none are left. */
-function work(asked: Batch, seedsLeft: () => number | undefined, onAnswer: (answer: Answer) => void): Promise<void> {
-  const worker = fork(fileURLToPath(new URL("worker.ts", import.meta.url)), { execArgv: process.execArgv });
-  return new Promise((resolve, reject) => {
-    let isDone = false;
-    const order = () => {
-      const seed = seedsLeft();
-      isDone = seed === undefined;
-      if (seed === undefined) worker.disconnect();
-      else worker.send({ ...asked, seed } satisfies Order);
-    };
-    worker.on("message", (answer: Answer) => {
-      onAnswer(answer);
-      order();
-    });
-    worker.on("exit", (code, signal) =>
-      isDone ? resolve() : reject(new Error(`a worker ended in the middle of a run (${signal ?? code})`)),
-    );
-    order();
-  });
 }
 
 function count(asked: Batch, totals: Totals, answer: Answer): void {
