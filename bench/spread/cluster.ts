@@ -3,25 +3,22 @@ import {
   type ClusterNode,
   type Crypto,
   createClusterNode,
-  createId,
   createIdentity,
   type Effect,
   foundCluster,
   type Identity,
   type Input,
-  issueLicense,
   issueRecord,
   type License,
-  type LicenseRoot,
   operatorKeyFrom,
   rfc3339FromMs,
 } from "@arctic/core";
 import { createFakeCrypto } from "../../test/simulation/fake-crypto.ts";
 import { createRandom, type Random } from "../../test/simulation/random.ts";
 import { Schedule } from "../../test/simulation/schedule.ts";
+import { createAuthority } from "../../test/simulation/world.ts";
 
 const START_AT = Date.UTC(2026, 0, 1);
-const CUSTOMER_AT = START_AT - 86_400_000;
 
 /** One simulated host. */
 export interface Host {
@@ -60,7 +57,6 @@ export class SimulatedCluster {
   readonly hosts: Host[] = [];
   readonly random: Random;
   loss = 0;
-  frames = 0;
   /** Capacity of the link that all hosts share, in bytes per millisecond, and the time until which it is busy. */
   readonly wire = { bytesPerMs: Number.POSITIVE_INFINITY, busyUntil: 0 };
   /** Receives every frame that is sent. */
@@ -75,7 +71,7 @@ export class SimulatedCluster {
   constructor(size: number, seed: number) {
     this.random = createRandom(seed);
     const crypto = createFakeCrypto(this.random.fork());
-    const { license, roots } = authorityOf(crypto);
+    const { license, roots } = createAuthority(crypto);
     const identities = Array.from({ length: size }, () => createIdentity(crypto, START_AT));
     const { cluster, records } = clusterOf(crypto, identities, license);
     for (const [index, identity] of identities.entries()) {
@@ -98,10 +94,9 @@ export class SimulatedCluster {
         crypto: own,
         node,
         isUp: true,
-        wakePlannedAt: 0,
+        wakePlannedAt: Number.POSITIVE_INFINITY,
         sentBytes: 0,
       };
-      host.wakePlannedAt = Number.POSITIVE_INFINITY;
       this.hosts.push(host);
       this.#hostByAddress.set(host.address, host);
     }
@@ -181,7 +176,6 @@ export class SimulatedCluster {
     const ends = this.#endByLink.get(link);
     if (ends === undefined) return;
     const [own, other] = ends;
-    this.frames += 1;
     own.lastSentAt = this.now;
     this.onSend(own.host, text);
     const bytes = text.length + webSocketBytes(text.length, own.isDialler) + TLS_BYTES + SEGMENT_BYTES;
@@ -254,23 +248,4 @@ function clusterOf(crypto: Crypto, identities: readonly Identity[], license: Lic
     );
   });
   return { cluster: clusterId, records: [...founding, ...others.map((peer) => admitPeer(decider, peer)), ...own] };
-}
-
-function authorityOf(crypto: Crypto): { license: License; roots: readonly LicenseRoot[] } {
-  const root = createIdentity(crypto, START_AT);
-  const license = issueLicense(
-    crypto,
-    { keyId: "bench", secretKey: root.secretKey },
-    {
-      customer_id: createId("cust", crypto, CUSTOMER_AT),
-      license_id: createId("lic", crypto, CUSTOMER_AT),
-      replaces: [],
-      issued_at: rfc3339FromMs(CUSTOMER_AT),
-      expires_at: rfc3339FromMs(START_AT + 3650 * 86_400_000),
-      max_nodes: 100_000,
-      max_services: 1_000_000,
-      features: [],
-    },
-  );
-  return { license, roots: [{ key_id: "bench", public_key: Buffer.from(root.publicKey).toString("base64url") }] };
 }

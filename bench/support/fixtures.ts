@@ -2,22 +2,19 @@ import * as nodeCrypto from "node:crypto";
 import {
   admitPeer,
   type Crypto,
-  createId,
   createIdentity,
   cryptoFromNode,
   foundCluster,
   type Identity,
-  issueLicense,
   issueRecord,
   type JsonObject,
-  type License,
-  type LicenseRoot,
   type Now,
   operatorKeyFrom,
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
 import { createRandom } from "../../test/simulation/random.ts";
+import { createAuthority } from "../../test/simulation/world.ts";
 
 export const NOW = Date.UTC(2026, 0, 1);
 /** The time at which a node that started at NOW begins to write. */
@@ -25,24 +22,7 @@ export const LATER = NOW + 60_000;
 const random = createRandom(1);
 /** node:crypto with seeded randomness. */
 export const crypto: Crypto = { ...cryptoFromNode(nodeCrypto), randomBytes: (length) => random.bytes(length) };
-const root = createIdentity(crypto, NOW);
-export const roots: readonly LicenseRoot[] = [
-  { key_id: "bench", public_key: Buffer.from(root.publicKey).toString("base64url") },
-];
-export const license: License = issueLicense(
-  crypto,
-  { keyId: "bench", secretKey: root.secretKey },
-  {
-    customer_id: createId("cust", crypto, NOW - 1000),
-    license_id: createId("lic", crypto, NOW - 1000),
-    replaces: [],
-    issued_at: rfc3339FromMs(NOW - 1000),
-    expires_at: rfc3339FromMs(NOW + 3650 * 86_400_000),
-    max_nodes: 100_000,
-    max_services: 1_000_000,
-    features: [],
-  },
-);
+export const { license, roots } = createAuthority(crypto);
 
 export function identities(count: number): Identity[] {
   return Array.from({ length: count }, () => createIdentity(crypto, NOW));

@@ -1,4 +1,4 @@
-import { rfc3339FromMs } from "@arctic/core";
+import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
 import type { SimPeer } from "../simulation/sim-peer.ts";
 import { World } from "../simulation/world.ts";
 
@@ -50,16 +50,7 @@ export function recordCorpus(seed: number): Corpus {
 }
 
 function write(world: World, peer: SimPeer, index: number): void {
-  const body = {
-    name: `service ${index}`,
-    target_peer_id: peer.identity.peerId,
-    transport_type: "tcp",
-    requires_interface: false,
-    fully_transparent: false,
-    bandwidth_limit_mbps: 0,
-    routes: [{ route_id: 1, priority: 0, dest_cidr: "10.0.0.0/24" }],
-    created_at: rfc3339FromMs(world.now),
-  };
+  const body = serviceBody(peer.identity.peerId, { name: `service ${index}` });
   for (let count = 0; count < 3; count += 1)
     world.feed(peer, { type: "write", kind: "service", id: peer.newServiceId(world.now + count), body });
 }

@@ -82,33 +82,21 @@ export function turnHostile(world: World, peers: readonly SimPeer[], until: numb
         ];
       case "poison":
         return [
-          push(own(peer, "admission", stranger().peerId, { introduced_at: rfc3339FromMs(world.now) }), addressed(peer)),
+          push(
+            own(peer, "admission", stranger().peerId, { introduced_at: rfc3339FromMs(world.now) }),
+            changedPeerRecord(peer, { addresses: ["victim.example:1", peer.address] }),
+          ),
         ];
       case "lie":
         return lies();
       case "claim":
-        return [push(claiming(peer))];
-      case "jump":
-        return [
-          push(
-            own(
-              peer,
-              "service",
-              createId("svc", crypto, world.now),
-              serviceBody(peer.identity.peerId, { name: "ahead" }),
-              2 ** 53 - 1,
-            ),
-          ),
-          push(
-            own(
-              peer,
-              "service",
-              createId("svc", crypto, world.now),
-              serviceBody(peer.identity.peerId, { name: "ahead" }),
-              (world.now + 540_000) * 1024,
-            ),
-          ),
-        ];
+        return [push(changedPeerRecord(peer, { cluster_id: `clu_${"0".repeat(26)}` }))];
+      case "jump": {
+        const body = serviceBody(peer.identity.peerId, { name: "ahead" });
+        return [2 ** 53 - 1, (world.now + 540_000) * 1024].map((version) =>
+          push(own(peer, "service", createId("svc", crypto, world.now), body, version)),
+        );
+      }
       case "bury":
         return victim === undefined
           ? []
@@ -139,16 +127,10 @@ export function turnHostile(world: World, peers: readonly SimPeer[], until: numb
     return { ...identity, peerId: peerIdFromKey(crypto, identity.publicKey, world.now) };
   }
 
-  function addressed(peer: SimPeer): SignedRecord {
+  function changedPeerRecord(peer: SimPeer, changes: JsonObject): SignedRecord {
     const record = peer.node.registry.get("peer", peer.identity.peerId, peer.identity.peerId);
     const body = record !== undefined && "body" in record ? record.body : {};
-    return own(peer, "peer", peer.identity.peerId, { ...body, addresses: ["victim.example:1", peer.address] });
-  }
-
-  function claiming(peer: SimPeer): SignedRecord {
-    const record = peer.node.registry.get("peer", peer.identity.peerId, peer.identity.peerId);
-    const body = record !== undefined && "body" in record ? record.body : {};
-    return own(peer, "peer", peer.identity.peerId, { ...body, cluster_id: `clu_${"0".repeat(26)}` });
+    return own(peer, "peer", peer.identity.peerId, { ...body, ...changes });
   }
 
   function lies(): string[] {

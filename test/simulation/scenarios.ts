@@ -1,4 +1,5 @@
 import { revoke } from "@arctic/core";
+import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
 import { turnHostile } from "./byzantine.ts";
 import { Checkers, type Violation } from "./checkers.ts";
 import { CALM, CHAOS, type Fault, type FaultCounts } from "./faults.ts";
@@ -8,8 +9,6 @@ import { World } from "./world.ts";
 export interface RunResult {
   readonly violations: readonly Violation[];
   readonly counts: FaultCounts;
-  readonly frames: number;
-  readonly bytes: number;
   /** Virtual time from the end of the faults until the peers converged, in ms. Undefined if they did not. */
   readonly convergedAfterMs: number | undefined;
 }
@@ -133,6 +132,7 @@ function formCluster(world: World, peers: number): void {
 
 function writeAndDelete(world: World, checkers: Checkers, until: number): void {
   const services: { readonly peer: SimPeer; readonly id: string }[] = [];
+  const randomName = () => `service ${Math.floor(world.random.next() * 1000)}`;
   const act = () => {
     if (world.now >= until) return;
     world.schedule.at(world.now + world.random.between(50, 1000), act);
@@ -147,7 +147,7 @@ function writeAndDelete(world: World, checkers: Checkers, until: number): void {
       owner,
       isDelete
         ? { type: "delete", kind: "service", id }
-        : { type: "write", kind: "service", id, body: serviceBody(owner, world) },
+        : { type: "write", kind: "service", id, body: serviceBody(owner.identity.peerId, { name: randomName() }) },
     );
     if (!owner.isUp) return;
     const record = owner.node.registry.get("service", owner.identity.peerId, id);
@@ -155,19 +155,6 @@ function writeAndDelete(world: World, checkers: Checkers, until: number): void {
       checkers.acknowledged(record);
   };
   act();
-}
-
-function serviceBody(owner: SimPeer, world: World) {
-  return {
-    name: `service ${Math.floor(world.random.next() * 1000)}`,
-    target_peer_id: owner.identity.peerId,
-    transport_type: "tcp",
-    requires_interface: false,
-    fully_transparent: false,
-    bandwidth_limit_mbps: 0,
-    routes: [{ route_id: 1, priority: 0, dest_cidr: "10.0.0.0/24" }],
-    created_at: new Date(world.now).toISOString(),
-  };
 }
 
 function expel(world: World, by: SimPeer, whom: SimPeer): void {
@@ -268,8 +255,7 @@ function finish(world: World, checkers: Checkers): RunResult {
     CALM_LIMIT_MS,
   );
   checkers.checkConverged();
-  const { counts, frames, bytes } = world;
-  return { violations: checkers.violations, counts, frames, bytes, convergedAfterMs };
+  return { violations: checkers.violations, counts: world.counts, convergedAfterMs };
 }
 
 function isConverged(world: World): boolean {

@@ -13,7 +13,6 @@ import {
   type License,
   type LicenseTerms,
   msFromRfc3339,
-  type Notice,
   type OperatorKey,
   type PeerId,
   rfc3339FromMs,
@@ -51,9 +50,6 @@ export class World {
   readonly peers: SimPeer[] = [];
   readonly counts: FaultCounts = noFaults();
   readonly random: Random;
-  readonly notices: { readonly at: number; readonly peer: SimPeer; readonly notice: Notice }[] = [];
-  frames = 0;
-  bytes = 0;
   plan: FaultPlan = CALM;
   /** Partitioned pairs of peers, as "a-b" by index. */
   readonly cuts = new Set<string>();
@@ -72,10 +68,10 @@ export class World {
   readonly #watches: Watch[] = [];
   #linkCount = 0;
 
-  constructor(seed: number, maxNodes = 100_000) {
+  constructor(seed: number) {
     this.random = createRandom(seed);
     this.#crypto = createFakeCrypto(this.random.fork());
-    this.authority = createAuthority(this.#crypto, maxNodes);
+    this.authority = createAuthority(this.#crypto);
     this.license = this.authority.license;
   }
 
@@ -226,10 +222,7 @@ export class World {
   #perform(peer: SimPeer, effect: Effect): void {
     switch (effect.type) {
       case "persist":
-        return;
       case "notify":
-        this.notices.push({ at: this.now, peer, notice: effect.notice });
-        if (this.notices.length > 100_000) this.notices.splice(0, 50_000);
         return;
       case "dial":
         this.#dial(peer, effect);
@@ -287,8 +280,6 @@ export class World {
     const wire = this.#wireByLink.get(link);
     if (wire === undefined || !wire.isOpen) return;
     const to = wire.ends[0].link === link ? wire.ends[1] : wire.ends[0];
-    this.frames += 1;
-    this.bytes += text.length;
     const from = to === wire.ends[0] ? wire.ends[1] : wire.ends[0];
     if (this.cuts.has(pairOf(from.peer, to.peer)) || this.oneWayCuts.has(`${from.peer.index}>${to.peer.index}`)) return;
     for (const plannedMs of arrivalsOf(this.plan, this.random, this.counts)) {
@@ -352,7 +343,8 @@ function pairOf(a: SimPeer, b: SimPeer): string {
   return a.index < b.index ? `${a.index}-${b.index}` : `${b.index}-${a.index}`;
 }
 
-function createAuthority(crypto: Crypto, maxNodes: number): Authority {
+/** A license root, and a license for ten years whose limits no run reaches. */
+export function createAuthority(crypto: Crypto): Authority {
   const { publicKey, secretKey } = createIdentity(crypto, START_AT);
   const root = { keyId: "simulated-root", secretKey };
   const license = issueLicense(crypto, root, {
@@ -361,8 +353,8 @@ function createAuthority(crypto: Crypto, maxNodes: number): Authority {
     replaces: [],
     issued_at: rfc3339FromMs(START_AT - 1000),
     expires_at: rfc3339FromMs(START_AT + 3650 * 86_400_000),
-    max_nodes: maxNodes,
-    max_services: 100_000,
+    max_nodes: 100_000,
+    max_services: 1_000_000,
     features: [],
   });
   return { license, root, roots: [{ key_id: root.keyId, public_key: base64urlFromBytes(publicKey) }] };

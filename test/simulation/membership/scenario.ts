@@ -8,7 +8,7 @@ export const MEMBERSHIP =
 
 export function runHistory(seed: number, isHostile: boolean): RunResult {
   const { complaints } = play(historyOf(seed, isHostile));
-  return { violations: complaints, counts: noFaults(), frames: 0, bytes: 0, convergedAfterMs: 0 };
+  return { violations: complaints, counts: noFaults(), convergedAfterMs: 0 };
 }
 
 /**
