@@ -4,38 +4,26 @@ import { oneMissing } from "./support/core-anti-entropy.ts";
 import { bigRegistry } from "./support/core-registry.ts";
 import { Duo } from "./support/duo.ts";
 import { crypto, identities, services } from "./support/fixtures.ts";
-import { median, type Row, report, row } from "./support/report.ts";
+import { mediansOf, type Row, report, row } from "./support/report.ts";
 
 const CHECKS = 4000;
 const RECORDS = 10_000;
 
-type Job = () => number | Promise<number>;
-
-/** Median rates per second of several jobs. The rounds are interleaved, so all jobs run under the same conditions. */
-async function compare(rounds: number, ...jobs: readonly Job[]): Promise<number[]> {
-  const rates = jobs.map((): number[] => []);
-  for (let round = 0; round < rounds; round += 1)
-    for (const [index, job] of jobs.entries()) rates[index]?.push(await job());
-  return rates.map(median);
-}
-
-function msOf(work: () => void): number {
-  const startedAt = process.hrtime.bigint();
+/** Operations per second, if `work` performs `count` of them. */
+function rateOf(count: number, work: () => void): number {
+  const startedAt = performance.now();
   work();
-  return msSince(startedAt);
+  return (count * 1000) / (performance.now() - startedAt);
 }
-
-const msSince = (startedAt: bigint) => Number(process.hrtime.bigint() - startedAt) / 1e6;
-const rateOf = (count: number, work: () => void) => (count * 1000) / msOf(work);
 
 /** Compares the strict signature check with node:crypto alone. The keys are parsed before. */
-async function signatureChecks(): Promise<Row> {
+function signatureChecks(): Row {
   const identity = createIdentity(crypto, 0);
   const message = crypto.randomBytes(400);
   const signature = crypto.sign(identity.secretKey, message);
   const bare = generateKeyPairSync("ed25519");
   const bareSignature = sign(null, message, bare.privateKey);
-  const [ours = 0, rival = 0] = await compare(
+  const [ours = 0, rival = 0] = mediansOf(
     5,
     () => rateOf(CHECKS, () => repeat(CHECKS, () => verifySignature(identity.publicKey, message, signature, crypto))),
     () => rateOf(CHECKS, () => repeat(CHECKS, () => verify(null, message, bare.publicKey, bareSignature))),
@@ -49,7 +37,7 @@ async function signatureChecks(): Promise<Row> {
  * Merges new records through `handle`, from parsing to storing, and compares that with verifying the signatures of the
  * same records alone.
  */
-async function merging(): Promise<Row[]> {
+function merging(): Row[] {
   const owners = identities(10);
   const records = services(owners, RECORDS);
   const frames = chunksOf(records, 400).map(pushOf);
@@ -62,7 +50,7 @@ async function merging(): Promise<Row[]> {
   const merged = (duo: Duo) => {
     if (duo.b.registry.live("service").length !== RECORDS) throw new Error("not every record was merged");
   };
-  const [alone = 0, rival = 0] = await compare(
+  const [alone = 0, rival = 0] = mediansOf(
     3,
     () => {
       const duo = new Duo([], [], owners);
@@ -99,4 +87,4 @@ function repeat(count: number, work: () => void): void {
   for (let index = 0; index < count; index += 1) work();
 }
 
-report([await signatureChecks(), ...(await merging()), ...bigRegistry(), ...oneMissing()]);
+report([signatureChecks(), ...merging(), ...bigRegistry(), ...oneMissing()]);

@@ -1,7 +1,6 @@
 import { parseArgs } from "node:util";
 import { loadNow, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { middleRow } from "./dataplane/middle-row.ts";
-import { type Contender, interleave, type Round } from "./dataplane/rounds.ts";
+import { type Contender, interleave, middleRow, type Round } from "./dataplane/rounds.ts";
 import {
   arcticCourse,
   type Course,

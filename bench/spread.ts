@@ -57,7 +57,7 @@ function clusterOf(
   const calm = spreadRow(size, 0, worstSpread(cluster, asks.updates, 0), 0.5);
   const lossy = spreadRow(size, 0.1, worstSpread(cluster, asks.updates, 0.1), 1);
   cluster.runFor(300_000);
-  const { mean } = idleBytes(cluster, 600_000);
+  const mean = idleBytes(cluster, 600_000);
   return [
     calm,
     lossy,

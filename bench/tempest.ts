@@ -2,8 +2,7 @@ import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { middleRow } from "./dataplane/middle-row.ts";
-import { type Contender, interleave } from "./dataplane/rounds.ts";
+import { type Contender, interleave, middleRow } from "./dataplane/rounds.ts";
 import {
   type Course,
   INNER_SERVER,

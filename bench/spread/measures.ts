@@ -39,12 +39,12 @@ function spreadOf(cluster: SimulatedCluster, loss: number): number {
   return (reachedAt ?? Number.POSITIVE_INFINITY) - startedAt;
 }
 
-/** Bytes per second that an idle host sends: the mean of all hosts, and the maximum. */
-export function idleBytes(cluster: SimulatedCluster, forMs: number): { readonly mean: number; readonly most: number } {
+/** Bytes per second that an idle host sends: the mean of all hosts. */
+export function idleBytes(cluster: SimulatedCluster, forMs: number): number {
   cluster.count();
   cluster.runFor(forMs);
   const rates = cluster.hosts.map(({ sentBytes }) => (sentBytes * 1000) / forMs);
-  return { mean: rates.reduce((sum, rate) => sum + rate, 0) / rates.length, most: Math.max(...rates) };
+  return rates.reduce((sum, rate) => sum + rate, 0) / rates.length;
 }
 
 /** The longest time, in seconds, until every host reports a dead one as unreachable. */

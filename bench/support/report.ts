@@ -1,3 +1,5 @@
+import { table } from "../../examples/quickstart/view/table.ts";
+
 /** One measured value and its rival's, from the same run. */
 export interface Row {
   readonly name: string;
@@ -44,15 +46,7 @@ export function report(rows: readonly Row[]): void {
       item.target,
       item.ok ? "ok" : "MISSED",
     ]);
-    const table = [["what", "Arctic", "beside it", "ratio", "target", ""], ...cells];
-    const widths = (table[0] ?? []).map((_, column) => Math.max(...table.map((line) => line[column]?.length ?? 0)));
-    for (const line of table)
-      process.stdout.write(
-        `${line
-          .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-          .join("  ")
-          .trimEnd()}\n`,
-      );
+    process.stdout.write(`${table([["what", "Arctic", "beside it", "ratio", "target", ""], ...cells])}\n`);
   }
   process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
 }
@@ -61,6 +55,14 @@ export function report(rows: readonly Row[]): void {
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
+}
+
+/** The median result of each job. The rounds are interleaved, so all jobs run under the same conditions. */
+export function mediansOf(rounds: number, ...jobs: readonly (() => number)[]): number[] {
+  const results = jobs.map((): number[] => []);
+  for (let round = 0; round < rounds; round += 1)
+    for (const [index, job] of jobs.entries()) results[index]?.push(job());
+  return results.map(median);
 }
 
 function figure(value: number): string {
