@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
@@ -14,8 +14,7 @@ await main(async () => {
     process.stdout.write(`npm run bench -- NAME [--json]\n\n${names.map((one) => `  ${one}\n`).join("")}`);
     return 0;
   }
-  if (!names.includes(name))
-    throw new Failure(`There is no bench "${name}". There are: ${names.join(", ") || "none yet"}.`);
+  if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
   const output = [];
   const code = await step(`bench ${name}`, () =>
@@ -29,7 +28,6 @@ await main(async () => {
 
 function benches() {
   const folder = join(root, "bench");
-  if (!existsSync(folder)) return [];
   return readdirSync(folder)
     .filter((file) => file.endsWith(".ts"))
     .map((file) => file.slice(0, -3))

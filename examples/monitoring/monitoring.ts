@@ -1,24 +1,7 @@
 import { stringify } from "yaml";
-import { METRICS } from "../../packages/agent/src/metrics/table.ts";
+import { METRICS, type Metric } from "../../packages/agent/src/metrics/table.ts";
 
-type Row = (typeof METRICS)[keyof typeof METRICS] & {
-  readonly panel?: {
-    readonly group: string;
-    readonly title: string;
-    readonly unit: string;
-    readonly expression?: string;
-    readonly legend: string;
-  };
-  readonly alert?: {
-    readonly name: string;
-    readonly when: string;
-    readonly pendingFor: string;
-    readonly severity: string;
-    readonly text: string;
-  };
-};
-
-const rows = Object.entries(METRICS) as readonly (readonly [string, Row])[];
+const rows = Object.entries<Metric>(METRICS);
 
 /** The text of a table's expression, with the metric's name for `METRIC`. */
 function expressionOf(text: string, name: string): string {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { run as runCommand } from "./host/command.ts";
 import { type Running, startProcess } from "./host/processes.ts";
 import { addresses, type World } from "./host/world.ts";
-import { seededBytes, sha256 } from "./programs/stream.ts";
+import { seededHash } from "./programs/stream.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 
 /**
@@ -103,7 +103,8 @@ async function watch(run: Run, world: World, arctic: () => Copied, plain: () => 
     ]);
     if (ours.error !== undefined) throw new Error(`the copy through Arctic failed: ${ours.error}`);
     if (ours.sha256 !== undefined) {
-      if (ours.sha256 !== hashOfFile(seedOf(run))) throw new Error("the copy through Arctic differs from the file");
+      if (ours.sha256 !== seededHash(seedOf(run), fileBytes))
+        throw new Error("the copy through Arctic differs from the file");
       return conclude(ours, theirs, elapsedMs, isBack);
     }
     if (elapsedMs > limitMs) throw new Error(`${ours.bytes} of ${fileBytes} bytes arrived in ${limitMs / 1000} s`);
@@ -115,12 +116,6 @@ async function watch(run: Run, world: World, arctic: () => Copied, plain: () => 
       await uplink("master br0");
     }
   }
-}
-
-function hashOfFile(seed: string): string {
-  const hash = sha256();
-  for (const piece of seededBytes(seed, fileBytes)) hash.update(piece);
-  return hash.digest("hex");
 }
 
 function conclude(ours: Copied, theirs: Copied, elapsedMs: number, wasCut: boolean) {

@@ -34,11 +34,11 @@ export async function must(command, args, options) {
  * to it, and ends it if the npm that started this process has died. If `onOutput` is given, it receives the text of
  * stdout.
  */
-export function pinned(args, { env = {}, onOutput } = {}) {
+export function pinned(args, { onOutput } = {}) {
   return new Promise((resolve) => {
     const child = spawn(pinnedNode(), args, {
       cwd: root,
-      env: { ...process.env, PATH: pathOfPinnedNode(), ...env },
+      env: { ...process.env, PATH: pathOfPinnedNode() },
       stdio: ["inherit", onOutput === undefined ? "inherit" : "pipe", "inherit"],
     });
     child.stdout?.on("data", onOutput);

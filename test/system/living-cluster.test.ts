@@ -6,7 +6,7 @@ import { within } from "../../examples/quickstart/cluster.ts";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { run } from "../../examples/quickstart/host/command.ts";
 import { addresses } from "../../examples/quickstart/host/world.ts";
-import { seededBytes, sha256 } from "../../examples/quickstart/programs/stream.ts";
+import { seededHash } from "../../examples/quickstart/programs/stream.ts";
 import { checkout } from "../../examples/quickstart/run.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { type HostName, type LivingCluster, openLivingCluster } from "../support/living-cluster.ts";
@@ -38,7 +38,7 @@ describeSystem("a running cluster", allCapabilities, () => {
     // The download must outlast the restarts to prove anything.
     expect(download.isRunning()).toBe(true);
 
-    expect(JSON.parse(await download.end("SIGTERM"))).toEqual({ sha256: expectedHash() });
+    expect(JSON.parse(await download.end("SIGTERM"))).toEqual({ sha256: seededHash(SEED, BYTES) });
     expect(await endPing()).toBe(0);
     const udp = JSON.parse((await datagrams.end("SIGTERM")).replace("sending", "")) as {
       sent: number;
@@ -111,13 +111,6 @@ const SLOW_DOWNLOAD = [
    });
    socket.on("end", () => { console.log(JSON.stringify({ sha256: hash.digest("hex") })); process.exit(); });`,
 ];
-
-/** The hash of the bytes that the server derives from the seed. */
-function expectedHash(): string {
-  const hash = sha256();
-  for (const piece of seededBytes(SEED, BYTES)) hash.update(piece);
-  return hash.digest("hex");
-}
 
 /** Sends a datagram every 10 ms. On SIGTERM it stops, waits for the missing answers and reports. */
 const DATAGRAMS = [

@@ -10,6 +10,13 @@ export function* seededBytes(seed: string, bytes: number): Generator<Buffer> {
   }
 }
 
+/** The SHA-256 of `seededBytes`, in hex. */
+export function seededHash(seed: string, bytes: number): string {
+  const hash = sha256();
+  for (const piece of seededBytes(seed, bytes)) hash.update(piece);
+  return hash.digest("hex");
+}
+
 export function sha256(): Hash {
   return createHash("sha256");
 }

@@ -1,5 +1,5 @@
 /** How a metric is shown and when it is worth an alarm. `METRIC` stands for its name. */
-interface Metric {
+export interface Metric {
   readonly type: "gauge" | "counter";
   readonly help: string;
   readonly labels: readonly string[];
