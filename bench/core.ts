@@ -2,8 +2,8 @@ import { createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } fr
 import { canonicalJson, createIdentity, type SignedRecord, verifySignature } from "@arctic/core";
 import { oneMissing } from "./support/core-anti-entropy.ts";
 import { bigRegistry } from "./support/core-registry.ts";
-import { Duo } from "./support/duo.ts";
 import { crypto, identities, services } from "./support/fixtures.ts";
+import { NodePair } from "./support/node-pair.ts";
 import { mediansOf, type Row, report, row } from "./support/report.ts";
 
 const CHECKS = 4000;
@@ -47,17 +47,17 @@ function merging(): Row[] {
     message: Buffer.from(`arctic/record/v1\u0000${canonicalJson(record)}`),
     signature: Buffer.from(signature, "base64url"),
   }));
-  const merged = (duo: Duo) => {
-    if (duo.b.registry.live("service").length !== RECORDS) throw new Error("not every record was merged");
+  const merged = (pair: NodePair) => {
+    if (pair.b.registry.live("service").length !== RECORDS) throw new Error("not every record was merged");
   };
   const [alone = 0, rival = 0] = mediansOf(
     3,
     () => {
-      const duo = new Duo([], [], owners);
+      const pair = new NodePair([], [], owners);
       const rate = rateOf(RECORDS, () => {
-        for (const frame of frames) duo.receive(frame);
+        for (const frame of frames) pair.receive(frame);
       });
-      merged(duo);
+      merged(pair);
       return rate;
     },
     () =>

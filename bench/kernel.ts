@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import type { PlanService } from "@arctic/dataplane";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer, service } from "../packages/dataplane/test/system/support/plans.ts";
-import { BUILT } from "./dataplane/worlds.ts";
+import { BUILT } from "./dataplane/testbeds.ts";
 import { limited, median, report, row } from "./support/report.ts";
 
 /** Applies a plan of 1,000 services to a real kernel, then changes one. The baseline is four handwritten rules per service. */
@@ -29,13 +29,13 @@ async function rows({ world, client }: Pair) {
     const services = servicesOf(round);
     await apply([]);
     whole.push(await apply(services));
-    await holds(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
+    await expectInKernel(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
     for (let change = 0; change < ROUNDS; change += 1) {
       const at = change * 100 + round;
       services[at] = numbered(at, `10.${200 + round}.${change}.0/24`);
       changed.push(await apply(services));
     }
-    await holds(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
+    await expectInKernel(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
     unchanged.push(await apply(services));
     const startedAt = performance.now();
     await world.inside("server", "nft", "-f", `${world.folder}/by-hand.nft`);
@@ -51,7 +51,7 @@ async function rows({ world, client }: Pair) {
   ];
 }
 
-async function holds(listing: Promise<string>, services: readonly PlanService[]): Promise<void> {
+async function expectInKernel(listing: Promise<string>, services: readonly PlanService[]): Promise<void> {
   const text = await listing;
   const missing = services.find(({ routes }) => !text.includes(` ${(routes[0]?.dest_cidr ?? "").replace("/24", "")}`));
   if (missing !== undefined) throw new Error(`the kernel does not hold ${missing.service_id}`);

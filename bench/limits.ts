@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { routed } from "../packages/dataplane/test/system/support/plans.ts";
-import { BUILT, NODE } from "./dataplane/worlds.ts";
+import { BUILT, NODE } from "./dataplane/testbeds.ts";
 import { limited, type Row, report } from "./support/report.ts";
 
 /** Measures how exactly TCP, UDP and both together keep a service's limit over ten seconds, in each direction. */
@@ -42,8 +42,8 @@ async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
   for (const load of mbps > UDP_UP_TO_MBPS ? [TCP] : [TCP, UDP, BOTH]) {
     for (const direction of ["up", "down"]) {
       const argv = ["measure", SERVER, direction, values.seconds, load.flows, load.udpShare * mbps].map(String);
-      const told = await pair.world.inside("client", ...NODE, STREAM, ...argv);
-      const { tcp, udp } = JSON.parse(told) as { tcp: number[]; udp: number };
+      const result = await pair.world.inside("client", ...NODE, STREAM, ...argv);
+      const { tcp, udp } = JSON.parse(result) as { tcp: number[]; udp: number };
       const arrived = tcp.reduce((sum, one) => sum + one, 0) + udp;
       const off = Math.abs(arrived / mbps - 1) * 100;
       const name = `${load.name} at ${mbps} Mbit/s, ${direction}: ${arrived.toFixed(mbps < 100 ? 2 : 1)} arrived, off by`;

@@ -1,20 +1,20 @@
 import { parseArgs } from "node:util";
 import { loadNow, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { type Contender, interleave, middleRow, type Round } from "./dataplane/rounds.ts";
+import { type Contender, interleave, medianRow, type Round } from "./dataplane/rounds.ts";
 import {
-  arcticCourse,
-  type Course,
-  directCourse,
+  arcticTestbed,
+  directTestbed,
   ECHO_PORT,
-  engineCourse,
+  engineTestbed,
   haproxyOneHop,
   haproxyPair,
   NODE,
   namespacesOf,
   program,
-  tlsAConnection,
-  withCourses,
-} from "./dataplane/worlds.ts";
+  type Testbed,
+  tlsPerConnection,
+  withTestbeds,
+} from "./dataplane/testbeds.ts";
 import { limited, median, type Row, report, row } from "./support/report.ts";
 
 /** Compares TCP through Pegasus with HAProxy, in network namespaces of a real kernel. */
@@ -41,15 +41,15 @@ async function main(): Promise<void> {
   const rows: Row[] = [];
   for (const [name, part] of Object.entries(PARTS)) {
     if (values.part !== undefined && !values.part.includes(name)) continue;
-    rows.push(...(await withCourses(part)));
+    rows.push(...(await withTestbeds(part)));
   }
   report(rows);
 }
 
-type Open = <C extends Course>(course: Promise<C>) => Promise<C>;
+type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
 
 async function oneHop(open: Open): Promise<Row[]> {
-  const engine = await open(engineCourse());
+  const engine = await open(engineTestbed());
   const rival = await open(haproxyOneHop(false));
   const tuned = await open(haproxyOneHop(true));
   const rounds = await interleave([engine, rival, tuned].map(bulkContender), plan([engine, rival, tuned]));
@@ -61,7 +61,7 @@ async function oneHop(open: Open): Promise<Row[]> {
 }
 
 async function bulk(open: Open): Promise<Row[]> {
-  const arctic = await open(arcticCourse(1));
+  const arctic = await open(arcticTestbed(1));
   const rival = await open(haproxyPair());
   const rounds = await interleave([arctic, rival].map(bulkContender), plan([arctic, rival]));
   return [
@@ -71,8 +71,8 @@ async function bulk(open: Open): Promise<Row[]> {
 }
 
 async function connections(open: Open): Promise<Row[]> {
-  const arctic = await open(arcticCourse(1));
-  const tls = await open(tlsAConnection());
+  const arctic = await open(arcticTestbed(1));
+  const tls = await open(tlsPerConnection());
   const rival = await open(haproxyPair());
   const rounds = await interleave([arctic, tls, rival].map(connectionContender), plan([arctic, tls, rival]));
   return [
@@ -82,8 +82,8 @@ async function connections(open: Open): Promise<Row[]> {
 }
 
 async function latency(open: Open): Promise<Row[]> {
-  const arctic = await open(arcticCourse(1));
-  const direct = await open(directCourse());
+  const arctic = await open(arcticTestbed(1));
+  const direct = await open(directTestbed());
   const rounds = await interleave([arctic, direct].map(latencyContender), plan([arctic, direct]));
   const added = (share: "p50" | "p99") =>
     median(
@@ -95,64 +95,64 @@ async function latency(open: Open): Promise<Row[]> {
   ];
 }
 
-const plan = (courses: readonly Course[]) => ({
-  namespaces: new Set(courses.flatMap(namespacesOf)),
+const plan = (testbeds: readonly Testbed[]) => ({
+  namespaces: new Set(testbeds.flatMap(namespacesOf)),
   wanted: Number(values.rounds),
   most: 2 * Number(values.rounds),
 });
 
 /** One stream of two seconds. The relay's counters must show at least the bytes that arrived. */
-function bulkContender(course: Course): Contender<Bulk> {
+function bulkContender(testbed: Testbed): Contender<Bulk> {
   return {
-    name: course.name,
+    name: testbed.name,
     measure: async () => {
-      const namespaces = new Set(namespacesOf(course));
-      const relays = course.relays();
-      if (relays.length === 0 && course.name !== "direct") throw new Error(`no relay of ${course.name} runs`);
-      const carried = await course.carried();
+      const namespaces = new Set(namespacesOf(testbed));
+      const relays = testbed.relays();
+      if (relays.length === 0 && testbed.name !== "direct") throw new Error(`no relay of ${testbed.name} runs`);
+      const carried = await testbed.carried();
       const before = loadNow(namespaces);
-      const { bytes, gbps } = await iperf(course);
+      const { bytes, gbps } = await iperf(testbed);
       const cpu = secondsBetween(before, loadNow(namespaces), relays);
-      const now = await course.carried();
+      const now = await testbed.carried();
       if (carried !== undefined && now !== undefined && now - carried < bytes)
-        throw new Error(`${bytes} bytes arrived, but ${course.name} carried ${now - carried}`);
+        throw new Error(`${bytes} bytes arrived, but ${testbed.name} carried ${now - carried}`);
       return { gbps, cpuPerGb: cpu / (bytes / 1e9) };
     },
   };
 }
 
-async function iperf({ world }: Course): Promise<{ bytes: number; gbps: number }> {
+async function iperf({ world }: Testbed): Promise<{ bytes: number; gbps: number }> {
   const { end } = JSON.parse(await world.inside("client", "iperf3", "-c", SERVER, "-t", "2", "-J"));
   return { bytes: end.sum_received.bytes, gbps: end.sum_received.bits_per_second / 1e9 };
 }
 
-function connectionContender(course: Course): Contender<{ perSecond: number }> {
+function connectionContender(testbed: Testbed): Contender<{ perSecond: number }> {
   return {
-    name: course.name,
+    name: testbed.name,
     measure: async () => {
-      const told = JSON.parse(await traffic(course, "connections", "2"));
-      if (told.failed > told.perSecond / 100)
-        throw new Error(`${told.failed} connections through ${course.name} failed`);
-      return told;
+      const result = JSON.parse(await traffic(testbed, "connections", "2"));
+      if (result.failed > result.perSecond / 100)
+        throw new Error(`${result.failed} connections through ${testbed.name} failed`);
+      return result;
     },
   };
 }
 
-const latencyContender = (course: Course): Contender<{ p50: number; p99: number }> => ({
-  name: course.name,
-  measure: async () => JSON.parse(await traffic(course, "latency", "3000")),
+const latencyContender = (testbed: Testbed): Contender<{ p50: number; p99: number }> => ({
+  name: testbed.name,
+  measure: async () => JSON.parse(await traffic(testbed, "latency", "3000")),
 });
 
-const traffic = ({ world }: Course, role: string, amount: string): Promise<string> =>
+const traffic = ({ world }: Testbed, role: string, amount: string): Promise<string> =>
   world.inside("client", ...NODE, program("traffic"), role, SERVER, String(ECHO_PORT), amount);
 
 /** Memory of an idle worker, and with 10,000 idle flows. Each flow must still answer afterwards. */
 async function memory(open: Open): Promise<Row[]> {
-  const course = await open(arcticCourse(1));
+  const testbed = await open(arcticTestbed(1));
   const flows = 10_000;
-  const pids = course.relays();
+  const pids = testbed.relays();
   const idle = residentMb(pids) / pids.length;
-  const holder = course.world.start(
+  const holder = testbed.world.start(
     "client",
     ...NODE,
     program("traffic"),
@@ -174,11 +174,11 @@ async function memory(open: Open): Promise<Row[]> {
 
 type Target = { atLeast: number } | { atMost: number };
 
-const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Course, rival: Course, target: Target) =>
-  middleRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
+const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed, target: Target) =>
+  medianRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
 /** Has no target of its own. The processor time per byte explains the rate. */
-const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Course, rival: Course) =>
-  middleRow({
+const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed) =>
+  medianRow({
     ...{ name, unit: "CPU-s/GB", rounds, ours: ours.name, rival: rival.name },
     of: ({ cpuPerGb }) => cpuPerGb,
     target: { atLeast: 0 },
@@ -186,11 +186,11 @@ const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Course, riva
 const connectionRow = (
   name: string,
   rounds: readonly Round<{ perSecond: number }>[],
-  ours: Course,
-  rival: Course,
+  ours: Testbed,
+  rival: Testbed,
   atLeast: number,
 ) =>
-  middleRow({
+  medianRow({
     ...{ name, unit: "conn/s", rounds, ours: ours.name, rival: rival.name },
     of: ({ perSecond }) => perSecond,
     target: { atLeast },

@@ -8,7 +8,7 @@ import {
   uplinkOf,
 } from "../packages/dataplane/test/system/support/nat-world.ts";
 import { withCleanup } from "../test/support/cleanup.ts";
-import { BUILT, NODE, program } from "./dataplane/worlds.ts";
+import { BUILT, NODE, program } from "./dataplane/testbeds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -35,7 +35,7 @@ async function main(): Promise<void> {
   await withCleanup(sites.destroy, async () => {
     const [[from, openFrom], [to, openTo]] = [sites.entries, sites.exits];
     if (from === undefined || openFrom === undefined || to === undefined || openTo === undefined) return;
-    const lines = [await lengthen(sites, from), await lengthen(sites, to)];
+    const lines = [await insertLongPath(sites, from), await insertLongPath(sites, to)];
     for (const site of sites.exits)
       await sites.world.start(`lan${site.number}`, ...NODE, program("transfer"), "serve", PORT).waitFor(/listening/);
     const rows: Row[] = [];
@@ -54,7 +54,7 @@ async function main(): Promise<void> {
 }
 
 /** Puts an emulated line between a site and the internet. */
-async function lengthen({ world }: NatWorld, site: Site) {
+async function insertLongPath({ world }: NatWorld, site: Site) {
   const [near, far] = [uplinkOf(site), `${uplinkOf(site)}far`];
   const script = [
     `ip link set ${near} nomaster`,

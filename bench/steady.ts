@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
-import { arcticCourse, type Course, ECHO_PORT, NODE, program, withCourses } from "./dataplane/worlds.ts";
+import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { limited, median, type Row, report } from "./support/report.ts";
 
 /** Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and UDP. */
@@ -23,8 +23,8 @@ const PROCESSES = {
 type Process = keyof typeof PROCESSES;
 const NAMES = Object.keys(PROCESSES) as Process[];
 
-await withCourses(async (open) => {
-  const { world } = await open(arcticCourse(1));
+await withTestbeds(async (open) => {
+  const { world } = await open(arcticTestbed(1));
   const endsAt = performance.now() + Number(values.minutes) * 60_000;
   const samples: Record<Process, number>[] = [];
   await world.start("server", ...NODE, STREAM, "serve").waitFor(/listening/);
@@ -49,14 +49,14 @@ await withCourses(async (open) => {
   })();
   while (performance.now() < endsAt) {
     await sleep(EVERY_MS);
-    samples.push(held(world));
+    samples.push(memoryOf(world));
     process.stderr.write(`${JSON.stringify(samples.at(-1))}\n`);
   }
   await load;
   report([...NAMES.map((name) => growth(name, samples)), limited("rounds that failed", "", failed, 0.5)]);
 });
 
-function held(world: Course["world"]): Record<Process, number> {
+function memoryOf(world: Testbed["world"]): Record<Process, number> {
   const pids = (pattern: RegExp) =>
     (["a", "b"] as const).flatMap((host) => pidsOf(namespaceNamed(world.name(host)), pattern));
   const of = (name: Process): number => Math.round(residentMb(pids(PROCESSES[name])));

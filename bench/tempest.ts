@@ -2,16 +2,16 @@ import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { type Contender, interleave, middleRow } from "./dataplane/rounds.ts";
+import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import {
-  type Course,
   INNER_SERVER,
   namespacesOf,
-  rawTunnelCourse,
+  rawTunnelTestbed,
   SERVICE,
-  tempestCourse,
-  withCourses,
-} from "./dataplane/worlds.ts";
+  type Testbed,
+  tempestTestbed,
+  withTestbeds,
+} from "./dataplane/testbeds.ts";
 import { limited, type Row, report } from "./support/report.ts";
 
 /** Compares Tempest with a bare wireguard-go between the same hosts: bulk data, echoes, and memory with 100 peers. */
@@ -27,16 +27,16 @@ interface Measured {
   readonly echoMs: number;
 }
 
-async function compare(open: <C extends Course>(course: Promise<C>) => Promise<C>): Promise<Row[]> {
-  const tempest = await open(tempestCourse());
-  const raw = await open(rawTunnelCourse());
+async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>): Promise<Row[]> {
+  const tempest = await open(tempestTestbed());
+  const raw = await open(rawTunnelTestbed());
   const rounds = await interleave([tempest, raw].map(contender), {
     namespaces: new Set([tempest, raw].flatMap(namespacesOf)),
     wanted: Number(values.rounds),
     most: 2 * Number(values.rounds),
   });
   const row = (name: string, unit: string, of: (value: Measured) => number, target: { atLeast: number }) =>
-    middleRow({ name, unit, rounds, ours: tempest.name, rival: raw.name, of, target });
+    medianRow({ name, unit, rounds, ours: tempest.name, rival: raw.name, of, target });
   const added = rounds
     .map(({ byName }) => (byName.get(tempest.name)?.echoMs ?? NaN) - (byName.get(raw.name)?.echoMs ?? NaN))
     .sort((a, b) => a - b)[Math.floor(rounds.length / 2)];
@@ -48,19 +48,19 @@ async function compare(open: <C extends Course>(course: Promise<C>) => Promise<C
 }
 
 /** TCP inside a VXLAN of the client, because plain TCP never takes the tunnel. Checks the kernel's counters. */
-function contender(course: Course): Contender<Measured> {
+function contender(testbed: Testbed): Contender<Measured> {
   return {
-    name: course.name,
+    name: testbed.name,
     measure: async () => {
-      const { world } = course;
-      const relays = course.relays();
-      const carried = await course.carried();
-      const before = loadNow(new Set(namespacesOf(course)));
+      const { world } = testbed;
+      const relays = testbed.relays();
+      const carried = await testbed.carried();
+      const before = loadNow(new Set(namespacesOf(testbed)));
       const argv = ["iperf3", "-c", INNER_SERVER, "-t", String(SECONDS), "-J"];
       const { end } = JSON.parse(await world.inside("client", ...argv));
-      const cpu = secondsBetween(before, loadNow(new Set(namespacesOf(course))), relays);
+      const cpu = secondsBetween(before, loadNow(new Set(namespacesOf(testbed))), relays);
       const { bytes } = end.sum_received;
-      const now = await course.carried();
+      const now = await testbed.carried();
       if (carried !== undefined && now !== undefined && now - carried < bytes)
         throw new Error(`${bytes} bytes arrived, but the tunnel counted ${now - carried}`);
       const echo = await world.inside("client", "ping", "-n", "-q", "-c", "200", "-i", "0.005", SERVER);
@@ -71,9 +71,9 @@ function contender(course: Course): Contender<Measured> {
 }
 
 /** Memory of the tunnel's process with 100 peers that do not answer. */
-async function manyPeers(open: <C extends Course>(course: Promise<C>) => Promise<C>): Promise<Row[]> {
-  const course = await open(tempestCourse());
-  const { pair, world } = course;
+async function manyPeers(open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>): Promise<Row[]> {
+  const testbed = await open(tempestTestbed());
+  const { pair, world } = testbed;
   const identity = await pair.client("b").identity();
   const peers = Array.from({ length: PEERS }, (_, at) => ({
     peer_id: at === 0 ? PEER_B : `peer_01BX5ZZKBK${randomId(16)}`,
@@ -105,4 +105,4 @@ async function manyPeers(open: <C extends Course>(course: Promise<C>) => Promise
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const randomId = (length: number): string => [...randomBytes(length)].map((byte) => CROCKFORD[byte % 32]).join("");
 
-report([...(await withCourses(compare)), ...(await withCourses(manyPeers))]);
+report([...(await withTestbeds(compare)), ...(await withTestbeds(manyPeers))]);

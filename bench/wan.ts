@@ -5,7 +5,7 @@ import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/suppo
 import type { World } from "../packages/dataplane/test/system/support/world.ts";
 import { withCleanup } from "../test/support/cleanup.ts";
 import { type LongPath, openLongPath } from "./dataplane/long-path.ts";
-import { BUILT, NODE, program, SERVICE } from "./dataplane/worlds.ts";
+import { BUILT, NODE, program, SERVICE } from "./dataplane/testbeds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -47,7 +47,7 @@ async function main(): Promise<void> {
     await run("ip", ["netns", "del", middle]).catch(() => {});
   };
   await withCleanup(remove, async () => {
-    const path = await lengthen(pair.world, middle);
+    const path = await insertLongPath(pair.world, middle);
     const rows: Row[] = [];
     process.stderr.write(`The path is made by ${path.madeBy}.\n`);
     for (const [index, cell] of cells().entries()) {
@@ -72,7 +72,7 @@ function cells(): Cell[] {
 }
 
 /** Puts the emulated path between a and b, and routes past their services beside it. */
-async function lengthen(world: World, middle: string): Promise<LongPath> {
+async function insertLongPath(world: World, middle: string): Promise<LongPath> {
   await run("ip", ["netns", "add", middle]);
   await world.inside("a", "ip", "link", "del", "wan0");
   for (const [host, end, number] of [

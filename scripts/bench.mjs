@@ -2,8 +2,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
-import { pinned } from "./support/run.mjs";
-import { Failure, main, step } from "./support/say.mjs";
+import { Failure, main, step } from "./support/progress.mjs";
+import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run bench -- NAME [FLAGS]`: runs bench/NAME.ts. Without a name it lists the benchmarks. */
@@ -18,7 +18,7 @@ await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
   const output = [];
   const code = await step(`bench ${name}`, () =>
-    pinned(["--conditions=arctic-source", "--expose-gc", `bench/${name}.ts`, ...flags], {
+    runPinnedNode(["--conditions=arctic-source", "--expose-gc", `bench/${name}.ts`, ...flags], {
       onOutput: (part) => output.push(part),
     }),
   );

@@ -1,4 +1,4 @@
-import { main } from "./support/say.mjs";
+import { main } from "./support/progress.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run build`: builds each package whose sources have changed. */

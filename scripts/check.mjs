@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { folderCycles, oversizedFolders } from "./support/folder-checks.mjs";
 import { packageNames } from "./support/packages.mjs";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
+import { main, step } from "./support/progress.mjs";
 import { oversizedSources, pathsOfThisMachine, resolvedAddresses } from "./support/repository-checks.mjs";
-import { pathOfPinnedNode, quiet } from "./support/run.mjs";
-import { main, step } from "./support/say.mjs";
+import { capture, pathOfPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run check`: static checks of the code. Runs all of them, then exits 1 if any failed. */
@@ -60,7 +60,7 @@ function checks() {
 
 function tool(path, ...args) {
   return async () => {
-    const { code, output } = await quiet(pinnedNode(), [join(root, "node_modules", path), ...args], {
+    const { code, output } = await capture(pinnedNode(), [join(root, "node_modules", path), ...args], {
       env: { NO_COLOR: "1", PATH: pathOfPinnedNode() },
     });
     return code === 0 ? undefined : output || `exit ${code}`;

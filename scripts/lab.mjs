@@ -1,5 +1,5 @@
-import { pinned } from "./support/run.mjs";
-import { main } from "./support/say.mjs";
+import { main } from "./support/progress.mjs";
+import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run lab -- COMMAND`: Debian hosts under systemd, and tests of the package on them. `npm run lab` lists the commands. */
@@ -10,8 +10,8 @@ await main(async () => {
   const debian = ["iproute2", "mmdebstrap", "nftables", "rpm", "systemd-container", ...emulator];
   await setup({ debian, build: needsPackage });
   if (needsPackage) {
-    const code = await pinned(["packaging/main.ts", "--arch", process.arch]);
+    const code = await runPinnedNode(["packaging/main.ts", "--arch", process.arch]);
     if (code !== 0) return code;
   }
-  return pinned(["test/lab/main.ts", ...args]);
+  return runPinnedNode(["test/lab/main.ts", ...args]);
 });

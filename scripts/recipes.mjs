@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
-import { must } from "./support/run.mjs";
-import { Failure, main } from "./support/say.mjs";
+import { Failure, main } from "./support/progress.mjs";
+import { runOrFail } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run recipes [-- WORD]`: runs the programs of packages/team/RECIPES.md, or those with that word in the title. */
@@ -19,7 +19,7 @@ await main(async () => {
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "recipe.ts"), program);
-    process.stdout.write(`\n${title}\n\n${await must(pinnedNode(), ["recipe.ts"], { cwd: folder })}`);
+    process.stdout.write(`\n${title}\n\n${await runOrFail(pinnedNode(), ["recipe.ts"], { cwd: folder })}`);
   }
   rmSync(folder, { recursive: true });
 });

@@ -5,8 +5,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { root } from "./support/pinned-node.mjs";
-import { must, pathOfPinnedNode } from "./support/run.mjs";
-import { Failure, main, step } from "./support/say.mjs";
+import { Failure, main, step } from "./support/progress.mjs";
+import { pathOfPinnedNode, runOrFail } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 const RUNTIMES = { Node: ["node"], Bun: ["bun"], Deno: ["deno", "run", "--allow-all"] };
@@ -31,10 +31,10 @@ await main(async () => {
 
 async function install(folder) {
   const workspaces = ["core", "team"].map((name) => `--workspace=packages/${name}`);
-  await must("npm", ["pack", ...workspaces, `--pack-destination=${folder}`]);
+  await runOrFail("npm", ["pack", ...workspaces, `--pack-destination=${folder}`]);
   const tarballs = readdirSync(folder).map((name) => `./${name}`);
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  await must("npm", ["install", ...tarballs, "zod", "bun", "deno"], { cwd: folder });
+  await runOrFail("npm", ["install", ...tarballs, "zod", "bun", "deno"], { cwd: folder });
 }
 
 async function run(folder, [command, ...args]) {
@@ -50,10 +50,10 @@ async function run(folder, [command, ...args]) {
     running.once("exit", () => resolve(false));
     setTimeout(resolve, WAIT_MS, false).unref();
   });
-  const hasSaidIt = await isDone;
+  const hasPrinted = await isDone;
   if (running.exitCode === null) {
     running.kill("SIGKILL");
     await once(running, "exit");
   }
-  if (!hasSaidIt) throw new Failure(`the quick start did not print its item:\n${output}`);
+  if (!hasPrinted) throw new Failure(`the quick start did not print its item:\n${output}`);
 }

@@ -1,9 +1,9 @@
-import { pinned } from "./support/run.mjs";
-import { main } from "./support/say.mjs";
+import { main } from "./support/progress.mjs";
+import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm run simulate [-- FLAGS]`: runs the simulator of core. */
 await main(async () => {
   await setup({ build: false });
-  return pinned(["--conditions=arctic-source", "test/simulation/main.ts", ...process.argv.slice(2)]);
+  return runPinnedNode(["--conditions=arctic-source", "test/simulation/main.ts", ...process.argv.slice(2)]);
 });

@@ -3,8 +3,8 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testPackages } from "./support/debian.mjs";
-import { pinned } from "./support/run.mjs";
-import { main, note } from "./support/say.mjs";
+import { main, note } from "./support/progress.mjs";
+import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm test [-- VITEST ARGUMENTS]`: every test; the last line is `N passed, N failed`. */
@@ -24,7 +24,7 @@ await main(async () => {
   try {
     const report = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-    const code = await pinned(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...process.argv.slice(2)]);
+    const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...process.argv.slice(2)]);
     return conclude(code, read(report));
   } finally {
     await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch((cause) =>

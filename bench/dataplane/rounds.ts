@@ -23,14 +23,14 @@ export interface RoundOptions {
 }
 
 /** A round with more load by other programs is disturbed. */
-const CALM = 0.15;
+const MAX_FOREIGN_LOAD = 0.15;
 
 export async function interleave<T>(
   contenders: readonly Contender<T>[],
   { namespaces, wanted, most }: RoundOptions,
 ): Promise<Round<T>[]> {
   const rounds: Round<T>[] = [];
-  for (let tried = 0; tried < most && rounds.filter(isCalm).length < wanted; tried += 1) {
+  for (let tried = 0; tried < most && rounds.filter(isUndisturbed).length < wanted; tried += 1) {
     const byName = new Map<string, T>();
     let foreign = 0;
     // Reverses the order every other time, because each run affects the next one.
@@ -46,15 +46,16 @@ export async function interleave<T>(
   return kept;
 }
 
-const isCalm = ({ foreign }: Round<unknown>): boolean => foreign <= CALM;
+const isUndisturbed = ({ foreign }: Round<unknown>): boolean => foreign <= MAX_FOREIGN_LOAD;
 
 function say(tried: number, kept: readonly Round<unknown>[]): void {
   const worst = Math.max(...kept.map(({ foreign }) => foreign));
-  const noise = worst > CALM ? `; others kept ${worst.toFixed(2)} of a processor busy, so read the ratios alone` : "";
+  const noise =
+    worst > MAX_FOREIGN_LOAD ? `; others kept ${worst.toFixed(2)} of a processor busy, so read the ratios alone` : "";
   process.stderr.write(`${tried} rounds, the ${kept.length} calmest count${noise}\n`);
 }
 
-export interface MiddleRow<T> {
+export interface MedianRow<T> {
   readonly name: string;
   readonly unit: string;
   readonly rounds: readonly Round<T>[];
@@ -66,7 +67,7 @@ export interface MiddleRow<T> {
 }
 
 /** Chooses the round with the median ratio. So both values of a row are from the same round. */
-export function middleRow<T>({ name, unit, rounds, ours, rival, of, target }: MiddleRow<T>): Row {
+export function medianRow<T>({ name, unit, rounds, ours, rival, of, target }: MedianRow<T>): Row {
   const pairs = rounds.flatMap(({ byName }) => {
     const [one, other] = [byName.get(ours), byName.get(rival)];
     return one === undefined || other === undefined ? [] : [{ one: of(one), other: of(other) }];

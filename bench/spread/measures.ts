@@ -72,13 +72,13 @@ function isKnownToBeGone(cluster: SimulatedCluster, dead: Host): boolean {
 export function falseAlarms(cluster: SimulatedCluster, peerHours: number, loss: number): number {
   let alarms = 0;
   cluster.loss = loss;
-  const said = new Set<string>();
+  const reported = new Set<string>();
   cluster.onStep = (_, effects) => {
     for (const effect of effects) {
       if (effect.type !== "notify" || effect.notice.type !== "peer_reachability") continue;
       const name = `${effect.notice.peer} ${Math.floor(cluster.now / 60_000)}`;
-      if (!effect.notice.isReachable && !said.has(name)) alarms += 1;
-      said.add(name);
+      if (!effect.notice.isReachable && !reported.has(name)) alarms += 1;
+      reported.add(name);
     }
   };
   cluster.runFor((peerHours / cluster.hosts.length) * 3_600_000);

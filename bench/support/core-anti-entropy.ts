@@ -1,5 +1,5 @@
-import { Duo, type Said } from "./duo.ts";
 import { atBoth, identities, NOW, serviceBody, serviceId, services } from "./fixtures.ts";
+import { NodePair, type SentFrame } from "./node-pair.ts";
 import { limited, type Row } from "./report.ts";
 
 const RECORDS = 1000;
@@ -13,32 +13,32 @@ const LATER = NOW + 10_000;
 export function oneMissing(): Row[] {
   const owners = identities(10);
   const records = services(owners, RECORDS - 1);
-  const duo = new Duo(records, records, owners);
+  const pair = new NodePair(records, records, owners);
   const [target] = owners;
   if (target === undefined) throw new Error("there are owners");
-  const written = duo.a.handle(
+  const written = pair.a.handle(
     { type: "write", kind: "service", id: serviceId(RECORDS), body: serviceBody(target, RECORDS) },
     atBoth(NOW),
   ).record;
-  if (written === undefined || duo.a.registry.hashes.services === duo.b.registry.hashes.services)
+  if (written === undefined || pair.a.registry.hashes.services === pair.b.registry.hashes.services)
     throw new Error("b misses the record");
-  duo.said.length = 0;
-  duo.deliver("a", { type: "sync" }, LATER);
-  if (duo.b.registry.hashes.services !== duo.a.registry.hashes.services) throw new Error("it was not repaired");
-  return rowsOf(duo.said, JSON.stringify(written).length);
+  pair.sent.length = 0;
+  pair.deliver("a", { type: "sync" }, LATER);
+  if (pair.b.registry.hashes.services !== pair.a.registry.hashes.services) throw new Error("it was not repaired");
+  return rowsOf(pair.sent, JSON.stringify(written).length);
 }
 
-function rowsOf(said: readonly Said[], recordLength: number): Row[] {
-  const total = said.reduce((sum, { length }) => sum + length, 0);
+function rowsOf(sent: readonly SentFrame[], recordLength: number): Row[] {
+  const total = sent.reduce((sum, { length }) => sum + length, 0);
   return [
     limited("one of 1,000 records missing: bytes beyond the record", "B", total - recordLength, 15_000),
-    limited("the same: round trips after the heartbeat", "round trips", roundTrips(said), 1),
+    limited("the same: round trips after the heartbeat", "round trips", roundTrips(sent), 1),
   ];
 }
 
 /** Number of round trips before the last push. */
-function roundTrips(said: readonly Said[]): number {
-  const untilPush = said.slice(0, said.findLastIndex(({ type }) => type === "push") + 1);
+function roundTrips(sent: readonly SentFrame[]): number {
+  const untilPush = sent.slice(0, sent.findLastIndex(({ type }) => type === "push") + 1);
   const turns = untilPush.filter(({ from }, index) => index > 0 && from !== untilPush[index - 1]?.from).length;
   return turns / 2;
 }

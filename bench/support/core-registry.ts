@@ -1,6 +1,6 @@
 import type { ClusterNode, Identity, SignedRecord } from "@arctic/core";
-import { createNode } from "./duo.ts";
 import { atBoth, identities, LATER, serviceBody, serviceId, services } from "./fixtures.ts";
+import { createNode } from "./node-pair.ts";
 import { limited, median, type Row } from "./report.ts";
 
 const RECORDS = 100_000;

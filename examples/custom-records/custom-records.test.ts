@@ -31,7 +31,7 @@ afterAll(async () => {
 describeInBrowser("the custom records example, in a real browser", () => {
   let browser: Browser;
   let context: BrowserContext;
-  const mistakes: string[] = [];
+  const pageErrors: string[] = [];
 
   beforeAll(async () => {
     browser = await launchBrowser();
@@ -40,12 +40,12 @@ describeInBrowser("the custom records example, in a real browser", () => {
 
   async function openContext(): Promise<void> {
     context = await browser.newContext();
-    context.on("weberror", (error) => mistakes.push(error.error().message));
+    context.on("weberror", (error) => pageErrors.push(error.error().message));
   }
 
   async function closeContext(): Promise<void> {
     await context.close();
-    expect(mistakes.splice(0)).toEqual([]);
+    expect(pageErrors.splice(0)).toEqual([]);
   }
 
   describe("two people in one cluster", () => {
@@ -146,11 +146,11 @@ describeInBrowser("the custom records example, in a real browser", () => {
       await write(alice, "Mine");
       await write(bob, "Theirs");
       await noteWith(alice, "Theirs").waitFor();
-      const mark = await alice.locator("#me code").textContent();
+      const shortId = await alice.locator("#me code").textContent();
       await bob.close();
       await alice.reload();
       await untilNotes(alice, ["bob: Theirs", "alice (you): Mine"]);
-      expect(await alice.locator("#me code").textContent()).toBe(mark);
+      expect(await alice.locator("#me code").textContent()).toBe(shortId);
       // A page that is alone after a start waits ten seconds for the others' copies of its records.
       expect(await alice.locator("#composer-hint").textContent()).toContain("Asking the others first");
 

@@ -12,7 +12,7 @@ import { Checks, Stopped } from "./view/result.ts";
 const agentLogs = hosts.map((host) => `${host}-agent`);
 
 /** Runs the quickstart without traffic: the same cluster with three agents on loopback, but without data planes. */
-export async function tellControlPlaneStory(run: Run): Promise<{ checks: Checks; arctic: Arctic | undefined }> {
+export async function runControlPlane(run: Run): Promise<{ checks: Checks; arctic: Arctic | undefined }> {
   const checks = new Checks(run.screen, run.signal);
   const arctic = arcticIn(run, undefined);
   try {

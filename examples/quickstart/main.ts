@@ -1,10 +1,10 @@
-import { tellControlPlaneStory } from "./control-plane.ts";
-import { stayUp, tellEnd, tellLogs } from "./ending.ts";
+import { runControlPlane } from "./control-plane.ts";
 import { type Capability, missingCapabilities } from "./host/capabilities.ts";
 import { type Lock, takeLock } from "./host/lock.ts";
 import { type Options, parseOptions, usage } from "./options.ts";
 import { closeRun, openRun, type Run } from "./run.ts";
-import { type Story, tellStory } from "./story.ts";
+import { type Outcome, runWithTraffic } from "./steps.ts";
+import { printLogs, printSummary, stayUp } from "./summary.ts";
 import type { Result } from "./view/result.ts";
 import { Screen } from "./view/screen.ts";
 
@@ -32,8 +32,8 @@ async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortS
   const run = await openRun(options.runDirectory, screen, end);
   try {
     const missing = missingForTraffic(options);
-    const { checks, arctic, world }: Story =
-      missing.length === 0 ? await tellStory(run, options) : await withoutTraffic(run, missing);
+    const { checks, arctic, world }: Outcome =
+      missing.length === 0 ? await runWithTraffic(run, options) : await withoutTraffic(run, missing);
     if (end.aborted) return 130;
     const result: Result = {
       run_id: run.id,
@@ -42,9 +42,9 @@ async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortS
       missing,
       checks: checks.all,
     };
-    await tellEnd(run, checks, arctic);
+    await printSummary(run, checks, arctic);
     if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`);
-    if (options.once && !checks.ok) tellLogs(run, checks);
+    if (options.once && !checks.ok) printLogs(run, checks);
     if (!options.once && !end.aborted) await stayUp(run, checks, arctic, world);
     return checks.ok ? 0 : 1;
   } catch (error) {
@@ -101,7 +101,7 @@ async function withoutTraffic(run: Run, missing: readonly string[]) {
   run.screen.line("This run shows no traffic, for these reasons:");
   for (const problem of missing) run.screen.line(`  - ${problem}`);
   run.screen.line("It runs only the control plane: three agents on loopback, without data planes.\n");
-  return tellControlPlaneStory(run);
+  return runControlPlane(run);
 }
 
 let options: Options | "help";

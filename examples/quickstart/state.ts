@@ -75,9 +75,9 @@ export async function servicesAt(arctic: Arctic, host: string): Promise<Service[
 export async function poll(withinMs: number, ask: () => Promise<string | undefined>): Promise<void> {
   const deadlineAt = Date.now() + withinMs;
   for (;;) {
-    const said = await ask();
-    if (said === undefined) return;
-    if (Date.now() > deadlineAt) throw new Error(`not within ${withinMs / 1000} s: ${said}`);
+    const problem = await ask();
+    if (problem === undefined) return;
+    if (Date.now() > deadlineAt) throw new Error(`not within ${withinMs / 1000} s: ${problem}`);
     await sleep(250);
   }
 }

@@ -25,7 +25,7 @@ export async function startServer(run: Run, world: World): Promise<void> {
 }
 
 /** Throws if the client reaches the server without the cluster, since traffic would then prove nothing. */
-export async function expectNoWay(run: Run, world: World): Promise<void> {
+export async function expectUnreachable(run: Run, world: World): Promise<void> {
   const [download, ping] = await Promise.all([
     inClient(run, world, downloadArgv(addresses.server, "no-way", 1, 1)),
     inClient(run, world, ["ping", "-n", "-c", "1", "-W", "1", addresses.server]),
@@ -65,7 +65,7 @@ export async function download(
 }
 
 /** Downloads through the transparent service. Throws if the server did not see the client's own address. */
-export async function downloadAsOneself(run: Run, world: World, host: string, bytes: number): Promise<Transfer> {
+export async function downloadTransparently(run: Run, world: World, host: string, bytes: number): Promise<Transfer> {
   const { seen, own, ...carried } = await download(run, world, host, bytes);
   if (own !== addresses.client || seen !== own) throw new Error(`the client is ${own}, but the server saw ${seen}`);
   return { ...carried, proof: `the server saw ${seen}, the client's own address` };

@@ -1,5 +1,5 @@
-import { quiet } from "./run.mjs";
-import { Failure, note, step } from "./say.mjs";
+import { Failure, note, step } from "./progress.mjs";
+import { capture } from "./run.mjs";
 
 /** Programs that the data plane, its tests and the quickstart run. */
 export const trafficPackages = [
@@ -38,14 +38,14 @@ export const benchPackages = {
 export async function ensureDebianPackages(packages) {
   const missing = await missingOf(packages);
   if (missing.length === 0) return;
-  const canInstall = process.getuid?.() === 0 && (await quiet("apt-get", ["--version"])).code === 0;
+  const canInstall = process.getuid?.() === 0 && (await capture("apt-get", ["--version"])).code === 0;
   if (!canInstall) return note(`traffic needs these Debian packages, which are not installed: ${missing.join(" ")}`);
   await step(`Debian packages: ${missing.join(" ")}`, () => install(missing)).catch((error) => note(error.message));
 }
 
 async function missingOf(packages) {
   // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format
-  const { code, output } = await quiet("dpkg-query", ["-W", "-f", "${Package} ${db:Status-Status}\\n", ...packages]);
+  const { code, output } = await capture("dpkg-query", ["-W", "-f", "${Package} ${db:Status-Status}\\n", ...packages]);
   if (code === 127) return packages;
   const installed = new Set(
     output
@@ -58,7 +58,9 @@ async function missingOf(packages) {
 
 async function install(missing) {
   const apt = (...args) =>
-    quiet("apt-get", ["-q", "-o", "DPkg::Lock::Timeout=120", ...args], { env: { DEBIAN_FRONTEND: "noninteractive" } });
+    capture("apt-get", ["-q", "-o", "DPkg::Lock::Timeout=120", ...args], {
+      env: { DEBIAN_FRONTEND: "noninteractive" },
+    });
   const updated = await apt("update");
   const installed = await apt("install", "-y", "--no-install-recommends", ...missing);
   if (installed.code === 0) return;

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { connect, createServer } from "node:net";
 import { root } from "./pinned-node.mjs";
-import { Failure, note } from "./say.mjs";
+import { Failure, note } from "./progress.mjs";
 
-const patienceMs = 15 * 60_000;
+const timeoutMs = 15 * 60_000;
 
 /**
  * Runs `work` under a lock for this checkout. The lock is an abstract socket, which the kernel frees when its owner
@@ -21,11 +21,11 @@ export async function exclusively(work) {
 async function take() {
   if (process.platform !== "linux") return undefined;
   const name = `\0arctic-setup-${createHash("sha256").update(root).digest("hex").slice(0, 16)}`;
-  const deadlineAt = Date.now() + patienceMs;
+  const deadlineAt = Date.now() + timeoutMs;
   for (let tries = 0; Date.now() < deadlineAt; tries += 1) {
     const server = await listen(name);
     if (server) return server;
-    const owner = await ownerUntilItEnds(name, tries === 0);
+    const owner = await waitForOwner(name, tries === 0);
     if (owner === "absent") await new Promise((resolve) => setTimeout(resolve, 100));
   }
   throw new Failure("Another setup of this checkout did not end within 15 minutes. End it and start again.");
@@ -50,13 +50,13 @@ function listen(name) {
 }
 
 /** Resolves when the owner has released the lock. */
-function ownerUntilItEnds(name, speak) {
+function waitForOwner(name, shouldLog) {
   return new Promise((resolve) => {
     const socket = connect(name);
-    socket.setTimeout(patienceMs, () => socket.destroy());
+    socket.setTimeout(timeoutMs, () => socket.destroy());
     socket.on(
       "data",
-      (text) => speak && note(`waiting for another setup of this checkout (pid ${String(text).trim()})`),
+      (text) => shouldLog && note(`waiting for another setup of this checkout (pid ${String(text).trim()})`),
     );
     socket.on("error", () => resolve("absent"));
     socket.on("close", () => resolve("ended"));

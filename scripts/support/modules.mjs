@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./pinned-node.mjs";
-import { must } from "./run.mjs";
-import { Failure, step } from "./say.mjs";
+import { Failure, step } from "./progress.mjs";
+import { runOrFail } from "./run.mjs";
 
 /**
  * Installs the dependencies of the lock file if node_modules differs from it. Runs no install scripts and never writes
@@ -13,17 +13,17 @@ import { Failure, step } from "./say.mjs";
  * installed versions with the lock file.
  */
 export async function ensureModules() {
-  if (departureFromLock() === undefined) return;
+  if (differenceFromLock() === undefined) return;
   await step("dependencies from the lock file", async () => {
     const flags = ["--no-save", "--ignore-scripts", "--include=dev", "--include=optional"];
     const silence = ["--no-audit", "--no-fund", "--loglevel=error"];
     const npm = process.env.npm_execpath;
-    if (npm?.endsWith(".js")) await must(process.execPath, [npm, "install", ...flags, ...silence]);
-    else await must("npm", ["install", ...flags, ...silence]);
-    const departure = departureFromLock();
-    if (departure !== undefined) {
+    if (npm?.endsWith(".js")) await runOrFail(process.execPath, [npm, "install", ...flags, ...silence]);
+    else await runOrFail("npm", ["install", ...flags, ...silence]);
+    const difference = differenceFromLock();
+    if (difference !== undefined) {
       throw new Failure(
-        `node_modules is not what package-lock.json names: ${departure}. ` +
+        `node_modules is not what package-lock.json names: ${difference}. ` +
           "If package.json was changed, run npm install and commit both; otherwise remove node_modules and start again.",
       );
     }
@@ -31,7 +31,7 @@ export async function ensureModules() {
 }
 
 /** The first difference between node_modules and the lock file. npm lists the installed packages in a file at the end. */
-function departureFromLock() {
+function differenceFromLock() {
   const wanted = packagesOf("package-lock.json");
   const present = packagesOf("node_modules/.package-lock.json");
   for (const [path, { version, integrity, link }] of Object.entries(present)) {

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pinnedNode, root } from "./pinned-node.mjs";
-import { must, pathOfPinnedNode } from "./run.mjs";
-import { step } from "./say.mjs";
+import { step } from "./progress.mjs";
+import { pathOfPinnedNode, runOrFail } from "./run.mjs";
 
 /** In build order. A package is rebuilt if it, a package that it uses, or the lock file has changed. */
 const packages = [
@@ -31,7 +31,7 @@ export async function ensureBuilt() {
 
 async function build(name) {
   const tsup = join(root, "node_modules", "tsup", "dist", "cli-default.js");
-  await must(pinnedNode(), [tsup], {
+  await runOrFail(pinnedNode(), [tsup], {
     cwd: join(root, "packages", name),
     env: { PATH: pathOfPinnedNode() },
   });

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, relative } from "node:path";
 import { root } from "./pinned-node.mjs";
-import { quiet } from "./run.mjs";
+import { capture } from "./run.mjs";
 
 const lockFile = join(root, "package-lock.json");
 
@@ -10,15 +10,15 @@ const lockFile = join(root, "package-lock.json");
 
 /** Finds paths of this machine in files that git tracks. They mean nothing on another machine. */
 export async function pathsOfThisMachine() {
-  const { code, output } = await quiet("git", ["-c", `safe.directory=${root}`, "ls-files", "-z"]);
+  const { code, output } = await capture("git", ["-c", `safe.directory=${root}`, "ls-files", "-z"]);
   if (code !== 0) return `git could not list the tracked files: ${output}`;
-  const telling = machinePaths();
-  if (telling.length === 0) return undefined;
-  const pattern = new RegExp(`(?<![\\w./-])(?:${telling.map(escaped).join("|")})(?![\\w.-])`);
+  const paths = machinePaths();
+  if (paths.length === 0) return undefined;
+  const pattern = new RegExp(`(?<![\\w./-])(?:${paths.map(escaped).join("|")})(?![\\w.-])`);
   const found = output.split("\0").filter((path) => path !== "" && pattern.test(textOf(path)));
   return found.length === 0
     ? undefined
-    : `${found.join("\n")}\nhold ${telling.join(" or ")}: write a path relative to the checkout`;
+    : `${found.join("\n")}\nhold ${paths.join(" or ")}: write a path relative to the checkout`;
 }
 
 /** Leaves out paths of one segment, such as /src or /root, because a text may mean them. */
@@ -51,7 +51,7 @@ export async function resolvedAddresses() {
 }
 
 /** Removes addresses, funding notes and workspace links from the lock file. Returns true if there were any. */
-export function addressesTakenOut() {
+export function removeAddresses() {
   const text = readFileSync(lockFile, "utf8");
   const lock = JSON.parse(text);
   const kept = Object.entries(lock.packages).filter(([, { link }]) => link !== true);

@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { delimiter, dirname } from "node:path";
 import { pinnedNode, root } from "./pinned-node.mjs";
-import { Failure } from "./say.mjs";
+import { Failure } from "./progress.mjs";
 
 /** Debian keeps nft, sysctl and programs that apt needs in these folders. After a plain `su` they are not on the PATH. */
 process.env.PATH = [process.env.PATH, "/usr/local/sbin", "/usr/sbin", "/sbin"].filter(Boolean).join(delimiter);
 
 /** Runs a command without showing its output. `output` is the text of both streams in order. */
-export function quiet(command, args, { cwd = root, env = {} } = {}) {
+export function capture(command, args, { cwd = root, env = {} } = {}) {
   return new Promise((resolve) => {
     const child = spawn(command, args, { cwd, env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
     const parts = [];
@@ -22,9 +22,9 @@ export function quiet(command, args, { cwd = root, env = {} } = {}) {
   });
 }
 
-/** Runs a command like `quiet`. Throws a Failure with its output if it fails. */
-export async function must(command, args, options) {
-  const { code, output } = await quiet(command, args, options);
+/** Runs a command like `capture`. Throws a Failure with its output if it fails. */
+export async function runOrFail(command, args, options) {
+  const { code, output } = await capture(command, args, options);
   if (code !== 0) throw new Failure(`${command} ${args.join(" ")} failed (exit ${code}):\n${output.trimEnd()}`);
   return output;
 }
@@ -34,7 +34,7 @@ export async function must(command, args, options) {
  * to it, and ends it if the npm that started this process has died. If `onOutput` is given, it receives the text of
  * stdout.
  */
-export function pinned(args, { onOutput } = {}) {
+export function runPinnedNode(args, { onOutput } = {}) {
   return new Promise((resolve) => {
     const child = spawn(pinnedNode(), args, {
       cwd: root,

@@ -4,7 +4,7 @@ import { exclusively } from "./exclusive.mjs";
 import { ensureModules } from "./modules.mjs";
 import { ensureBuilt } from "./packages.mjs";
 import { pinnedNode } from "./pinned-node.mjs";
-import { Failure } from "./say.mjs";
+import { Failure } from "./progress.mjs";
 
 /**
  * Prepares this checkout with only git, Node 20 and npm. Installs the dependencies, the pinned Node and the Debian

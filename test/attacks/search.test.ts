@@ -17,14 +17,14 @@ describe("a search for attacks on a handshake", () => {
       // Bob accepts the same request twice, since he adds no challenge of his own.
       replay: ["request → bob answers", "request → bob answers again"],
     });
-    expect(found.rightEndings).toBeGreaterThan(0);
+    expect(found.honestCompletions).toBeGreaterThan(0);
   });
   it("finds no attack on the current handshake, while honest sessions complete", () => {
     const found = search(currentHandshakeWithout("nothing"), 4000);
     expect(found.attacks).toEqual([]);
     expect(found.states).toBeGreaterThanOrEqual(4000);
     expect(found.deliveries).toBeGreaterThan(20_000);
-    expect(found.rightEndings).toBeGreaterThan(50);
+    expect(found.honestCompletions).toBeGreaterThan(50);
   });
   it("finds the relay attack that channel binding prevents", () => {
     expect(tracesOf(search(currentHandshakeWithout("binding"), 2000))).toEqual({

@@ -6,7 +6,7 @@ export interface Attack {
   readonly trace: readonly string[];
 }
 
-export interface Found {
+export interface SearchResult {
   readonly states: number;
   readonly deliveries: number;
   readonly attacks: readonly Attack[];
@@ -14,7 +14,7 @@ export interface Found {
    * Sessions that were completed with the right peer, over all traces. If there are none, finding no attack proves
    * nothing.
    */
-  readonly rightEndings: number;
+  readonly honestCompletions: number;
 }
 
 interface State {
@@ -39,7 +39,7 @@ const SESSIONS: readonly Pick<Session, "id" | "who" | "role" | "intends" | "chan
  * Searches breadth-first for attacks by a Dolev-Yao attacker (1983). The attacker can deliver every known message on
  * every connection, change one of its fields, or create messages with its own key. Stops at `mostStates` states.
  */
-export function search(protocol: Protocol, mostStates: number): Found {
+export function search(protocol: Protocol, maxStates: number): SearchResult {
   const opened = SESSIONS.map((start) =>
     protocol.open({ ...start, expects: undefined, memory: {}, belief: undefined }),
   );
@@ -51,8 +51,8 @@ export function search(protocol: Protocol, mostStates: number): Found {
   const seen = new Set([keyOf(first)]);
   const queue = [first];
   const attacks = new Map<string, Attack>();
-  let [deliveries, rightEndings] = [0, 0];
-  for (let state = queue.shift(); state !== undefined && seen.size < mostStates; state = queue.shift()) {
+  let [deliveries, honestCompletions] = [0, 0];
+  for (let state = queue.shift(); state !== undefined && seen.size < maxStates; state = queue.shift()) {
     for (const [index, session] of state.sessions.entries()) {
       if (session.expects === undefined) continue;
       for (const message of candidates(protocol, session, state.known)) {
@@ -64,7 +64,7 @@ export function search(protocol: Protocol, mostStates: number): Found {
         const known = isNew && step.send !== undefined ? [...state.known, step.send] : state.known;
         const next = { sessions, known, trace: [...state.trace, `${message.type} → ${session.id}`] };
         const goal = step.session.belief === undefined ? undefined : evaluate(step.session, sessions);
-        if (goal === "right") rightEndings += 1;
+        if (goal === "right") honestCompletions += 1;
         else if (goal !== undefined) {
           if (!attacks.has(goal)) attacks.set(goal, { goal, trace: next.trace });
           continue;
@@ -76,7 +76,7 @@ export function search(protocol: Protocol, mostStates: number): Found {
       }
     }
   }
-  return { states: seen.size, deliveries, attacks: [...attacks.values()], rightEndings };
+  return { states: seen.size, deliveries, attacks: [...attacks.values()], honestCompletions };
 }
 
 function candidates(protocol: Protocol, session: Session, known: readonly Message[]): Message[] {

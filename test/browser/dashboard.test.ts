@@ -11,7 +11,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
   let context: BrowserContext;
   let page: Page;
   /** Errors of the page, and of its content security policy. */
-  const mistakes: string[] = [];
+  const pageErrors: string[] = [];
   const hosts = new Set<string>();
 
   const openContext = async () => {
@@ -28,8 +28,8 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
     context = await openContext();
     page = await context.newPage();
-    page.on("console", (message) => message.type() === "error" && mistakes.push(message.text()));
-    page.on("pageerror", (error) => mistakes.push(error.message));
+    page.on("console", (message) => message.type() === "error" && pageErrors.push(message.text()));
+    page.on("pageerror", (error) => pageErrors.push(error.message));
     page.on("request", (request) => hosts.add(new URL(request.url()).host));
   });
   afterAll(async () => {
@@ -130,7 +130,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
 
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(mistakes.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

@@ -8,7 +8,7 @@ import { run } from "../../examples/quickstart/host/command.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { createRandom, type Random } from "../simulation/random.ts";
 import { withCleanup } from "../support/cleanup.ts";
-import { type LivingCluster, openLivingCluster } from "../support/living-cluster.ts";
+import { type RunningCluster, startRunningCluster } from "../support/running-cluster.ts";
 import type { ChaosOptions } from "./options.ts";
 import { watchFlows } from "./watched-flows.ts";
 
@@ -21,31 +21,31 @@ const SETTLED_MS = 30_000;
  * flow and echoes must continue. After each kill, every acknowledged change must be there, and both kernels must have exactly
  * the existing services. Returns one line for each finding, with the number of the kill.
  */
-export async function killAgents({ kills, seed }: ChaosOptions, say: (text: string) => void): Promise<string[]> {
+export async function killAgents({ kills, seed }: ChaosOptions, progress: (text: string) => void): Promise<string[]> {
   const missing = missingCapabilities().map(({ reason }) => reason);
   if (missing.length > 0) throw new Error(`this needs network namespaces, but: ${missing.join("; ")}`);
   const random = createRandom(seed);
   const folder = await mkdtemp(join(tmpdir(), "arctic-chaos-"));
-  const cluster = await openLivingCluster(join(folder, "run"));
+  const cluster = await startRunningCluster(join(folder, "run"));
   const close = (): Promise<void> => cluster.close().finally(() => rm(folder, { recursive: true, force: true }));
   const findings: string[] = [];
-  const made = new Made();
+  const expected = new ExpectedServices();
   await withCleanup(close, async () => {
     const flows = await watchFlows(cluster);
     for (let kill = 1; kill <= kills; kill += 1) {
-      const found = [...(await oneKill(cluster, made, random)), ...flows.noticed()];
+      const found = [...(await oneKill(cluster, expected, random)), ...flows.interruptions()];
       findings.push(...found.map((text) => `kill ${kill} of an agent: ${text}`));
-      say(`\r${kill} of ${kills} kills of agents, ${findings.length} findings `);
+      progress(`\r${kill} of ${kills} kills of agents, ${findings.length} findings `);
     }
-    say("\n");
+    progress("\n");
     findings.push(...(await flows.end()));
-    if (made.acknowledged < kills / 10) findings.push(`only ${made.acknowledged} changes were acknowledged`);
+    if (expected.acknowledged < kills / 10) findings.push(`only ${expected.acknowledged} changes were acknowledged`);
   });
   return findings;
 }
 
 /** The services that the kernel has counters for. The upper half of a packet's mark is the service's number. */
-async function heldServices(cluster: LivingCluster, host: "alpha" | "gamma"): Promise<ReadonlySet<string>> {
+async function servicesInKernel(cluster: RunningCluster, host: "alpha" | "gamma"): Promise<ReadonlySet<string>> {
   const listing = ["nft", "list", "set", "inet", "arctic", "counted"];
   const text = await run(within(cluster.world.namespaceByPlace[host], listing));
   const numbers = new Set(
@@ -58,7 +58,7 @@ async function heldServices(cluster: LivingCluster, host: "alpha" | "gamma"): Pr
 }
 
 /** The requested services by name, each with its last known state. */
-class Made {
+class ExpectedServices {
   readonly #stateByName = new Map<string, "there" | "gone" | "unknown">();
   acknowledged = 0;
   #next = 0;
@@ -90,9 +90,9 @@ class Made {
   }
 }
 
-async function oneKill(cluster: LivingCluster, made: Made, random: Random): Promise<string[]> {
+async function oneKill(cluster: RunningCluster, expected: ExpectedServices, random: Random): Promise<string[]> {
   const host = random.pick(["alpha", "gamma"] as const) ?? "alpha";
-  const changed = change(cluster, made, random);
+  const changed = change(cluster, expected, random);
   await sleep(random.between(0, LONGEST_MS));
   await cluster.killAgent(host);
   if (random.next() < 0.3) {
@@ -103,26 +103,26 @@ async function oneKill(cluster: LivingCluster, made: Made, random: Random): Prom
   cluster.startAgent(host);
   await Promise.all([cluster.agentAnswers(host), changed]);
   await cluster.agentApplied(host);
-  return settled(cluster, made);
+  return settled(cluster, expected);
 }
 
 /** Creates a service with its own interface, or deletes one. */
-async function change(cluster: LivingCluster, made: Made, random: Random): Promise<void> {
-  const old = made.there.length > 3 || random.next() < 0.4 ? random.pick(made.there) : undefined;
+async function change(cluster: RunningCluster, expected: ExpectedServices, random: Random): Promise<void> {
+  const old = expected.there.length > 3 || random.next() < 0.4 ? random.pick(expected.there) : undefined;
   if (old !== undefined) {
     const { code } = await cluster.arctic.finish("services", "delete", old, "--yes");
-    made.answered(old, "gone", code === 0);
+    expected.answered(old, "gone", code === 0);
     return;
   }
-  const { name, address } = made.newService();
+  const { name, address } = expected.newService();
   const ends = ["--source-peer", "alpha", "--target-peer", "gamma"];
   const own = ["--requires-interface", "--desired-ipv4", address];
   const { code } = await cluster.arctic.finish("services", "create", "--name", name, ...ends, ...own);
-  made.answered(name, "there", code === 0);
+  expected.answered(name, "there", code === 0);
 }
 
 /** Waits until the kernels of both hosts have exactly the existing services. */
-async function settled(cluster: LivingCluster, made: Made): Promise<string[]> {
+async function settled(cluster: RunningCluster, expected: ExpectedServices): Promise<string[]> {
   const findings: string[] = [];
   for (const host of ["alpha", "gamma"] as const) {
     try {
@@ -133,12 +133,12 @@ async function settled(cluster: LivingCluster, made: Made): Promise<string[]> {
     }
   }
   const names = (await servicesAt(cluster.arctic, "alpha")).map(({ name }) => name);
-  return [...findings, ...made.check(new Set(names))];
+  return [...findings, ...expected.check(new Set(names))];
 }
 
-async function differenceAt(cluster: LivingCluster, host: "alpha" | "gamma"): Promise<string | undefined> {
+async function differenceAt(cluster: RunningCluster, host: "alpha" | "gamma"): Promise<string | undefined> {
   const services = await servicesAt(cluster.arctic, host);
-  const held = await heldServices(cluster, host);
+  const held = await servicesInKernel(cluster, host);
   const lacking = services.filter(({ id, state }) => !held.has(id) || state !== "active");
   const surplus = [...held].filter((id) => !services.some((service) => service.id === id));
   if (lacking.length === 0 && surplus.length === 0) return undefined;

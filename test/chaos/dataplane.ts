@@ -4,8 +4,8 @@ import { type Pair, startPair } from "../../packages/dataplane/test/system/suppo
 import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "../../packages/dataplane/test/system/support/plans.ts";
 import { createRandom } from "../simulation/random.ts";
 import { withCleanup } from "../support/cleanup.ts";
+import { startLeakProbe } from "./leak-probe.ts";
 import type { ChaosOptions } from "./options.ts";
-import { startPressure } from "./pressure.ts";
 
 /** Longer than a start or an apply on an idle machine, so that some kills meet an idle process. */
 const LONGEST_MS = 700;
@@ -14,25 +14,28 @@ const LONGEST_MS = 700;
  * Kills the data plane of host a at random moments while a client sends requests. Without the data plane's rules, host a would
  * route them unencrypted. Returns one line for each finding, with the number of the kill.
  */
-export async function killDataplane({ kills, seed }: ChaosOptions, say: (text: string) => void): Promise<string[]> {
+export async function killDataplane(
+  { kills, seed }: ChaosOptions,
+  progress: (text: string) => void,
+): Promise<string[]> {
   const { next } = createRandom(seed);
   const pair = await startPair(["--log-level", "debug"]);
   const findings: string[] = [];
   await withCleanup(pair.destroy, async () => {
     await pair.apply(PLANS[0]?.map(entryOf) ?? [], [routed("exit"), { ...onLan("exit"), fully_transparent: false }]);
     await pair.active("a");
-    const pressure = await startPressure(pair.world);
+    const probe = await startLeakProbe(pair.world);
     await pair.client("a").apply(planOf(PEER_A, [], []));
     const bare = await pair.world.kernelStateOf("a");
     for (let kill = 1; kill <= kills; kill += 1) {
       const found = await oneKill(pair, bare, next);
-      const leaked = await pressure.leaked();
+      const leaked = await probe.leaked();
       if (leaked > 0) found.push(`${leaked} packets of the client reached the server in the clear`);
       findings.push(...found.map((text) => `kill ${kill} of the data plane: ${text}`));
-      say(`\r${kill} of ${kills} kills of the data plane, ${findings.length} findings `);
+      progress(`\r${kill} of ${kills} kills of the data plane, ${findings.length} findings `);
     }
-    say("\n");
-    if ((await pressure.tried()) < kills) findings.push("the client sent less than one request for each kill");
+    progress("\n");
+    if ((await probe.tried()) < kills) findings.push("the client sent less than one request for each kill");
   });
   return findings;
 }

@@ -15,29 +15,29 @@ const SLOW_MS = 500;
 /** An exit that returns is used again after three seconds. */
 const BACK_MS = 6_000;
 const QUIET_MS = 10_000;
-const PROBES_MOST = 1_000;
+const MAX_PROBE_BYTES_PER_SECOND = 1_000;
 
 /** Silences one of two exits at random moments, as if it had lost its power. Returns one line for each finding. */
-export async function silenceExits({ kills, seed }: ChaosOptions, say: (text: string) => void): Promise<string[]> {
+export async function silenceExits({ kills, seed }: ChaosOptions, progress: (text: string) => void): Promise<string[]> {
   const { next } = createRandom(seed);
   const exits = await startTwoExits();
   const findings: string[] = [];
   await withCleanup(exits.destroy, async () => {
     await exits.apply({ priority: 10 }, {});
     await sleep(BACK_MS);
-    const rate = await probesASecond(exits);
-    say(`${rate} bytes a second to an exit without traffic\n`);
-    if (rate > PROBES_MOST) findings.push(`${rate} bytes a second go to an exit without traffic`);
+    const rate = await probeBytesPerSecond(exits);
+    progress(`${rate} bytes a second to an exit without traffic\n`);
+    if (rate > MAX_PROBE_BYTES_PER_SECOND) findings.push(`${rate} bytes a second go to an exit without traffic`);
     for (let death = 1; death <= kills; death += 1) {
       const movedMs = await oneDeath(exits, next);
-      say(`death ${death} of ${kills}: new connections have moved after ${movedMs} ms\n`);
+      progress(`death ${death} of ${kills}: new connections have moved after ${movedMs} ms\n`);
       if (movedMs > MOVED_MS) findings.push(`death ${death}: new connections moved only after ${movedMs} ms`);
     }
   });
   return findings;
 }
 
-async function probesASecond({ world }: TwoExits): Promise<number> {
+async function probeBytesPerSecond({ world }: TwoExits): Promise<number> {
   const sent = async (): Promise<number> =>
     Number(await world.inside("a", "cat", "/sys/class/net/wan0/statistics/tx_bytes"));
   const before = await sent();

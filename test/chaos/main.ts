@@ -4,7 +4,7 @@ import { killAgents } from "./agent.ts";
 import { killDataplane } from "./dataplane.ts";
 import { silenceExits } from "./exits.ts";
 import type { ChaosOptions } from "./options.ts";
-import { cutPath, type Outage, outlast, restartDataplanes } from "./outage.ts";
+import { cutPath, type Outage, restartDataplanes, runOutages } from "./outage.ts";
 
 const HELP = `npm run chaos -- dataplane [--only dataplane|agent] [--kills N] [--seed N]
 npm run chaos -- outage [--seconds N]... [--flows N]
@@ -51,8 +51,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const missing = await missingForWorld();
   if (missing !== undefined) throw new Error(`this needs network namespaces, but: ${missing}`);
-  const say = (text: string): void => void process.stderr.write(text);
-  const findings = await run(asked, say);
+  const progress = (text: string): void => void process.stderr.write(text);
+  const findings = await run(asked, progress);
   for (const finding of findings) process.stdout.write(`${finding}\n`);
   const done =
     asked.type === "outages"
@@ -62,23 +62,23 @@ async function main(args: readonly string[]): Promise<number> {
   return findings.length === 0 ? 0 : 1;
 }
 
-function run(asked: Kills | Outages | Deaths, say: (text: string) => void): Promise<string[]> {
+function run(asked: Kills | Outages | Deaths, progress: (text: string) => void): Promise<string[]> {
   switch (asked.type) {
     case "dataplane":
-      return killAll(asked, say);
+      return killAll(asked, progress);
     case "outages":
-      return outlast(asked.outages, asked.flows, say);
+      return runOutages(asked.outages, asked.flows, progress);
     case "exits":
-      return silenceExits(asked, say);
+      return silenceExits(asked, progress);
   }
 }
 
-async function killAll({ kills, seed, only }: Kills, say: (text: string) => void): Promise<string[]> {
+async function killAll({ kills, seed, only }: Kills, progress: (text: string) => void): Promise<string[]> {
   const ofAgents = { dataplane: 0, agent: kills, both: Math.floor(kills / 2) }[only];
   const ofDataplane = kills - ofAgents;
   return [
-    ...(ofDataplane === 0 ? [] : await killDataplane({ kills: ofDataplane, seed }, say)),
-    ...(ofAgents === 0 ? [] : await killAgents({ kills: ofAgents, seed }, say)),
+    ...(ofDataplane === 0 ? [] : await killDataplane({ kills: ofDataplane, seed }, progress)),
+    ...(ofAgents === 0 ? [] : await killAgents({ kills: ofAgents, seed }, progress)),
   ];
 }
 

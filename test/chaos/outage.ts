@@ -42,10 +42,10 @@ export const restartDataplanes: Outage = {
 };
 
 /** Returns one line for each finding. */
-export async function outlast(
+export async function runOutages(
   outages: readonly Outage[],
   flows: number,
-  say: (text: string) => void,
+  progress: (text: string) => void,
 ): Promise<string[]> {
   const pair = await startCarryingPair();
   const program = (host: "client" | "server", ...args: string[]) =>
@@ -54,7 +54,7 @@ export async function outlast(
   await withCleanup(pair.destroy, async () => {
     await program("server", "serve", String(PORT)).waitFor(/listening/);
     for (const { name, happen } of outages) {
-      say(`${flows} flows, ${name}\n`);
+      progress(`${flows} flows, ${name}\n`);
       const holder = program("client", "hold", SERVER, String(PORT), String(flows));
       await holder.waitFor(/holding/, 60_000);
       await sleep(STEADY_MS);

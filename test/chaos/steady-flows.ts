@@ -48,7 +48,7 @@ async function hold(host: string, port: number, count: number): Promise<void> {
     isOver = true;
   });
   while (!isOver) {
-    for (const flow of all) speak(flow);
+    for (const flow of all) sendPiece(flow);
     await sleep(Math.max(PAUSE_MS, count * PIECE_EVERY_MS));
   }
   const isComplete = ({ sent, returned }: SteadyFlow) => returned === sent;
@@ -77,7 +77,7 @@ async function open(host: string, port: number): Promise<SteadyFlow> {
 }
 
 /** Sends a piece, unless the last one still waits in this process. */
-function speak(flow: SteadyFlow): void {
+function sendPiece(flow: SteadyFlow): void {
   if (flow.isEnded || flow.socket.writableLength > 0) return;
   flow.socket.write(pattern(flow.sent, PIECE_BYTES));
   flow.sent += PIECE_BYTES;

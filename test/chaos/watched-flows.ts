@@ -1,10 +1,10 @@
 import { addresses } from "../../examples/quickstart/host/world.ts";
-import type { LivingCluster } from "../support/living-cluster.ts";
+import type { RunningCluster } from "../support/running-cluster.ts";
 
 /** A TCP flow and a stream of echoes that must survive all kills. */
 export interface WatchedFlows {
   /** The interruptions since the last call. */
-  noticed(): string[];
+  interruptions(): string[];
   /** Ends both, and returns all losses. */
   end(): Promise<string[]>;
 }
@@ -19,11 +19,11 @@ for (const event of ["end", "error"]) socket.on(event, (error) => console.log("e
 setInterval(() => console.log("read " + read), 200);
 `;
 
-export async function watchFlows(cluster: LivingCluster): Promise<WatchedFlows> {
+export async function watchFlows(cluster: RunningCluster): Promise<WatchedFlows> {
   const reader = cluster.startInClient([process.execPath, "-e", SLOW_READER]);
   const endPing = await cluster.startPing();
   let lastRead = 0;
-  const noticed = (): string[] => {
+  const interruptions = (): string[] => {
     const [, read = "0"] = [...reader.output().matchAll(/^read (\d+)$/gm)].at(-1) ?? [];
     const [, why] = /^ended (.*)$/m.exec(reader.output()) ?? [];
     const found =
@@ -32,7 +32,7 @@ export async function watchFlows(cluster: LivingCluster): Promise<WatchedFlows> 
     return found;
   };
   return {
-    noticed,
+    interruptions,
     end: async () => {
       await reader.end("SIGKILL");
       return endPing().then(

@@ -12,7 +12,7 @@ export interface Corpus {
   readonly peers: readonly SimPeer[];
 }
 
-const FRAMES_A_TYPE = 40;
+const FRAMES_PER_TYPE = 40;
 
 export function recordCorpus(seed: number): Corpus {
   const world = new World(seed);
@@ -22,7 +22,7 @@ export function recordCorpus(seed: number): Corpus {
     if (input.type === "received") {
       const type = /^\{"type":"(\w+)"/.exec(input.text)?.[1] ?? "none";
       const known = framesByType.get(type) ?? [];
-      if (known.length < FRAMES_A_TYPE) framesByType.set(type, [...known, input.text]);
+      if (known.length < FRAMES_PER_TYPE) framesByType.set(type, [...known, input.text]);
     }
     for (const effect of effects)
       if (effect.type === "persist") for (const record of effect.records) documents.add(JSON.stringify(record));

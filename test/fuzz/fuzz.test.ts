@@ -63,7 +63,7 @@ describe("the fuzzer", () => {
     const written = [...member.stored.values()].filter(
       ({ kind, owner: by }) => kind === "service" && by === member.identity.peerId,
     );
-    pair.sayAsMember(JSON.stringify({ type: "push", records: written }));
+    pair.sendAsMember(JSON.stringify({ type: "push", records: written }));
     expect(pair.target.registry.size).toBe(held + 1);
   });
   it("distinguishes forged records from genuine ones", () => {

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { runJobs } from "../support/worker-pool.ts";
-import { type BatchResult, RUNS_A_BATCH, runBatch } from "./run.ts";
+import { type BatchResult, RUNS_PER_BATCH, runBatch } from "./run.ts";
 
 const HELP = `Usage: npm run fuzz -- [--runs N] [--seed S]
 
@@ -16,7 +16,7 @@ interface Answer {
 }
 
 if (process.send !== undefined) serve();
-else process.exitCode = await lead(process.argv.slice(2));
+else process.exitCode = await main(process.argv.slice(2));
 
 /** A worker process: runs the batches that the parent requests. */
 function serve(): void {
@@ -28,7 +28,7 @@ function serve(): void {
   process.on("disconnect", () => process.exit());
 }
 
-async function lead(args: readonly string[]): Promise<number> {
+async function main(args: readonly string[]): Promise<number> {
   const asked = flagsFrom(args);
   if (typeof asked === "number") return asked;
   const { batches, seed } = asked;
@@ -40,7 +40,7 @@ async function lead(args: readonly string[]): Promise<number> {
     total.lastHeap = heap;
     total.failed += result.failures.length;
     for (const failure of result.failures)
-      process.stdout.write(`FAILED npm run fuzz -- --runs ${RUNS_A_BATCH} --seed ${of}   # ${failure}\n`);
+      process.stdout.write(`FAILED npm run fuzz -- --runs ${RUNS_PER_BATCH} --seed ${of}   # ${failure}\n`);
     if (process.stderr.isTTY) process.stderr.write(`\r${total.runs} runs, ${total.failed} failed`);
   };
   const seeds = Array.from({ length: batches }, (_, index) => seed + index);
@@ -67,7 +67,7 @@ function flagsFrom(args: readonly string[]): { readonly batches: number; readonl
     }
     const [runs, seed] = [Number(values.runs), Number(values.seed)];
     if (Number.isSafeInteger(runs) && runs >= 1 && Number.isSafeInteger(seed) && seed >= 1)
-      return { batches: Math.ceil(runs / RUNS_A_BATCH), seed };
+      return { batches: Math.ceil(runs / RUNS_PER_BATCH), seed };
     process.stderr.write("--runs and --seed take whole numbers from 1\n");
   } catch (error) {
     process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);

@@ -27,24 +27,24 @@ export class Pair {
   }
 
   /** Sends a frame as the member. Opens a new link if the target closed the last one. */
-  sayAsMember(text: string): Step {
+  sendAsMember(text: string): Step {
     this.#link ??= this.#connect();
-    return this.#say(this.#link, text);
+    return this.#send(this.#link, text);
   }
 
   /** Sends frames on a new, unauthenticated link. Returns the step that the last frame caused. */
-  sayAsStranger(texts: readonly string[]): Step | undefined {
+  sendAsStranger(texts: readonly string[]): Step | undefined {
     this.#links += 1;
     const link = `stranger ${this.#links}`;
     const binding = new Uint8Array(32);
     this.target.handle({ type: "opened", link, direction: "in", binding, remoteHost: "somewhere" }, this.#now);
     let step: Step | undefined;
-    for (const text of texts) step = this.#say(link, text);
+    for (const text of texts) step = this.#send(link, text);
     this.target.handle({ type: "closed", link }, this.#now);
     return step;
   }
 
-  #say(link: string, text: string): Step {
+  #send(link: string, text: string): Step {
     this.#timeMs += 1;
     const step = this.target.handle({ type: "received", link, text }, this.#now);
     if (step.effects.some((effect) => effect.type === "close" && effect.link === this.#link)) {

@@ -4,7 +4,7 @@ import { mutated } from "./mutate.ts";
 import { targetsOf } from "./targets.ts";
 
 /** Inputs a batch. The seed of a batch reproduces its failures. */
-export const RUNS_A_BATCH = 1000;
+export const RUNS_PER_BATCH = 1000;
 /** An input that takes more processor time would allow denial of service. */
 const SLOW_MS = 2000;
 
@@ -33,7 +33,7 @@ export function runBatch(seed: number): BatchResult {
   const failures: string[] = [];
   const triesByTarget: Record<string, number> = {};
   let slowestMs = 0;
-  for (let run = 0; run < RUNS_A_BATCH; run += 1) {
+  for (let run = 0; run < RUNS_PER_BATCH; run += 1) {
     const picked = random.pick(targets);
     if (picked === undefined) throw new Error("there are no targets");
     const [name, target] = picked;
@@ -54,5 +54,5 @@ export function runBatch(seed: number): BatchResult {
     if (tookMs > SLOW_MS) failures.push(`${name}, input ${run}: it took ${Math.round(tookMs)} ms`);
     slowestMs = Math.max(slowestMs, tookMs);
   }
-  return { runs: RUNS_A_BATCH, failures, slowestMs, triesByTarget };
+  return { runs: RUNS_PER_BATCH, failures, slowestMs, triesByTarget };
 }

@@ -27,11 +27,11 @@ export function targetsOf(corpus: Corpus): Readonly<Record<string, Target>> {
   return {
     member: (text) => {
       const before = hashes();
-      checkStep(pair.sayAsMember(text), before, hashes());
+      checkStep(pair.sendAsMember(text), before, hashes());
     },
     stranger: (text, random) => {
       const before = hashes();
-      const step = pair.sayAsStranger(random.next() < 0.5 ? [text] : [random.pick(hellos) ?? "", text]);
+      const step = pair.sendAsStranger(random.next() < 0.5 ? [text] : [random.pick(hellos) ?? "", text]);
       if (step !== undefined) checkStep(step, before, hashes());
     },
     json: checkJson,

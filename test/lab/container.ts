@@ -2,12 +2,12 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, run, until } from "./command.ts";
-import { addressOf, type Kind, numberOf } from "./host.ts";
+import { addressOf, type Backend, numberOf } from "./host.ts";
 import { ensureImage, LAB_FOLDER } from "./image.ts";
 import { BRIDGE, GATEWAY, inNetwork } from "./network.ts";
 
 /** Hosts as systemd-nspawn containers. They start within seconds and share this machine's kernel. */
-export const container: Kind = { hasOwnKernel: false, slowness: 1, start, isUp, run: runOn, stop, hosts };
+export const container: Backend = { hasOwnKernel: false, slowness: 1, start, isUp, run: runOn, stop, hosts };
 
 const FOLDER = join(LAB_FOLDER, "containers");
 const machine = (host: string): string => `arctic-lab-${host}`;

@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { must, type RunOptions, run, until } from "./command.ts";
-import { addressOf, type Kind, numberOf } from "./host.ts";
+import { addressOf, type Backend, numberOf } from "./host.ts";
 import { ensureImage, LAB_FOLDER } from "./image.ts";
 import { BRIDGE, GATEWAY, inNetwork, net } from "./network.ts";
 
 /** Hosts in QEMU. They boot Debian's own kernel, which has WireGuard, but emulation is slow. */
-export const emulator: Kind = { hasOwnKernel: true, slowness: 8, start, isUp, run: runOn, stop, hosts };
+export const emulator: Backend = { hasOwnKernel: true, slowness: 8, start, isUp, run: runOn, stop, hosts };
 
 const FOLDER = join(LAB_FOLDER, "emulators");
 const KEY = join(LAB_FOLDER, "key");

@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { type Ended, type RunOptions, until } from "./command.ts";
 
 /** A way to run hosts: in containers or in virtual machines. Each host is named by a letter. */
-export interface Kind {
+export interface Backend {
   /** Whether hosts boot Debian's kernel instead of sharing this machine's. */
   readonly hasOwnKernel: boolean;
   /** Factor for all time limits. */
@@ -41,21 +41,21 @@ export class Host {
   readonly address: string;
   readonly hasOwnKernel: boolean;
   readonly slowness: number;
-  readonly #kind: Kind;
+  readonly #backend: Backend;
 
-  constructor(kind: Kind, name: string) {
-    this.#kind = kind;
-    this.hasOwnKernel = kind.hasOwnKernel;
-    this.slowness = kind.slowness;
+  constructor(backend: Backend, name: string) {
+    this.#backend = backend;
+    this.hasOwnKernel = backend.hasOwnKernel;
+    this.slowness = backend.slowness;
     this.name = name;
     this.address = addressOf(name);
   }
 
   /** Starts the host if it is not running, and waits until it has booted. */
   async up(): Promise<void> {
-    if (!this.#kind.isUp(this.name)) await this.#kind.start(this.name);
+    if (!this.#backend.isUp(this.name)) await this.#backend.start(this.name);
     await until(`host ${this.name} boots`, BOOT_SECONDS * this.slowness, async () => {
-      if (!this.#kind.isUp(this.name)) throw new Error(`host ${this.name} ended while it booted`);
+      if (!this.#backend.isUp(this.name)) throw new Error(`host ${this.name} ended while it booted`);
       const { output } = await this.try("systemctl is-system-running", PROBE);
       // `degraded` means that a unit failed, but the boot is complete.
       return ["running", "degraded"].includes(output) || undefined;
@@ -63,7 +63,7 @@ export class Host {
   }
 
   try(line: string, options?: RunOptions): Promise<Ended> {
-    return this.#kind.run(this.name, line, options);
+    return this.#backend.run(this.name, line, options);
   }
 
   /** Runs a shell command and returns its output. Throws if it fails. */
@@ -74,7 +74,7 @@ export class Host {
   }
 
   /** Repeats a shell command until its output matches, whatever its exit code. Throws with the last output. */
-  async says(line: string, pattern: RegExp): Promise<RegExpExecArray> {
+  async waitForOutput(line: string, pattern: RegExp): Promise<RegExpExecArray> {
     let output = "";
     return until(`host ${this.name} says ${pattern}`, 60 * this.slowness, async () => {
       ({ output } = await this.try(line));
@@ -90,9 +90,9 @@ export class Host {
     await until(
       `host ${this.name} goes off`,
       BOOT_SECONDS * this.slowness,
-      async () => !this.#kind.isUp(this.name) || undefined,
+      async () => !this.#backend.isUp(this.name) || undefined,
     );
-    await this.#kind.start(this.name, kernelOptions);
+    await this.#backend.start(this.name, kernelOptions);
     await this.up();
   }
 
@@ -109,7 +109,7 @@ export class Host {
     // A busy host may take more than a moment to accept this.
     await this.try("systemctl --no-block reboot");
     await until(`host ${this.name} goes down`, BOOT_SECONDS * this.slowness, async () => {
-      if (!this.#kind.isUp(this.name)) return true;
+      if (!this.#backend.isUp(this.name)) return true;
       const { code, output } = await bootId();
       return (code === 0 && output !== before.output) || undefined;
     });
@@ -117,6 +117,6 @@ export class Host {
   }
 
   stop(): Promise<void> {
-    return this.#kind.stop(this.name);
+    return this.#backend.stop(this.name);
   }
 }

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { release } from "../../packaging/release.ts";
+import { Checks } from "./checks.ts";
 import { container } from "./container.ts";
 import { emulator } from "./emulator.ts";
-import { Host, type Kind } from "./host.ts";
+import { type Backend, Host } from "./host.ts";
 import { LAB_FOLDER } from "./image.ts";
 import { ensureNetwork, removeNetwork } from "./network.ts";
 import { type Packages, testPackage, withVersion } from "./package-test.ts";
-import { Story } from "./story.ts";
 
 /** Runs Debian hosts with systemd on this machine, to test Arctic as users install it. Needs root, on Debian. */
 
@@ -76,32 +76,32 @@ async function main(): Promise<number> {
 }
 
 async function stopAll(): Promise<void> {
-  await Promise.all([container, emulator].flatMap((kind) => kind.hosts().map((host) => kind.stop(host))));
+  await Promise.all([container, emulator].flatMap((backend) => backend.hosts().map((host) => backend.stop(host))));
 }
 
 /**
  * Runs the package test on two hosts of this kind. Returns exit code 0 if every check
  * passed. Removes the hosts unless --keep is given.
  */
-async function test(kind: Kind): Promise<number> {
+async function test(backend: Backend): Promise<number> {
   const { values } = parseArgs({ args, options: { from: { type: "string" }, keep: { type: "boolean" } } });
   const work = mkdtempSync(join(tmpdir(), "arctic-lab-"));
-  const story = new Story();
-  const hosts = [new Host(kind, "a"), new Host(kind, "b")] as const;
+  const checks = new Checks();
+  const hosts = [new Host(backend, "a"), new Host(backend, "b")] as const;
   try {
     await stopAll();
     await ensureNetwork();
     const built = builtPackages();
     const previous = values.from ?? (await withVersion(built.current, "0.0.1", work));
-    await testPackage(story, ...hosts, { ...built, previous });
+    await testPackage(checks, ...hosts, { ...built, previous });
   } catch (error) {
     process.stdout.write(`${error instanceof Error ? error.message : String(error)}\n`);
   } finally {
     rmSync(work, { recursive: true });
     if (values.keep !== true) await Promise.all(hosts.map((host) => host.stop()));
   }
-  process.stdout.write(`${story.verdict}\n`);
-  return story.hasFailed ? 1 : 0;
+  process.stdout.write(`${checks.summary}\n`);
+  return checks.hasFailed ? 1 : 0;
 }
 
 /** The packages that `npm run package` built for this machine. */

@@ -7,7 +7,7 @@ export const BRIDGE = "lan";
 export const GATEWAY = "10.77.0.250";
 
 /** UDP port of the traffic that tests for leaks. No program listens on it. */
-export const KNOCK_PORT = 9;
+export const LEAK_PROBE_PORT = 9;
 
 /**
  * Arguments with which `nsenter` runs a local command in the hosts' network. `ip netns exec` would hide the cgroups.
@@ -38,7 +38,7 @@ export function net(line: string): Promise<string> {
 /** Starts to count the test packets that reach the default gateway. Each of them left its host unencrypted. */
 export async function watchForCleartext(): Promise<void> {
   await run("nsenter", inNetwork(["nft", "delete table ip cleartext"]));
-  const rule = `udp dport ${KNOCK_PORT} counter drop`;
+  const rule = `udp dport ${LEAK_PROBE_PORT} counter drop`;
   const chain = `chain arrived { type filter hook prerouting priority raw; ${rule}; }`;
   await must("nsenter", inNetwork(["nft", `table ip cleartext { ${chain}; }`]));
 }

@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { testBadHosts, testBadJoins } from "./bad-cases.ts";
+import type { Checks } from "./checks.ts";
 import { must, until } from "./command.ts";
 import type { Host } from "./host.ts";
+import { testBadHosts, testBadJoins } from "./host-faults.ts";
+import { followInstallDocument } from "./install-document.ts";
 import { packetsInCleartext, watchForCleartext } from "./network.ts";
-import { followInstallDocument } from "./session.ts";
-import { echoed, knock, talk } from "./site.ts";
-import type { Story } from "./story.ts";
-import { expectSame, tracesOn } from "./traces.ts";
+import { echoed, openLongConnection, startLeakProbe } from "./site.ts";
+import { expectSame, snapshotOf } from "./snapshot.ts";
 import { testTunnel } from "./tunnel-test.ts";
 
 export interface Packages {
@@ -22,14 +22,14 @@ export interface Packages {
   readonly rpm: string;
 }
 
-const SECONDS_OF_KNOCKS = 3;
+const LEAK_PROBE_SECONDS = 3;
 
 /**
  * Tests a package on two hosts: installation of the previous release, cluster, traffic, upgrade, reboot, purge. Throws if a check
  * fails.
  */
 export async function testPackage(
-  story: Story,
+  checks: Checks,
   a: Host,
   b: Host,
   { current, previous, tarball, rpm }: Packages,
@@ -40,20 +40,20 @@ export async function testPackage(
     return host.run(`DEBIAN_FRONTEND=noninteractive apt-get install -qy ${path}`);
   };
 
-  await story.check("two Debian hosts boot", () => both((host) => host.up()));
-  const before = await both(tracesOn);
+  await checks.check("two Debian hosts boot", () => both((host) => host.up()));
+  const before = await both(snapshotOf);
 
   await both((host) => host.put(previous));
-  await story.check("the commands of docs/install.md make a cluster of two fresh hosts", async () => {
+  await checks.check("the commands of docs/install.md make a cluster of two fresh hosts", async () => {
     await followInstallDocument({ "site-a": a, "site-b": b });
     await both(expectServices);
   });
-  await story.check("TCP and UDP go from one host's LAN to the other's", async () => {
+  await checks.check("TCP and UDP go from one host's LAN to the other's", async () => {
     await echoed("TCP", a, b, 60);
     await echoed("UDP", a, b, 60);
   });
-  const hangUp = await talk(a, b);
-  await story.check(
+  const hangUp = await openLongConnection(a, b);
+  await checks.check(
     `host a is upgraded to ${basename(current)} and carries traffic with host b's older version`,
     async () => {
       await install(a, current);
@@ -62,27 +62,27 @@ export async function testPackage(
       await echoed("UDP", a, b, 60);
     },
   );
-  await story.check("a downgrade is refused, and the host still carries traffic", async () => {
+  await checks.check("a downgrade is refused, and the host still carries traffic", async () => {
     const { code, output } = await a.try(`dpkg -i /root/${basename(previous)}`);
     if (code === 0 || !output.includes("cannot downgrade")) throw new Error(`exit ${code}: ${output}`);
     await expectServices(a);
     await echoed("TCP", a, b, 60);
   });
-  await story.check("the other host is upgraded, too", async () => {
+  await checks.check("the other host is upgraded, too", async () => {
     await install(b, current);
     await expectServices(b);
     await echoed("TCP", a, b, 60);
   });
-  await story.check("a connection that was open during both upgrades lost no byte", hangUp);
-  await story.check("systemd-analyze security scores the agent 3.0 or better", async () => {
+  await checks.check("a connection that was open during both upgrades lost no byte", hangUp);
+  await checks.check("systemd-analyze security scores the agent 3.0 or better", async () => {
     const output = await a.run("systemd-analyze security --no-pager arctic-agent");
     const score = Number(/Overall exposure level for arctic-agent.service: ([\d.]+)/.exec(output)?.[1]);
     if (!(score <= 3)) throw new Error(`it scores ${score}:\n${output}`);
   });
-  await story.check(
+  await checks.check(
     "a rebooting host sends no traffic of services unencrypted, and carries it again after the boot",
     async () => {
-      await knock(a, b);
+      await startLeakProbe(a, b);
       await watchForCleartext();
       await a.reboot();
       await echoed("TCP", a, b, 90);
@@ -91,42 +91,42 @@ export async function testPackage(
       if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
     },
   );
-  await story.check("nor does it if its data plane cannot start", async () => {
+  await checks.check("nor does it if its data plane cannot start", async () => {
     const broken = "/etc/systemd/system/arctic-dataplane.service.d";
     await a.run(`mkdir ${broken}; printf '[Service]\nExecStart=\nExecStart=/bin/false\n' >${broken}/broken.conf`);
     await a.reboot();
-    await setTimeout(SECONDS_OF_KNOCKS * 1000);
+    await setTimeout(LEAK_PROBE_SECONDS * 1000);
     const leaked = await packetsInCleartext();
     await a.run(`rm -r ${broken}; systemctl daemon-reload; systemctl restart arctic-dataplane`);
     if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
     await echoed("TCP", a, b, 90);
   });
-  await testTunnel(story, a, b);
-  await testBadHosts(story, a, b);
-  await story.check("a peer that was restored from a backup carries traffic", () => backUpAndRestore(a, b));
-  await story.check("a host that is installed again after a removal carries traffic", async () => {
+  await testTunnel(checks, a, b);
+  await testBadHosts(checks, a, b);
+  await checks.check("a peer that was restored from a backup carries traffic", () => backUpAndRestore(a, b));
+  await checks.check("a host that is installed again after a removal carries traffic", async () => {
     await b.run("DEBIAN_FRONTEND=noninteractive apt-get remove -qy arctic");
     await install(b, current);
     await expectServices(b);
     await echoed("TCP", a, b, 60);
   });
-  await testBadJoins(story, a, b);
-  await story.check("after a purge, both hosts are as before the installation", async () => {
+  await testBadJoins(checks, a, b);
+  await checks.check("after a purge, both hosts are as before the installation", async () => {
     await both((host) => host.run("DEBIAN_FRONTEND=noninteractive apt-get purge -qy arctic"));
-    for (const [index, host] of [a, b].entries()) expectSame(before[index] ?? new Set(), await tracesOn(host));
+    for (const [index, host] of [a, b].entries()) expectSame(before[index] ?? new Set(), await snapshotOf(host));
     await until(
       "unencrypted packets arrive after the purge",
       10,
       async () => (await packetsInCleartext()) > 0 || undefined,
     );
   });
-  await story.check("install.sh installs Arctic without apt, and removes it completely", async () => {
+  await checks.check("install.sh installs Arctic without apt, and removes it completely", async () => {
     await b.run(`tar -xzf ${await b.put(tarball)} && arctic-*/install.sh`);
     await expectServices(b);
     await b.run("arctic-*/install.sh remove");
-    expectSame(before[1] ?? new Set(), await tracesOn(b));
+    expectSame(before[1] ?? new Set(), await snapshotOf(b));
   });
-  await story.check("the RPM's scripts start the services, restart them and stop them", async () => {
+  await checks.check("the RPM's scripts start the services, restart them and stop them", async () => {
     // Debian's rpm does not know the packages that dpkg has installed.
     const installation = `rpm --upgrade --nodeps --replacepkgs ${await b.put(rpm)}`;
     await b.run(`${installation} && arctic init --name site-b`);

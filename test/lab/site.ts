@@ -1,13 +1,13 @@
 import { until } from "./command.ts";
 import { type Host, numberOf } from "./host.ts";
-import { KNOCK_PORT } from "./network.ts";
+import { LEAK_PROBE_PORT } from "./network.ts";
 
 /** Each host is the gateway of a LAN, 192.168.N.0/24. One machine there (.10) echoes TCP and UDP on port 7000. */
 
 export const serverOf = ({ name }: Host): string => `192.168.${numberOf(name)}.10`;
 
 /** If this file names an address, the machine sends it a hundred datagrams a second from its boot on. */
-const KNOCKS = "/etc/lab-knocks";
+const LEAK_PROBE_FILE = "/etc/lab-knocks";
 
 /** Files of the image, by path. They set up the LAN before Arctic starts. */
 export const siteFiles: Readonly<Record<string, string>> = {
@@ -41,17 +41,17 @@ ip -n lan link set eth0 up
 ip -n lan route add default via "$lan.1"
 `,
   "etc/lab-machine": `socat TCP-LISTEN:7000,fork,reuseaddr EXEC:cat &
-if [ -e ${KNOCKS} ]; then
-  while sleep 0.01; do echo secret; done | socat -u - "UDP-SENDTO:$(cat ${KNOCKS}):${KNOCK_PORT}" &
+if [ -e ${LEAK_PROBE_FILE} ]; then
+  while sleep 0.01; do echo secret; done | socat -u - "UDP-SENDTO:$(cat ${LEAK_PROBE_FILE}):${LEAK_PROBE_PORT}" &
 fi
 exec socat UDP-RECVFROM:7000,fork EXEC:cat
 `,
 };
 
 /** Makes the LAN behind `from` send to the LAN behind `to` all the time, also after each boot. */
-export async function knock(from: Host, to: Host): Promise<void> {
+export async function startLeakProbe(from: Host, to: Host): Promise<void> {
   await from.run(
-    `echo ${serverOf(to)} >${KNOCKS}; ip netns delete lan; ip link delete lan0; systemctl restart lab-site`,
+    `echo ${serverOf(to)} >${LEAK_PROBE_FILE}; ip netns delete lan; ip link delete lan0; systemctl restart lab-site`,
   );
 }
 
@@ -59,7 +59,7 @@ export async function knock(from: Host, to: Host): Promise<void> {
  * Starts a TCP connection between two LANs that sends a line ten times a second. Returns a function that ends it, and
  * throws if a byte did not come back.
  */
-export async function talk(from: Host, to: Host): Promise<() => Promise<void>> {
+export async function openLongConnection(from: Host, to: Host): Promise<() => Promise<void>> {
   const lines = "line=0; while [ ! -e hung-up ]; do line=$((line + 1)); echo $line; sleep 0.1; done";
   const connection = `${lines} | tee said | socat -t ${20 * from.slowness} - TCP:${serverOf(to)}:7000 >heard`;
   await from.run(`rm -f hung-up; ip netns exec lan sh -c '${connection}; touch over' </dev/null >/dev/null 2>&1 &`);

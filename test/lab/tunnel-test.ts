@@ -1,31 +1,31 @@
+import type { Checks } from "./checks.ts";
 import { until } from "./command.ts";
 import type { Host } from "./host.ts";
 import { echoed, serverOf } from "./site.ts";
-import type { Story } from "./story.ts";
 
 /** Tests the tunnel of the service from host a to host b: the kernel's WireGuard if the hosts have it, else wireguard-go. */
-export async function testTunnel(story: Story, a: Host, b: Host): Promise<void> {
-  await story.check(
+export async function testTunnel(checks: Checks, a: Host, b: Host): Promise<void> {
+  await checks.check(
     "the tunnel carries packets of its MTU whole, larger ones in fragments, and counts them",
     async () => {
       await echoed("UDP", a, b, 60);
       const before = await bytesCounted(a);
       const ping = (options: string) => `ip netns exec lan ping -c 1 -w ${5 * a.slowness} ${options} ${serverOf(b)}`;
       await a.run(ping("-M do -s 1252"));
-      await a.says(ping("-M do -s 1253"), /mtu ?= ?1280/);
+      await a.waitForOutput(ping("-M do -s 1253"), /mtu ?= ?1280/);
       await a.run(ping("-s 8000"));
       await until(
         "the answers are counted",
         30 * a.slowness,
         async () => (await bytesCounted(a)) > before + 9000 || undefined,
       );
-      await a.says(`arctic trace ${serverOf(a)} ${serverOf(b)}`, /the last handshake with site-b was at/);
+      await a.waitForOutput(`arctic trace ${serverOf(a)} ${serverOf(b)}`, /the last handshake with site-b was at/);
     },
   );
-  await story.check("TCP and UDP follow a host to a new address, and back", () => move(a, b));
+  await checks.check("TCP and UDP follow a host to a new address, and back", () => move(a, b));
   if (!a.hasOwnKernel) return;
-  await story.check("both hosts use the kernel's WireGuard, which carries UDP after a key rotation", async () => {
-    for (const host of [a, b]) await host.says("ip -details link show tempest0", /wireguard/);
+  await checks.check("both hosts use the kernel's WireGuard, which carries UDP after a key rotation", async () => {
+    for (const host of [a, b]) await host.waitForOutput("ip -details link show tempest0", /wireguard/);
     await changeTunnelKey(a, b);
   });
 }
@@ -43,10 +43,10 @@ async function move(a: Host, b: Host): Promise<void> {
   const trip = `sleep 2; ${moveTo(elsewhere)}; socat -u TCP-LISTEN:7001 -; ${moveTo(b.address)}`;
   await b.run(`ip route save default >routes; (${trip}) </dev/null >/dev/null 2>&1 &`);
   const expectTrafficAt = async (address: string) => {
-    await a.says(`ping -c 1 -w 2 ${address}`, /1 received/);
+    await a.waitForOutput(`ping -c 1 -w 2 ${address}`, /1 received/);
     await echoed("TCP", a, b, 60);
     await echoed("UDP", a, b, 60);
-    await a.says("wg show tempest0 endpoints", new RegExp(`${address}:51840`));
+    await a.waitForOutput("wg show tempest0 endpoints", new RegExp(`${address}:51840`));
   };
   await expectTrafficAt(elsewhere);
   await a.run(`socat -u /dev/null TCP:${elsewhere}:7001`);

@@ -14,7 +14,7 @@ export interface FaultPlan {
   readonly restartEveryMs: number;
 }
 
-export const CALM: FaultPlan = {
+export const NO_FAULTS: FaultPlan = {
   delayMs: { from: 10, to: 50 },
   loss: 0,
   duplication: 0,

@@ -1,8 +1,8 @@
 import { runJobs } from "../support/worker-pool.ts";
 import { type Fault, type FaultCounts, noFaults } from "./faults.ts";
-import { storyOf } from "./membership/scenario.ts";
+import { traceOf } from "./membership/scenario.ts";
 import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";
-import type { Answer, Order } from "./worker.ts";
+import type { Answer, Job } from "./worker.ts";
 
 /** Totals of a batch. */
 interface Totals {
@@ -17,23 +17,23 @@ if (batch === "help") process.stdout.write(HELP);
 else if ("wrong" in batch) {
   process.stderr.write(`${batch.wrong}\n`);
   process.exitCode = 2;
-} else if (batch.isVerbose) process.exitCode = tell(batch);
+} else if (batch.isVerbose) process.exitCode = printTraces(batch);
 else process.exitCode = await run(batch);
 
 /** Prints each history, with a minimal reproduction if it fails. Returns the exit code. */
-function tell({ from, seeds, isHostile }: Batch): number {
+function printTraces({ from, seeds, isHostile }: Batch): number {
   let failed = 0;
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const story = storyOf(seed, isHostile);
-    process.stdout.write(`seed ${seed}\n${story.text}\n`);
-    if (story.isFailed) failed += 1;
+    const trace = traceOf(seed, isHostile);
+    process.stdout.write(`seed ${seed}\n${trace.text}\n`);
+    if (trace.isFailed) failed += 1;
   }
   return failed === 0 ? 0 : 1;
 }
 
 async function run(asked: Batch): Promise<number> {
   const totals: Totals = { done: 0, failed: 0, slowestMs: 0, counts: noFaults() };
-  const jobs = Array.from({ length: asked.seeds }, (_, index): Order => ({ ...asked, seed: asked.from + index }));
+  const jobs = Array.from({ length: asked.seeds }, (_, index): Job => ({ ...asked, seed: asked.from + index }));
   await runJobs<Answer>(new URL("worker.ts", import.meta.url), jobs, (answer) => count(asked, totals, answer));
   if (process.stderr.isTTY) process.stderr.write("\n");
   return conclude(asked, totals);
@@ -41,10 +41,10 @@ async function run(asked: Batch): Promise<number> {
 
 function count(asked: Batch, totals: Totals, answer: Answer): void {
   totals.done += 1;
-  const complaint = complaintIn(answer);
-  if (complaint !== undefined) {
+  const violation = violationIn(answer);
+  if (violation !== undefined) {
     totals.failed += 1;
-    process.stdout.write(`FAILED ${replayOf(asked, answer.seed)}   # ${complaint}\n`);
+    process.stdout.write(`FAILED ${replayOf(asked, answer.seed)}   # ${violation}\n`);
   }
   if ("result" in answer) {
     for (const fault of Object.keys(totals.counts) as Fault[]) totals.counts[fault] += answer.result.counts[fault];
@@ -53,7 +53,7 @@ function count(asked: Batch, totals: Totals, answer: Answer): void {
   if (process.stderr.isTTY) process.stderr.write(`\r${totals.done} of ${asked.seeds} seeds, ${totals.failed} failed`);
 }
 
-function complaintIn(answer: Answer): string | undefined {
+function violationIn(answer: Answer): string | undefined {
   if ("error" in answer) return answer.error;
   const { violations, convergedAfterMs } = answer.result;
   return violations[0] ?? (convergedAfterMs === undefined ? "the peers did not converge" : undefined);

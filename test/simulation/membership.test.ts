@@ -14,13 +14,13 @@ describe.each([
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const flags = isHostile ? "--hostile --verbose" : "--verbose";
       const replay = `npm run simulate -- --scenario membership --seed ${seed} ${flags}`;
-      expect(play(historyOf(seed, isHostile)).complaints, replay).toEqual([]);
+      expect(play(historyOf(seed, isHostile)).violations, replay).toEqual([]);
     }
   });
 });
 
 describe("histories that once did not converge", () => {
   it.each(Object.entries(REGRESSIONS))("%s", (_, history) => {
-    expect(play(history).complaints).toEqual([]);
+    expect(play(history).violations).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@ import { revoke } from "@arctic/core";
 import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
 import { turnHostile } from "./byzantine.ts";
 import { Checkers, type Violation } from "./checkers.ts";
-import { CALM, CHAOS, type Fault, type FaultCounts } from "./faults.ts";
+import { CHAOS, type Fault, type FaultCounts, NO_FAULTS } from "./faults.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import { World } from "./world.ts";
 
@@ -22,7 +22,7 @@ export interface Scenario {
 
 const CHAOS_MS = 8_000;
 /** Core retries an unreachable peer after 90 minutes at the latest. */
-const CALM_LIMIT_MS = 2 * 3_600_000;
+const CONVERGENCE_LIMIT_MS = 2 * 3_600_000;
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   join: {
@@ -36,7 +36,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: formed((world, checkers) => {
       world.plan = CHAOS;
       const until = world.now + CHAOS_MS;
-      strike(world, until);
+      injectFaults(world, until);
       writeAndDelete(world, checkers, until);
       world.runFor(CHAOS_MS);
     }),
@@ -60,7 +60,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const hostile = world.peers.filter(({ index }) => index > 0 && index % 10 < 4 && index % 10 > 0);
       for (const peer of hostile) world.hostile.add(peer);
       turnHostile(world, hostile, until);
-      strike(world, until);
+      injectFaults(world, until);
       writeAndDelete(world, checkers, until);
       world.runFor(CHAOS_MS);
     }),
@@ -71,7 +71,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: formed((world, checkers) => {
       world.plan = { ...CHAOS, restartEveryMs: 0 };
       const until = world.now + 3 * CHAOS_MS;
-      strike(world, until);
+      injectFaults(world, until);
       setClocks(world, until);
       writeAndDelete(world, checkers, until);
       world.runFor(3 * CHAOS_MS);
@@ -83,8 +83,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     mustHit: ["full_disk", "old_disk", "restart"],
     run: formed((world, checkers) => {
       const until = world.now + 3 * CHAOS_MS;
-      world.plan = { ...CALM, restartEveryMs: 8_000, cutEveryMs: 8_000 };
-      strike(world, until);
+      world.plan = { ...NO_FAULTS, restartEveryMs: 8_000, cutEveryMs: 8_000 };
+      injectFaults(world, until);
       failDisks(world, until);
       writeAndDelete(world, checkers, until);
       world.runFor(3 * CHAOS_MS);
@@ -96,14 +96,14 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: formed((world, checkers) => {
       world.plan = CHAOS;
       const until = world.now + 30_000;
-      strike(world, until);
+      injectFaults(world, until);
       writeAndDelete(world, checkers, until);
       const leaver = world.peers[1];
       const revoked = world.peers[2];
       const revoker = world.peers[0];
       if (world.peers.length > 3 && leaver !== undefined && revoked !== undefined && revoker !== undefined) {
         world.schedule.at(world.now + 10_000, () => world.feed(leaver, { type: "leave" }));
-        world.schedule.at(world.now + 12_000, () => expel(world, revoker, revoked));
+        world.schedule.at(world.now + 12_000, () => revokePeer(world, revoker, revoked));
       }
       world.runFor(30_000);
     }),
@@ -157,8 +157,8 @@ function writeAndDelete(world: World, checkers: Checkers, until: number): void {
   act();
 }
 
-function expel(world: World, by: SimPeer, whom: SimPeer): void {
-  if (!by.isUp) world.schedule.at(world.now + 1000, () => expel(world, by, whom));
+function revokePeer(world: World, by: SimPeer, whom: SimPeer): void {
+  if (!by.isUp) world.schedule.at(world.now + 1000, () => revokePeer(world, by, whom));
   else {
     world.ended.add(whom);
     const records = [revoke(world.decider(world.founderOf(by)), whom.identity.peerId, "simulated")];
@@ -166,7 +166,7 @@ function expel(world: World, by: SimPeer, whom: SimPeer): void {
   }
 }
 
-function strike(world: World, until: number): void {
+function injectFaults(world: World, until: number): void {
   const again = (everyMs: number, act: () => void) => {
     const wait = () => {
       if (everyMs === 0) return;
@@ -247,12 +247,12 @@ function failDisks(world: World, until: number): void {
 }
 
 function finish(world: World, checkers: Checkers): RunResult {
-  world.plan = CALM;
+  world.plan = NO_FAULTS;
   world.cuts.clear();
   world.oneWayCuts.clear();
   const convergedAfterMs = world.runUntil(
     () => world.peers.every((peer) => peer.isUp) && isConverged(world),
-    CALM_LIMIT_MS,
+    CONVERGENCE_LIMIT_MS,
   );
   checkers.checkConverged();
   return { violations: checkers.violations, counts: world.counts, convergedAfterMs };

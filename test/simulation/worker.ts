@@ -2,7 +2,7 @@ import { runHistory } from "./membership/scenario.ts";
 import { type RunResult, SCENARIOS } from "./scenarios.ts";
 
 /** A run that the parent requests. One seed at a time keeps all workers busy until the end. */
-export interface Order {
+export interface Job {
   readonly scenario: string;
   readonly peers: number;
   readonly seed: number;
@@ -12,10 +12,10 @@ export interface Order {
 /** A run's result, or the error that ended it. */
 export type Answer = { readonly seed: number } & ({ readonly result: RunResult } | { readonly error: string });
 
-process.on("message", (order: Order) => process.send?.(answerTo(order)));
+process.on("message", (job: Job) => process.send?.(answerTo(job)));
 process.on("disconnect", () => process.exit());
 
-function answerTo({ scenario, peers, seed, isHostile }: Order): Answer {
+function answerTo({ scenario, peers, seed, isHostile }: Job): Answer {
   try {
     const result = scenario === "membership" ? runHistory(seed, isHostile) : SCENARIOS[scenario]?.run(seed, peers);
     return result === undefined ? { seed, error: `no scenario ${scenario}` } : { seed, result };

@@ -18,7 +18,7 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 import { createFakeCrypto } from "./fake-crypto.ts";
-import { arrivalsOf, CALM, type FaultCounts, type FaultPlan, noFaults } from "./faults.ts";
+import { arrivalsOf, type FaultCounts, type FaultPlan, NO_FAULTS, noFaults } from "./faults.ts";
 import { createRandom, type Random } from "./random.ts";
 import { Schedule } from "./schedule.ts";
 import { type Authority, SimPeer } from "./sim-peer.ts";
@@ -50,7 +50,7 @@ export class World {
   readonly peers: SimPeer[] = [];
   readonly counts: FaultCounts = noFaults();
   readonly random: Random;
-  plan: FaultPlan = CALM;
+  plan: FaultPlan = NO_FAULTS;
   /** Partitioned pairs of peers, as "a-b" by index. */
   readonly cuts = new Set<string>();
   /** One-way partitions, as "a>b" by index: frames from a to b are lost. */
@@ -301,13 +301,13 @@ export class World {
     this.schedule.at(Math.max(this.now + this.#delayMs(), other.arrivedAt), () => this.#cutWire(wire, other));
   }
 
-  #cutWire(wire: Wire, tell: End): void {
+  #cutWire(wire: Wire, notified: End): void {
     if (!wire.isOpen) return;
     wire.isOpen = false;
     for (const { link } of wire.ends) this.#wireByLink.delete(link);
     if (this.cuts.has(pairOf(wire.ends[0].peer, wire.ends[1].peer))) return;
     this.schedule.at(this.now + this.#delayMs(), () => {
-      if (tell.peer.boots === tell.boot) this.feed(tell.peer, { type: "closed", link: tell.link });
+      if (notified.peer.boots === notified.boot) this.feed(notified.peer, { type: "closed", link: notified.link });
     });
   }
 

@@ -34,7 +34,7 @@ afterAll(async () => {
 let before: Record<string, string>;
 
 describeSystem("the quickstart with traffic", allCapabilities, () => {
-  let first: { code: number | null; result: Result; told: string };
+  let first: { code: number | null; result: Result; output: string };
 
   beforeAll(async () => {
     before = hostState();
@@ -76,15 +76,15 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     "the next start cleans up after a run that was killed",
     async () => {
       const killed = start(["--once"]);
-      await killed.tells("three data planes and three agents");
+      await killed.waitFor("three data planes and three agents");
       killed.child.kill("SIGKILL");
       await killed.ended;
       const killedId = currentRunId();
       expect(namespacesOf(killedId)).toHaveLength(6);
 
       const next = start(["--once"]);
-      await next.tells("had left behind");
-      await next.tells("a license authority and a license");
+      await next.waitFor("had left behind");
+      await next.waitFor("a license authority and a license");
       expect(namespacesOf(killedId)).toEqual([]);
       next.child.kill("SIGINT");
       expect(await next.ended).toBe(130);
@@ -97,10 +97,10 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     "leaves nothing behind after a signal, even if more signals arrive during the clean-up",
     async () => {
       const interrupted = start(["--once"]);
-      await interrupted.tells("a license authority and a license");
+      await interrupted.waitFor("a license authority and a license");
       const runId = currentRunId();
       interrupted.child.kill("SIGINT");
-      await interrupted.tells("cleaning up");
+      await interrupted.waitFor("cleaning up");
       interrupted.child.kill("SIGINT");
       interrupted.child.kill("SIGTERM");
       expect(await interrupted.ended).toBe(130);
@@ -112,14 +112,14 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
   test(
     "refuses to start while another quickstart is running, and does not disturb it",
     async () => {
-      const living = start([]);
-      await living.tells("six network namespaces");
+      const running = start([]);
+      await running.waitFor("six network namespaces");
       const runId = currentRunId();
       const second = start(["--once"]);
       expect(await second.ended).toBe(1);
-      expect(second.told()).toContain(`Another quickstart is running (pid ${living.child.pid}`);
-      living.child.kill("SIGTERM");
-      expect([0, 130]).toContain(await living.ended);
+      expect(second.output()).toContain(`Another quickstart is running (pid ${running.child.pid}`);
+      running.child.kill("SIGTERM");
+      expect([0, 130]).toContain(await running.ended);
       expectNothingLeftOf(runId);
     },
     limitMs,
@@ -130,14 +130,14 @@ describe("the quickstart without traffic", () => {
   test(
     "runs three agents on loopback and says why there is no traffic",
     async () => {
-      const { code, result, told } = await runToEnd(["--control-plane"]);
+      const { code, result, output } = await runToEnd(["--control-plane"]);
       expect(result.checks.filter(({ ok }) => !ok)).toEqual([]);
       expect(result).toMatchObject({
         ok: true,
         mode: "control-plane",
         missing: ["--control-plane was given"],
       });
-      expect(told).toContain("This run shows no traffic");
+      expect(output).toContain("This run shows no traffic");
       expect(code).toBe(0);
       expect(existsSync(join(folder, "run"))).toBe(false);
     },
@@ -147,17 +147,17 @@ describe("the quickstart without traffic", () => {
   test("exits with 2 and prints the usage for an unknown option", async () => {
     const mistyped = start(["--onec"]);
     expect(await mistyped.ended).toBe(2);
-    expect(mistyped.told()).toContain("npm start -- [--once]");
+    expect(mistyped.output()).toContain("npm start -- [--once]");
   });
 });
 
 /** The host's own network settings, which the quickstart must not change. */
 function hostState(): Record<string, string> {
-  const said = (...argv: [string, ...string[]]) => execFileSync(argv[0], argv.slice(1), { encoding: "utf8" });
+  const outputOf = (...argv: [string, ...string[]]) => execFileSync(argv[0], argv.slice(1), { encoding: "utf8" });
   return {
-    tables: said("nft", "list", "tables"),
-    rules: said("ip", "rule") + said("ip", "-6", "rule"),
-    links: said("ip", "-brief", "link"),
+    tables: outputOf("nft", "list", "tables"),
+    rules: outputOf("ip", "rule") + outputOf("ip", "-6", "rule"),
+    links: outputOf("ip", "-brief", "link"),
     sockets: existsSync("/run/wireguard") ? readdirSync("/run/wireguard").join() : "",
   };
 }
@@ -188,7 +188,7 @@ function checkNamed(result: Result, name: string): Result["checks"][number] {
 async function runToEnd(args: string[] = []) {
   const run = start(["--once", "--quick", "--json", ...args]);
   const code = await run.ended;
-  return { code, told: run.told(), result: JSON.parse(run.result()) as Result };
+  return { code, output: run.output(), result: JSON.parse(run.result()) as Result };
 }
 
 function start(args: string[]) {
@@ -206,10 +206,10 @@ function start(args: string[]) {
   });
   return {
     child,
-    told: () => `${out}${err}`,
+    output: () => `${out}${err}`,
     result: () => out,
     ended,
-    tells: async (expected: string) => {
+    waitFor: async (expected: string) => {
       const deadlineAt = Date.now() + 120_000;
       while (!`${out}${err}`.includes(expected)) {
         if (child.exitCode !== null || Date.now() > deadlineAt)

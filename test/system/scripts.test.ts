@@ -35,16 +35,16 @@ function holder(holdMs: number) {
       console.log(JSON.stringify({ from, to: Date.now() }));
     });`;
   const child = spawn(process.execPath, ["--input-type=module", "-e", source], { stdio: ["ignore", "pipe", "ignore"] });
-  let said = "";
+  let logged = "";
   const holds = new Promise<void>((resolve) =>
     child.stdout.on("data", (part) => {
-      said += String(part);
-      if (said.includes("holds")) resolve();
+      logged += String(part);
+      if (logged.includes("holds")) resolve();
     }),
   );
   const ended = new Promise<{ from: number; to: number }>((resolve) =>
     child.on("close", () =>
-      resolve(JSON.parse(said.split("\n")[1] || '{"from":0,"to":0}') as { from: number; to: number }),
+      resolve(JSON.parse(logged.split("\n")[1] || '{"from":0,"to":0}') as { from: number; to: number }),
     ),
   );
   return { child, holds, ended };

@@ -78,8 +78,8 @@ async function idle(count: number): Promise<void> {
   let answered = 0;
   for (let at = 0; at < sockets.length; at += 100) {
     const batch = sockets.slice(at, at + 100);
-    const told = await Promise.allSettled(batch.map((socket) => within(5_000, exchange(socket, SMALL))));
-    answered += told.filter(({ status }) => status === "fulfilled").length;
+    const result = await Promise.allSettled(batch.map((socket) => within(5_000, exchange(socket, SMALL))));
+    answered += result.filter(({ status }) => status === "fulfilled").length;
   }
   process.stdout.write(`answered ${answered}\n`);
   process.exit(0);

@@ -42,7 +42,7 @@ export class Channel {
     if (this.#broadcast === undefined) return;
     this.#broadcast.onmessage = ({ data }) => {
       const packet = packetFrom(data);
-      if (packet !== undefined) this.#hear(packet);
+      if (packet !== undefined) this.#receive(packet);
     };
     this.#post({ type: "present", card: this.#card, asks: true });
   }
@@ -80,7 +80,7 @@ export class Channel {
     this.#broadcast = undefined;
   }
 
-  #hear(packet: Packet): void {
+  #receive(packet: Packet): void {
     switch (packet.type) {
       case "present":
         if (packet.asks) this.#post({ type: "present", card: this.#card, asks: false });

@@ -141,7 +141,7 @@ export class Host {
   }
 
   /** Sends a message to all linked pages without this page's node, as a forger would. */
-  sayPastTheNode(text: string): void {
+  sendRawFrame(text: string): void {
     for (const { link } of this.node.peers.list()) if (link !== undefined) this.#channel.send(link, text);
   }
 

@@ -64,7 +64,7 @@ function actionsOn(host: Host): PageActions {
     edit: ({ record, createdAt }, typed) => put(record.id, rfc3339FromMs(createdAt), typed),
     remove: ({ record }) => complaintOf(host.feed({ type: "delete", kind: NOTE_KIND, id: record.id })),
     forge: ({ record, author }) => {
-      host.sayPastTheNode(forgedPush(record, "This is not what was written here.", Date.now()));
+      host.sendRawFrame(forgedPush(record, "This is not what was written here.", Date.now()));
       return `Sent a version that ${author.name} did not sign to all linked pages. Look at what they refused.`;
     },
     add: (card) => host.add(card),

@@ -27,14 +27,14 @@ export function createNoteCard(first: NoteView, actions: NoteActions): Piece<Not
     message,
     el("div", { className: "note-foot" }, proof, tools),
   );
-  let isBusyWithPerson = false;
+  let isEditing = false;
 
   const say = (text: string | undefined, className = "message complaint"): void => {
     Object.assign(message, { hidden: text === undefined, className, textContent: text ?? "" });
   };
 
   const show = (): void => {
-    isBusyWithPerson = false;
+    isEditing = false;
     body.replaceChildren(textElement(note));
     tools.replaceChildren(
       ...(note.author.isMe
@@ -44,7 +44,7 @@ export function createNoteCard(first: NoteView, actions: NoteActions): Piece<Not
   };
 
   const edit = (): void => {
-    isBusyWithPerson = true;
+    isEditing = true;
     say(undefined);
     const area = el("textarea", { value: note.text, rows: 4, maxLength: NOTE_CHARS, ariaLabel: "Text of the note" });
     const save = async (): Promise<void> => {
@@ -65,7 +65,7 @@ export function createNoteCard(first: NoteView, actions: NoteActions): Piece<Not
   };
 
   const confirm = (): void => {
-    isBusyWithPerson = true;
+    isEditing = true;
     say(undefined);
     const remove = button("Delete for good", "small danger", async () => {
       remove.disabled = true;
@@ -84,7 +84,7 @@ export function createNoteCard(first: NoteView, actions: NoteActions): Piece<Not
     head.replaceChildren(personElement(note.author), timeElement(note.createdAt));
     proof.replaceChildren(...proofElements(note));
     proof.classList.toggle("broken", !note.isVerified);
-    if (!isBusyWithPerson) show();
+    if (!isEditing) show();
   };
   return { element, update };
 }

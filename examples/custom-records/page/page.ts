@@ -90,7 +90,7 @@ function showDeleted({ deleted }: PageView): void {
         "li",
         {},
         `A note by ${author.name} `,
-        el("code", {}, author.mark),
+        el("code", {}, author.shortId),
         ", deleted ",
         timeElement(deletedAt),
         isVerified ? ", signature verified" : ", signature invalid",

@@ -3,11 +3,11 @@ import type { Card } from "./packet.ts";
 import type { PageView, Person } from "./view.ts";
 
 /** A person's initial, name and mark. */
-export function personElement({ name, mark, peerId, isMe }: Person): HTMLElement {
+export function personElement({ name, shortId, peerId, isMe }: Person): HTMLElement {
   const avatar = el("span", { className: "avatar", ariaHidden: "true" }, name.slice(0, 1).toUpperCase());
   avatar.style.setProperty("--hue", String(hueOf(peerId)));
   const label = el("span", { className: "name" }, isMe ? `${name} (you)` : name);
-  const words = el("span", { className: "words" }, label, el("code", {}, mark));
+  const words = el("span", { className: "words" }, label, el("code", {}, shortId));
   return el("span", { className: "person", title: peerId }, avatar, words);
 }
 

@@ -17,7 +17,7 @@ import type { Card } from "./packet.ts";
 export interface Person {
   readonly peerId: string;
   readonly name: string;
-  readonly mark: string;
+  readonly shortId: string;
   readonly isMe: boolean;
 }
 
@@ -130,7 +130,7 @@ function personOf({ node, card }: Host, peerId: string): Person {
 }
 
 function personFrom(peerId: string, name: string, isMe: boolean): Person {
-  return { peerId, name, mark: peerId.slice(-8), isMe };
+  return { peerId, name, shortId: peerId.slice(-8), isMe };
 }
 
 function keyOf({ owner, id }: SignedRecord): string {

@@ -77,8 +77,8 @@ function found(capability: Capability): string | undefined {
 function inNamespace(argv: readonly string[], reason: string, stdin = ""): string | undefined {
   const done = spawnSync("unshare", ["--net", ...argv], { input: stdin, encoding: "utf8", timeout: 10_000 });
   if (done.status === 0) return undefined;
-  const said = done.error?.message ?? done.stderr.trim().split("\n")[0] ?? "";
-  return said === "" ? reason : `${reason}: ${said}`;
+  const detail = done.error?.message ?? done.stderr.trim().split("\n")[0] ?? "";
+  return detail === "" ? reason : `${reason}: ${detail}`;
 }
 
 function has(command: string): boolean {

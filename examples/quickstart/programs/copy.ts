@@ -9,8 +9,9 @@ const [host = "", port = "", seed = "", bytes = ""] = process.argv.slice(2);
 
 const hash = sha256();
 let received = 0;
-const tell = (end: { sha256?: string; error?: string } = {}) => report({ event: "copied", bytes: received, ...end });
-const timer = setInterval(() => tell(), 500);
+const reportProgress = (end: { sha256?: string; error?: string } = {}) =>
+  report({ event: "copied", bytes: received, ...end });
+const timer = setInterval(() => reportProgress(), 500);
 
 const socket = connect({ host, port: Number(port) });
 socket.on("connect", () => socket.write(`${JSON.stringify({ seed, bytes: Number(bytes) })}\n`));
@@ -18,6 +19,6 @@ socket.on("data", (piece) => {
   received += piece.length;
   hash.update(piece);
 });
-socket.on("error", (error) => tell({ error: error.message }));
-socket.on("end", () => tell({ sha256: hash.digest("hex") }));
+socket.on("error", (error) => reportProgress({ error: error.message }));
+socket.on("end", () => reportProgress({ sha256: hash.digest("hex") }));
 socket.on("close", () => clearInterval(timer));

@@ -136,7 +136,7 @@ function open(name: string): number {
  * Splits packets of up to 64 KB to wire size, as a network card does. A bridge passes them to a veth pair that takes
  * one segment at a time. Returns the name of the pair's other end.
  */
-function cutPackets(name: string): string {
+function segmentPackets(name: string): string {
   const [bridge, cutter, end] = [`${name}-br`, `${name}-cut`, `${name}-way`];
   const lines = [
     `link add ${bridge} type bridge`,
@@ -148,7 +148,7 @@ function cutPackets(name: string): string {
   return end;
 }
 
-const [left, right] = [open(cutPackets(leftName)), open(cutPackets(rightName))];
+const [left, right] = [open(segmentPackets(leftName)), open(segmentPackets(rightName))];
 const directions = [new Direction(left, right), new Direction(right, left)];
 const polled = Buffer.alloc(24);
 for (const [at, fd] of [left, right, 0].entries()) {

@@ -6,7 +6,7 @@ export class Screen {
   readonly #coloured: boolean;
   /** The number of progress lines that the next progress overwrites. */
   #progressLines = 0;
-  #toldAt = Number.NEGATIVE_INFINITY;
+  #printedAt = Number.NEGATIVE_INFINITY;
 
   constructor(out: NodeJS.WriteStream) {
     this.#out = out;
@@ -20,8 +20,8 @@ export class Screen {
     const startedAt = performance.now();
     const took = () => this.#paint("2", ` ${((performance.now() - startedAt) / 1000).toFixed(1)} s`);
     try {
-      const said = await work();
-      this.line(`${this.#paint("32", "✓")} ${message}${said === undefined ? "" : `: ${said}`}${took()}`);
+      const detail = await work();
+      this.line(`${this.#paint("32", "✓")} ${message}${detail === undefined ? "" : `: ${detail}`}${took()}`);
     } catch (error) {
       this.line(`${this.#paint("31", "✗")} ${message}${took()}`);
       throw error;
@@ -33,12 +33,12 @@ export class Screen {
    */
   progress(lines: readonly string[]): void {
     const now = performance.now();
-    if (this.#out.isTTY !== true && now - this.#toldAt < 5_000) return;
+    if (this.#out.isTTY !== true && now - this.#printedAt < 5_000) return;
     const isNext = this.#out.isTTY === true && this.#progressLines === lines.length;
     if (isNext) this.#out.write(`\u001b[${lines.length}A`);
     this.#out.write(lines.map((line) => `${line}${this.#out.isTTY === true ? "\u001b[K" : ""}\n`).join(""));
     this.#progressLines = lines.length;
-    this.#toldAt = now;
+    this.#printedAt = now;
   }
 
   heading(message: string): void {

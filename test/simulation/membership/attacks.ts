@@ -16,11 +16,11 @@ import {
 import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
 import type { SimPeer } from "../sim-peer.ts";
-import { type Numbers, nameOf, pick, type Stage } from "./acts.ts";
+import { type Numbers, nameOf, pick, type RunState } from "./events.ts";
 
 /** The input of an attack: the hostile member `by`, its victim, and a number that selects a variant. */
 interface Attack {
-  readonly stage: Stage;
+  readonly state: RunState;
   readonly by: SimPeer;
   readonly victim: SimPeer;
   readonly number: number;
@@ -35,13 +35,13 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
   },
   "deletes its own peer record": (attack) => [push(own(attack, "peer", attack.by.identity.peerId, { deleted: true }))],
   "backdates its own records": (attack) => {
-    const { by, stage, number } = attack;
-    const version = (stage.world.now - (number % 40) * 86_400_000) * 1024;
+    const { by, state, number } = attack;
+    const version = (state.world.now - (number % 40) * 86_400_000) * 1024;
     return [push(own(attack, "peer", by.identity.peerId, peerBodyOf(by), version), service(attack, version))];
   },
   "writes two records with one version": (attack) => {
-    const version = attack.stage.world.now * 1024;
-    const id = attack.by.newServiceId(attack.stage.world.now);
+    const version = attack.state.world.now * 1024;
+    const id = attack.by.newServiceId(attack.state.world.now);
     return ["one", "other"].map((name) =>
       push(own(attack, "service", id, { body: serviceBody(attack.by.identity.peerId, { name }) }, version)),
     );
@@ -57,8 +57,8 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     '{"type":"push","records":[{}]}',
   ],
   "signs decisions with its peer key": (attack) => {
-    const { stage, victim, by } = attack;
-    const at = rfc3339FromMs(stage.world.now);
+    const { state, victim, by } = attack;
+    const at = rfc3339FromMs(state.world.now);
     const ended = { body: { reason: "hostile", revoked_at: at } };
     const clients = [...victim.node.cluster.clients.all()].map(({ clientId }) => clientId);
     return [
@@ -70,22 +70,22 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     ];
   },
   "signs decisions with a new operator key": (attack) => {
-    const { stage, victim, by, crypto } = attack;
-    const key = operatorKeyFrom(crypto, createId("svc", crypto, stage.world.now), { now: stage.world.now });
-    const decider = stage.world.decider(key);
+    const { state, victim, by, crypto } = attack;
+    const key = operatorKeyFrom(crypto, createId("svc", crypto, state.world.now), { now: state.world.now });
+    const decider = state.world.decider(key);
     const { records } = foundCluster(decider, by.identity.peerId);
     return [push(...records, revoke(decider, victim.identity.peerId, "hostile"))];
   },
-  "replays decisions": ({ stage, number }) => {
-    const { held } = stage.operators;
+  "replays decisions": ({ state, number }) => {
+    const { held } = state.operators;
     const from = number % Math.max(1, held.length);
     return [push(...held.slice(from, from + 12))];
   },
   "signs decisions with a stolen, retired key": (attack) => {
-    const { stage, victim, by, number, crypto } = attack;
-    const now = stage.world.now;
+    const { state, victim, by, number, crypto } = attack;
+    const now = state.world.now;
     const { clients } = victim.node.cluster;
-    const retired = stage.operators.all.flatMap(({ keys }) =>
+    const retired = state.operators.all.flatMap(({ keys }) =>
       keys.flatMap((key) => {
         const { opensUntil = now + 1, decidesUntil = 0 } = clients.key(key.keyId) ?? {};
         return opensUntil > now ? [] : [{ key, lastAt: Math.min(now, Math.floor(decidesUntil / 1024)) }];
@@ -95,9 +95,9 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     if (stolen === undefined) return [];
     // A member can backdate a decision by a stolen key, as docs/protocol.md says. Here only hosts that are no members
     // try it, and it must fail.
-    const isMember = stage.world.peers.some(({ node }) => node.peers.isMember(by.identity.peerId));
+    const isMember = state.world.peers.some(({ node }) => node.peers.isMember(by.identity.peerId));
     const isBackdated = !isMember && stolen.lastAt > 0;
-    const decider = { ...stage.world.decider(stolen.key), now: isBackdated ? stolen.lastAt - (number % 1000) : now };
+    const decider = { ...state.world.decider(stolen.key), now: isBackdated ? stolen.lastAt - (number % 1000) : now };
     const key = operatorKeyFrom(crypto, createId("svc", crypto, now), { now });
     const { clientId } = stolen.key;
     const made = [
@@ -108,21 +108,21 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
       () => revoke(decider, pick([...clients.all()], number)?.clientId ?? clientId, "stolen"),
     ][number % 5]?.();
     if (made === undefined) return [];
-    stage.operators.signed.push(made);
+    state.operators.signed.push(made);
     return [push(made)];
   },
-  "stops sending to it for a while": ({ stage, by, victim, number }) => {
+  "stops sending to it for a while": ({ state, by, victim, number }) => {
     const way = `${by.index}>${victim.index}`;
-    stage.world.oneWayCuts.add(way);
-    stage.world.schedule.at(stage.world.now + (number % 30_000), () => stage.world.oneWayCuts.delete(way));
+    state.world.oneWayCuts.add(way);
+    state.world.schedule.at(state.world.now + (number % 30_000), () => state.world.oneWayCuts.delete(way));
     return [];
   },
-  "sends false hashes and standings": ({ stage, by, crypto, number }) => {
+  "sends false hashes and standings": ({ state, by, crypto, number }) => {
     const random = (length: number) => Buffer.from(crypto.randomBytes(length)).toString("base64url");
     const hashes = { peers: random(32), services: random(32), others: random(32) };
     const buckets = Array.from({ length: 256 }, () => random(8));
     const head = { boot: number % 2 === 0 ? "liar" : `${by.index}-${by.boots}`, seq: 1e6 + (number % 1000) };
-    const time = rfc3339FromMs(stage.world.now);
+    const time = rfc3339FromMs(state.world.now);
     return [
       JSON.stringify({ type: "heartbeat", ...head, time, hashes, records: [] }),
       JSON.stringify({ type: "buckets", group: "others", hashes: buckets, is_answer: number % 2 === 0 }),
@@ -133,8 +133,8 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     Array.from({ length: number % 50 }, (_, index) => `{"type":"ping","nonce":"${index}"}`),
 };
 
-export function attack(stage: Stage, [a, b, c, number]: Numbers): string | undefined {
-  const { world } = stage;
+export function attack(state: RunState, [a, b, c, number]: Numbers): string | undefined {
+  const { world } = state;
   const by = pick([...world.hostile], a);
   const names = Object.keys(ATTACKS);
   const name = pick(names, b);
@@ -143,29 +143,29 @@ export function attack(stage: Stage, [a, b, c, number]: Numbers): string | undef
   const at = pick(links, c);
   if (at === undefined) return undefined;
   const victim = world.peerNamed(at.peerId);
-  const frames = ATTACKS[name]?.({ stage, by, victim, number, crypto: createFakeCrypto(world.random.fork()) }) ?? [];
+  const frames = ATTACKS[name]?.({ state, by, victim, number, crypto: createFakeCrypto(world.random.fork()) }) ?? [];
   // Sends to the victim, or to all neighbours.
-  const told = number % 3 === 0 ? links : [at];
-  for (const { link } of told) for (const frame of frames) world.inject(link, frame);
-  return `${nameOf(by)} attacks ${nameOf(victim)}${told === links ? " and its other neighbours" : ""}: it ${name}`;
+  const recipients = number % 3 === 0 ? links : [at];
+  for (const { link } of recipients) for (const frame of frames) world.inject(link, frame);
+  return `${nameOf(by)} attacks ${nameOf(victim)}${recipients === links ? " and its other neighbours" : ""}: it ${name}`;
 }
 
 type Content = { readonly body: JsonObject } | { readonly deleted: true };
 
 function own(
-  { by, crypto, stage }: Attack,
+  { by, crypto, state }: Attack,
   kind: string,
   id: string,
   content: Content,
   version?: number,
 ): SignedRecord {
-  const customerId = stage.world.license.customer_id;
-  const head = { kind, id, version: version ?? stage.world.now * 1024, customerId };
+  const customerId = state.world.license.customer_id;
+  const head = { kind, id, version: version ?? state.world.now * 1024, customerId };
   return issueRecord(crypto, by.identity, head, content);
 }
 
 function service(attack: Attack, version: number): SignedRecord {
-  const id = attack.by.newServiceId(attack.stage.world.now);
+  const id = attack.by.newServiceId(attack.state.world.now);
   return own(attack, "service", id, { body: serviceBody(attack.by.identity.peerId) }, version);
 }
 

@@ -1,9 +1,9 @@
 import { createRandom } from "../random.ts";
-import { ACTS, type Act } from "./acts.ts";
+import { EVENT_KINDS, type EventName } from "./events.ts";
 
 /** One event. `numbers` select its operands, such as a peer, from those that exist at that time. */
 export interface Step {
-  readonly act: Act;
+  readonly act: EventName;
   readonly numbers: readonly [number, number, number, number];
   /** Virtual time until the next step, in ms. */
   readonly pauseMs: number;
@@ -22,7 +22,7 @@ export function historyOf(seed: number, isHostile: boolean): History {
   const random = createRandom(seed * 7919 + (isHostile ? 5 : 1));
   const hosts = 3 + Math.floor(random.next() * 5);
   const hostile = isHostile ? 1 + Math.floor(random.next() * Math.floor(hosts / 3)) : 0;
-  const names = Object.keys(ACTS) as Act[];
+  const names = Object.keys(EVENT_KINDS) as EventName[];
   const weighted = names.flatMap((act) => Array.from({ length: weightOf(act, isHostile) }, () => act));
   const steps = Array.from({ length: 6 + Math.floor(random.next() * 20) }, (): Step => {
     const number = () => Math.floor(random.next() * 65_536);
@@ -34,8 +34,8 @@ export function historyOf(seed: number, isHostile: boolean): History {
   return { seed, hosts, hostile, steps: isHostile || seed % 2 === 0 ? [formed, ...steps] : steps };
 }
 
-function weightOf(act: Act, isHostile: boolean): number {
-  const { weight } = ACTS[act];
+function weightOf(act: EventName, isHostile: boolean): number {
+  const { weight } = EVENT_KINDS[act];
   return act === "attack" && !isHostile ? 0 : weight;
 }
 

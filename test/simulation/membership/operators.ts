@@ -74,8 +74,8 @@ export class Operators {
   /** Creates a client at a peer. Returns undefined if the peer refuses the decision. */
   createClient(peer: SimPeer, by: OperatorKey, scopes: readonly Scope[]): Operator | undefined {
     const key = operatorKeyFrom(this.#crypto, this.#secret(), { now: this.#world.now });
-    const isTaken = this.decide(peer, createClient(this.#world.decider(by), key, scopes));
-    return isTaken ? this.add(key) : undefined;
+    const isAccepted = this.decide(peer, createClient(this.#world.decider(by), key, scopes));
+    return isAccepted ? this.add(key) : undefined;
   }
 
   /** Replaces all keys of a client that the peer accepts by a new one. Returns whether the peer stored the decision. */
@@ -84,9 +84,9 @@ export class Operators {
     const key = operatorKeyFrom(this.#crypto, this.#secret(), { clientId });
     const keys = peer.node.cluster.clients.get(clientId)?.keys ?? [];
     const replaced = keys.filter(({ opensUntil }) => opensUntil > this.#world.now).map(({ keyId }) => keyId);
-    const isTaken = this.decide(peer, rotateKey(this.#world.decider(by), key, replaced, graceMs));
-    if (isTaken) operator.keys.push(key);
-    return isTaken;
+    const isAccepted = this.decide(peer, rotateKey(this.#world.decider(by), key, replaced, graceMs));
+    if (isAccepted) operator.keys.push(key);
+    return isAccepted;
   }
 
   /** The operator that the license names, or a new one if it names none. */

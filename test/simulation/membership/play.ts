@@ -1,22 +1,22 @@
 import { admitPeer, includesScope } from "@arctic/core";
-import { CALM } from "../faults.ts";
+import { NO_FAULTS } from "../faults.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import { World } from "../world.ts";
-import { ACTS, add, nameOf, type Stage } from "./acts.ts";
+import { add, EVENT_KINDS, nameOf, type RunState } from "./events.ts";
 import type { History } from "./history.ts";
+import { cutOff, violationsOf } from "./invariants.ts";
 import { Operators } from "./operators.ts";
-import { complaintsAbout, cutOff } from "./verdict.ts";
 
 /** The result of a history. */
 export interface Outcome {
-  readonly complaints: readonly string[];
+  readonly violations: readonly string[];
   /** A log of the events. */
   readonly lines: readonly string[];
 }
 
 const HEARTBEAT_MS = 60_000;
 /** Core retries an unreachable peer after 90 minutes at the latest. */
-const CALM_LIMIT_MS = 3 * 3_600_000;
+const CONVERGENCE_LIMIT_MS = 3 * 3_600_000;
 /** After this time without faults, an operator admits a peer again that cannot prove its membership. */
 const CUT_OFF_MS = 5 * 60_000;
 /** How long a converged cluster is watched, and how many events each host may cause in that time. */
@@ -28,7 +28,7 @@ const EVENTS = 60_000;
 export function play(history: History): Outcome {
   const world = new World(history.seed);
   const operators = new Operators(world);
-  const stage: Stage = { world, operators, left: new Set() };
+  const state: RunState = { world, operators, left: new Set() };
   const lines: string[] = [];
   const startedAt = world.now;
   const say = (text: string) => lines.push(`${((world.now - startedAt) / 1000).toFixed(3).padStart(8)} s  ${text}`);
@@ -42,37 +42,37 @@ export function play(history: History): Outcome {
   say(`${history.hosts} hosts, hostile: ${[...world.hostile].map(nameOf).join() || "none"}`);
   try {
     for (const { act, numbers, pauseMs } of history.steps) {
-      const told = ACTS[act].run(stage, numbers);
-      if (told !== undefined) say(told);
+      const description = EVENT_KINDS[act].run(state, numbers);
+      if (description !== undefined) say(description);
       world.runFor(pauseMs, EVENTS);
     }
-    world.plan = CALM;
+    world.plan = NO_FAULTS;
     world.cuts.clear();
     say("all partitions heal");
-    settle(stage);
+    settle(state);
     for (let adds = 0; adds < history.hosts; adds += 1) {
-      const [pair] = cutOff(stage);
-      const told = pair && bringBack(stage, ...pair);
-      if (told === undefined) break;
-      say(`a peer could not prove its membership: ${told}`);
-      settle(stage);
+      const [pair] = cutOff(state);
+      const description = pair && admitAgain(state, ...pair);
+      if (description === undefined) break;
+      say(`a peer could not prove its membership: ${description}`);
+      settle(state);
     }
     say("the end");
-    return { complaints: complaintsAbout(stage), lines };
+    return { violations: violationsOf(state), lines };
   } catch (error) {
-    return { complaints: [error instanceof Error ? error.message : String(error)], lines };
+    return { violations: [error instanceof Error ? error.message : String(error)], lines };
   }
 }
 
 /** An operator of `peer` admits `stranger` again. Returns undefined if no operator there may do that. */
-function bringBack(stage: Stage, peer: SimPeer, stranger: SimPeer): string | undefined {
-  const { operators } = stage;
+function admitAgain(state: RunState, peer: SimPeer, stranger: SimPeer): string | undefined {
+  const { operators } = state;
   for (const operator of operators.at(peer)) {
     const key = operators.keyAt(operator, peer);
     const scopes = peer.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
     if (key === undefined || !includesScope(scopes, "peers.write")) continue;
-    if (peer !== stranger) return add(stage, { operator, peer, key }, stranger);
-    operators.decide(peer, admitPeer(stage.world.decider(key), peer.identity.peerId));
+    if (peer !== stranger) return add(state, { operator, peer, key }, stranger);
+    operators.decide(peer, admitPeer(state.world.decider(key), peer.identity.peerId));
     return `admitted at ${nameOf(peer)} itself`;
   }
   return undefined;
@@ -82,16 +82,16 @@ function bringBack(stage: Stage, peer: SimPeer, stranger: SimPeer): string | und
  * Runs until there are no complaints, and still none after a quiet period, in which old connections may deliver late
  * frames. Throws if a peer wakes up in a busy loop.
  */
-function settle(stage: Stage): void {
-  const { world } = stage;
-  const endsAt = world.now + CALM_LIMIT_MS;
+function settle(state: RunState): void {
+  const { world } = state;
+  const endsAt = world.now + CONVERGENCE_LIMIT_MS;
   for (let lookMs = 1000; world.now < endsAt; lookMs = Math.ceil(lookMs * 1.5)) {
     world.runFor(lookMs, EVENTS);
-    if (complaintsAbout(stage).length > 0) {
-      if (world.now > endsAt - CALM_LIMIT_MS + CUT_OFF_MS && cutOff(stage).length > 0) return;
+    if (violationsOf(state).length > 0) {
+      if (world.now > endsAt - CONVERGENCE_LIMIT_MS + CUT_OFF_MS && cutOff(state).length > 0) return;
       continue;
     }
     world.runFor(QUIET_MS, world.peers.length * QUIET_EVENTS);
-    if (complaintsAbout(stage).length === 0) return;
+    if (violationsOf(state).length === 0) return;
   }
 }

@@ -7,22 +7,22 @@ export const MEMBERSHIP =
   "operators add, revoke and rotate in any order under partitions and restarts; then all agree on the members";
 
 export function runHistory(seed: number, isHostile: boolean): RunResult {
-  const { complaints } = play(historyOf(seed, isHostile));
-  return { violations: complaints, counts: noFaults(), convergedAfterMs: 0 };
+  const { violations } = play(historyOf(seed, isHostile));
+  return { violations: violations, counts: noFaults(), convergedAfterMs: 0 };
 }
 
 /**
  * Runs the history of a seed and returns its log. If it fails, the log ends with a minimal failing history, also as
  * JSON for `regressions.ts`.
  */
-export function storyOf(seed: number, isHostile: boolean): { readonly text: string; readonly isFailed: boolean } {
+export function traceOf(seed: number, isHostile: boolean): { readonly text: string; readonly isFailed: boolean } {
   const history = historyOf(seed, isHostile);
-  const { lines, complaints } = play(history);
-  if (complaints.length === 0) return { text: lines.join("\n"), isFailed: false };
+  const { lines, violations } = play(history);
+  if (violations.length === 0) return { text: lines.join("\n"), isFailed: false };
   const shrunk = shrink(history);
   const least = play(shrunk);
-  const told = [...lines, ...complaints, "", "minimal failing history:", ...least.lines, ...least.complaints];
-  return { text: [...told, JSON.stringify(shrunk)].join("\n"), isFailed: true };
+  const description = [...lines, ...violations, "", "minimal failing history:", ...least.lines, ...least.violations];
+  return { text: [...description, JSON.stringify(shrunk)].join("\n"), isFailed: true };
 }
 
 /** Removes steps and shortens pauses while the history still fails. */
@@ -30,7 +30,7 @@ export function shrink(history: History): History {
   let least = history;
   const tryOut = (steps: History["steps"]): boolean => {
     const smaller = { ...least, steps };
-    if (play(smaller).complaints.length === 0) return false;
+    if (play(smaller).violations.length === 0) return false;
     least = smaller;
     return true;
   };

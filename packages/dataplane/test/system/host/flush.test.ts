@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Pressure, startPressure } from "../../../../../test/chaos/pressure.ts";
+import { type LeakProbe, startLeakProbe } from "../../../../../test/chaos/leak-probe.ts";
 import { describeWhere } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { missingForWorld } from "../support/world.ts";
@@ -15,12 +15,12 @@ const FORGET_RULES =
 
 describeWhere(missing, "kernel state that another program removes", () => {
   let pair: Pair;
-  let pressure: Pressure;
+  let probe: LeakProbe;
 
   beforeAll(async () => {
     pair = await startCarryingPair();
     // The client's traffic has a way in the clear from here on, by gateways on both sides.
-    pressure = await startPressure(pair.world);
+    probe = await startLeakProbe(pair.world);
     await pair.world.inside("a", "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
   });
 
@@ -38,23 +38,23 @@ describeWhere(missing, "kernel state that another program removes", () => {
     ["the routing rules and routes", FORGET_RULES],
     ["the blocks", "ip xfrm policy flush"],
   ])("is restored at once and leaks no traffic: %s", async (_, command) => {
-    const [leaked, tried] = [await pressure.leaked(), await pressure.tried()];
+    const [leaked, tried] = [await probe.leaked(), await probe.tried()];
     const told = pair.process("a").output().length;
     await onA(command);
     // Less than a second on a quiet machine; the look at the kernel that nothing hurries comes after 30 s.
     await expect.poll(() => pair.process("a").output().slice(told), { timeout: 25_000 }).toContain("kernel_restored");
     await pair.active("a");
-    await expect.poll(() => pressure.tried()).toBeGreaterThan(tried + 20);
-    expect(await pressure.leaked()).toBe(leaked);
+    await expect.poll(() => probe.tried()).toBeGreaterThan(tried + 20);
+    expect(await probe.leaked()).toBe(leaked);
     expect(await pair.ping("10.71.3.2")).toContain("3 received");
   });
 
   test("does not leak traffic while no data plane runs, and the gateway's other traffic continues", async () => {
     await Promise.all([pair.process("a").end("SIGKILL"), pair.process("b").end("SIGKILL")]);
-    const leaked = await pressure.leaked();
+    const leaked = await probe.leaked();
     await Promise.all([onA(FLUSH), pair.world.inside("b", "nft", "flush", "ruleset")]);
     await sleep(1_500);
-    expect(await pressure.leaked()).toBe(leaked);
+    expect(await probe.leaked()).toBe(leaked);
     expect(await hasTable()).toBe(false);
     // Of no service: from the client to the other side of host a.
     expect(await pair.ping("10.71.2.2")).toContain("3 received");

@@ -2,16 +2,16 @@ import { fileURLToPath } from "node:url";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 
 /** A client that sends requests all the time, on a network that would route them unencrypted without the data plane. */
-export interface Pressure {
+export interface LeakProbe {
   /** The number of packets that reached the server with the client's own address, so unencrypted. */
   leaked(): Promise<number>;
   /** The number of requests that the client has sent. */
   tried(): Promise<number>;
 }
 
-const CLIENT = fileURLToPath(new URL("./pressing-client.ts", import.meta.url));
+const CLIENT = fileURLToPath(new URL("./leak-probe-client.ts", import.meta.url));
 
-export async function startPressure(world: World): Promise<Pressure> {
+export async function startLeakProbe(world: World): Promise<LeakProbe> {
   // The unencrypted route: a sends to b, b forwards, and the server can answer.
   await world.inside("a", "ip", "route", "add", "10.71.3.0/24", "via", "10.71.2.2");
   await world.inside("a", "ip", "-6", "route", "add", "fd71:3::/64", "via", "fd71:2::2");
@@ -20,7 +20,7 @@ export async function startPressure(world: World): Promise<Pressure> {
   await world.inside("b", "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
   await world.inside("server", "nft", "-f", await world.file("seen.nft", SEEN));
   const client = world.start("client", process.execPath, CLIENT);
-  await client.waitFor(/pressing/);
+  await client.waitFor(/probing/);
   return {
     leaked: async () => {
       const text = await world.inside("server", "nft", "list", "table", "inet", "seen");

@@ -5,17 +5,17 @@ const LINK = "link";
 type Side = "a" | "b";
 
 /** A frame from one node to the other. */
-export interface Said {
+export interface SentFrame {
   readonly from: Side;
   readonly type: string;
   readonly length: number;
 }
 
 /** Two linked nodes of one cluster on a perfect link. `owners` are also members. */
-export class Duo {
+export class NodePair {
   readonly a: ClusterNode;
   readonly b: ClusterNode;
-  readonly said: Said[] = [];
+  readonly sent: SentFrame[] = [];
 
   constructor(atA: readonly SignedRecord[], atB: readonly SignedRecord[], owners: readonly Identity[]) {
     const [a, b] = identities(2);
@@ -39,7 +39,7 @@ export class Duo {
       for (const effect of this[from].handle(next.input, atBoth(now)).effects) {
         if (effect.type !== "send" || effect.link !== LINK) continue;
         const { type } = JSON.parse(effect.text) as { type: string };
-        this.said.push({ from, type, length: effect.text.length });
+        this.sent.push({ from, type, length: effect.text.length });
         queue.push({ side: from === "a" ? "b" : "a", input: { type: "received", link: LINK, text: effect.text } });
       }
     }

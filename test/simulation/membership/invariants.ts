@@ -2,22 +2,24 @@ import { isId, isOperatorKeyId, licenseHash, recordKey, type SignedRecord, subje
 import { createFakeCrypto } from "../fake-crypto.ts";
 import { createRandom } from "../random.ts";
 import type { SimPeer } from "../sim-peer.ts";
-import { nameOf, type Stage } from "./acts.ts";
+import { nameOf, type RunState } from "./events.ts";
 import { isOpenTo } from "./operators.ts";
 
 const crypto = createFakeCrypto(createRandom(0));
 
 /** Lists what is wrong after partitions have healed. Empty if the peers have converged. */
-export function complaintsAbout(stage: Stage): string[] {
-  const { world } = stage;
+export function violationsOf(state: RunState): string[] {
+  const { world } = state;
   const honest = world.peers.filter((peer) => !world.hostile.has(peer));
   if (honest.some(({ isUp }) => !isUp)) return ["a host is down"];
   const members = honest.filter(({ node }) => node.cluster.standing === "member");
-  const outcasts = honest.filter((peer) => !members.includes(peer));
+  const nonMembers = honest.filter((peer) => !members.includes(peer));
   return [
-    ...outcasts.flatMap((peer) => (isOutByRight(stage, peer) ? [] : [`${nameOf(peer)} lost its right to write`])),
+    ...nonMembers.flatMap((peer) =>
+      isRightlyExcluded(state, peer) ? [] : [`${nameOf(peer)} lost its right to write`],
+    ),
     ...disagreements(members, world.now),
-    ...lockedOut(stage, members),
+    ...lockedOut(state, members),
   ];
 }
 
@@ -27,12 +29,14 @@ export function complaintsAbout(stage: Stage): string[] {
  * the peer that introduced them was gone before they knew each other's address. A pair with the same peer twice is a
  * peer that lost its own membership.
  */
-export function cutOff(stage: Stage): (readonly [SimPeer, SimPeer])[] {
-  const { operators, world } = stage;
+export function cutOff(state: RunState): (readonly [SimPeer, SimPeer])[] {
+  const { operators, world } = state;
   const honest = world.peers.filter((peer) => !world.hostile.has(peer));
   const members = honest.filter(({ node }) => node.cluster.standing === "member");
-  const outcasts = honest.filter((peer) => peer.node.cluster.standing === "unknown" && !isOutByRight(stage, peer));
-  const unheard = outcasts.filter(({ node, identity: { peerId } }) =>
+  const nonMembers = honest.filter(
+    (peer) => peer.node.cluster.standing === "unknown" && !isRightlyExcluded(state, peer),
+  );
+  const unheard = nonMembers.filter(({ node, identity: { peerId } }) =>
     operators.held.every(
       ({ id, owner, kind, signature }) =>
         kind !== "admission" ||
@@ -135,7 +139,7 @@ function viewOf({ node, identity }: SimPeer): Readonly<Record<string, string>> {
 }
 
 /** Finds peers that no longer accept an operator of their cluster, although no decision or license ended its client. */
-function lockedOut({ operators, world }: Stage, members: readonly SimPeer[]): string[] {
+function lockedOut({ operators, world }: RunState, members: readonly SimPeer[]): string[] {
   return operators.all.flatMap(({ clientId, keys }, index) =>
     members.flatMap(({ node }, place) => {
       const client = node.cluster.clients.get(clientId);
@@ -149,7 +153,7 @@ function lockedOut({ operators, world }: Stage, members: readonly SimPeer[]): st
 }
 
 /** Whether a peer is rightly no member: it left, it was revoked, or all its admissions are void. */
-function isOutByRight({ left, operators, world }: Stage, peer: SimPeer): boolean {
+function isRightlyExcluded({ left, operators, world }: RunState, peer: SimPeer): boolean {
   const { cluster } = peer.node;
   const mark = fingerprintOf(peer.identity.peerId);
   if (cluster.standing === "left") return left.has(peer);

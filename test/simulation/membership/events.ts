@@ -6,7 +6,7 @@ import { attack } from "./attacks.ts";
 import type { Operator, Operators } from "./operators.ts";
 
 /** The state of a run that events read and change. */
-export interface Stage {
+export interface RunState {
   readonly world: World;
   readonly operators: Operators;
   /** Hosts that were told to leave. */
@@ -16,110 +16,110 @@ export interface Stage {
 export type Numbers = readonly [number, number, number, number];
 
 /** A kind of event. `run` performs it and returns a description, or undefined if it is not possible now. */
-interface Doing {
+interface EventKind {
   readonly weight: number;
-  run(stage: Stage, numbers: Numbers): string | undefined;
+  run(state: RunState, numbers: Numbers): string | undefined;
 }
 
-export const ACTS = {
-  add: { weight: 10, run: (stage, [a, b, c]) => add(stage, operatorAt(stage, a, b), pick(others(stage, b), c)) },
+export const EVENT_KINDS = {
+  add: { weight: 10, run: (state, [a, b, c]) => add(state, operatorAt(state, a, b), pick(others(state, b), c)) },
   addAll: {
     weight: 0,
-    run: (stage) => {
-      const at = operatorAt(stage, 0, 0);
-      const [, ...newcomers] = stage.world.peers;
-      return newcomers.map((newcomer) => add(stage, at, newcomer)).join("; at once ");
+    run: (state) => {
+      const at = operatorAt(state, 0, 0);
+      const [, ...newcomers] = state.world.peers;
+      return newcomers.map((newcomer) => add(state, at, newcomer)).join("; at once ");
     },
   },
   addAtTwo: {
     weight: 2,
-    run: (stage, [a, b, c, d]) => {
-      const newcomer = pick(stage.world.peers, c);
-      const first = add(stage, operatorAt(stage, a, b), newcomer);
-      return both(first, add(stage, operatorAt(stage, b, d), newcomer));
+    run: (state, [a, b, c, d]) => {
+      const newcomer = pick(state.world.peers, c);
+      const first = add(state, operatorAt(state, a, b), newcomer);
+      return both(first, add(state, operatorAt(state, b, d), newcomer));
     },
   },
   addEachOther: {
     weight: 2,
-    run: (stage, [a, b, c, d]) => {
-      const [one, other] = [operatorAt(stage, a, b), operatorAt(stage, c, d)];
-      return both(add(stage, one, other?.peer), add(stage, other, one?.peer));
+    run: (state, [a, b, c, d]) => {
+      const [one, other] = [operatorAt(state, a, b), operatorAt(state, c, d)];
+      return both(add(state, one, other?.peer), add(state, other, one?.peer));
     },
   },
   revokePeer: {
     weight: 3,
-    run: (stage, [a, b, c]) => {
-      const at = operatorAt(stage, a, b);
-      const victim = pick(at === undefined ? [] : membersAt(stage, at.peer), c);
+    run: (state, [a, b, c]) => {
+      const at = operatorAt(state, a, b);
+      const victim = pick(at === undefined ? [] : membersAt(state, at.peer), c);
       if (at === undefined || victim === undefined) return undefined;
-      const record = revoke(stage.world.decider(at.key), victim.identity.peerId, "search");
-      return `${told(stage, at)} revokes ${nameOf(victim)}${outcome(stage.operators.decide(at.peer, record))}`;
+      const record = revoke(state.world.decider(at.key), victim.identity.peerId, "search");
+      return `${actorName(state, at)} revokes ${nameOf(victim)}${outcome(state.operators.decide(at.peer, record))}`;
     },
   },
   revokeClient: {
     weight: 2,
-    run: (stage, [a, b, c, d]) => {
-      const at = operatorAt(stage, a, b);
+    run: (state, [a, b, c, d]) => {
+      const at = operatorAt(state, a, b);
       const victim = pick(at === undefined ? [] : [...at.peer.node.cluster.clients.all()], c)?.clientId;
       if (at === undefined || victim === undefined) return undefined;
-      const until = d % 4 === 0 && !isFounder(stage, victim) ? stage.world.now - (d % 60_000) : undefined;
-      const record = revoke(stage.world.decider(at.key), victim, "search", until);
-      const since = until === undefined ? "" : ` and its decisions of the last ${stage.world.now - until} ms`;
-      const isTaken = stage.operators.decide(at.peer, record);
-      return `${told(stage, at)} revokes ${clientName(stage, victim)}${since}${outcome(isTaken)}`;
+      const until = d % 4 === 0 && !isFounder(state, victim) ? state.world.now - (d % 60_000) : undefined;
+      const record = revoke(state.world.decider(at.key), victim, "search", until);
+      const since = until === undefined ? "" : ` and its decisions of the last ${state.world.now - until} ms`;
+      const isAccepted = state.operators.decide(at.peer, record);
+      return `${actorName(state, at)} revokes ${clientName(state, victim)}${since}${outcome(isAccepted)}`;
     },
   },
   leave: {
     weight: 1,
-    run: (stage, [a]) => {
-      const peer = pick(upOf(stage), a);
-      if (peer === undefined || stage.world.hostile.has(peer)) return undefined;
-      stage.world.feed(peer, { type: "leave" });
-      if (peer.node.cluster.standing === "left") stage.left.add(peer);
+    run: (state, [a]) => {
+      const peer = pick(upOf(state), a);
+      if (peer === undefined || state.world.hostile.has(peer)) return undefined;
+      state.world.feed(peer, { type: "leave" });
+      if (peer.node.cluster.standing === "left") state.left.add(peer);
       return `${nameOf(peer)} leaves`;
     },
   },
   createClient: {
     weight: 4,
-    run: (stage, [a, b, c]) => {
-      const at = operatorAt(stage, a, b);
+    run: (state, [a, b, c]) => {
+      const at = operatorAt(state, a, b);
       if (at === undefined) return undefined;
       const scopes = SCOPES[c % SCOPES.length] ?? [];
-      const made = stage.operators.createClient(at.peer, at.key, scopes);
-      const name = made === undefined ? "a client" : clientName(stage, made.clientId);
-      return `${told(stage, at)} makes ${name} with ${scopes.join()}${outcome(made !== undefined)}`;
+      const made = state.operators.createClient(at.peer, at.key, scopes);
+      const name = made === undefined ? "a client" : clientName(state, made.clientId);
+      return `${actorName(state, at)} makes ${name} with ${scopes.join()}${outcome(made !== undefined)}`;
     },
   },
   rotate: {
     weight: 4,
-    run: (stage, [a, b, _, d]) => {
-      const at = operatorAt(stage, a, b);
-      return at && rotate(stage, at, at.operator, d);
+    run: (state, [a, b, _, d]) => {
+      const at = operatorAt(state, a, b);
+      return at && rotate(state, at, at.operator, d);
     },
   },
   rotateAtTwo: {
     weight: 1,
-    run: (stage, [a, b, c, d]) => {
-      const at = operatorAt(stage, a, b);
+    run: (state, [a, b, c, d]) => {
+      const at = operatorAt(state, a, b);
       if (at === undefined) return undefined;
-      const peers = upOf(stage).filter((peer) => stage.operators.keyAt(at.operator, peer) !== undefined);
+      const peers = upOf(state).filter((peer) => state.operators.keyAt(at.operator, peer) !== undefined);
       const peer = pick(peers, c);
-      const key = peer && stage.operators.keyAt(at.operator, peer);
-      const first = rotate(stage, at, at.operator, d);
-      return both(first, peer && key && rotate(stage, { ...at, peer, key }, at.operator, d));
+      const key = peer && state.operators.keyAt(at.operator, peer);
+      const first = rotate(state, at, at.operator, d);
+      return both(first, peer && key && rotate(state, { ...at, peer, key }, at.operator, d));
     },
   },
   rotateOther: {
     weight: 2,
-    run: (stage, [a, b, c, d]) => {
-      const at = operatorAt(stage, a, b);
-      const other = pick(stage.operators.all, c);
-      return at && other && rotate(stage, at, other, d);
+    run: (state, [a, b, c, d]) => {
+      const at = operatorAt(state, a, b);
+      const other = pick(state.operators.all, c);
+      return at && other && rotate(state, at, other, d);
     },
   },
   renewLicense: {
     weight: 2,
-    run: (stage, [a, b, c, d]) => renewLicense(stage, [a, b, c, d]),
+    run: (state, [a, b, c, d]) => renewLicense(state, [a, b, c, d]),
   },
   writeService: {
     weight: 4,
@@ -181,8 +181,8 @@ export const ACTS = {
     },
   },
   attack: { weight: 30, run: attack },
-} satisfies Record<string, Doing>;
-export type Act = keyof typeof ACTS;
+} satisfies Record<string, EventKind>;
+export type EventName = keyof typeof EVENT_KINDS;
 
 const SCOPES: readonly (readonly Scope[])[] = [
   ["admin"],
@@ -194,13 +194,13 @@ const SCOPES: readonly (readonly Scope[])[] = [
 ];
 
 /** An operator at a peer whose API accepts one of its keys. */
-export interface At {
+export interface OperatorAtPeer {
   readonly operator: Operator;
   readonly peer: SimPeer;
   readonly key: Operator["keys"][number];
 }
 
-function operatorAt({ world, operators }: Stage, a: number, b: number): At | undefined {
+function operatorAt({ world, operators }: RunState, a: number, b: number): OperatorAtPeer | undefined {
   const honest = world.peers.filter((peer) => peer.isUp && !world.hostile.has(peer));
   const peer = pick(honest, a);
   const operator = peer && pick(operators.at(peer), b);
@@ -208,24 +208,28 @@ function operatorAt({ world, operators }: Stage, a: number, b: number): At | und
   return peer && operator && key && { operator, peer, key };
 }
 
-export function add(stage: Stage, at: At | undefined, newcomer: SimPeer | undefined): string | undefined {
+export function add(
+  state: RunState,
+  at: OperatorAtPeer | undefined,
+  newcomer: SimPeer | undefined,
+): string | undefined {
   if (at === undefined || newcomer === undefined || at.peer === newcomer) return undefined;
-  const admission = admitPeer(stage.world.decider(at.key), newcomer.identity.peerId);
-  stage.operators.signed.push(admission);
-  stage.world.feed(at.peer, { type: "join", address: newcomer.address, admission });
-  return `${told(stage, at)} adds ${nameOf(newcomer)}`;
+  const admission = admitPeer(state.world.decider(at.key), newcomer.identity.peerId);
+  state.operators.signed.push(admission);
+  state.world.feed(at.peer, { type: "join", address: newcomer.address, admission });
+  return `${actorName(state, at)} adds ${nameOf(newcomer)}`;
 }
 
-function rotate(stage: Stage, at: At, operator: Operator, number: number): string {
+function rotate(state: RunState, at: OperatorAtPeer, operator: Operator, number: number): string {
   const graceMs = [0, 1000, 60_000, 86_400_000][number % 4] ?? 0;
-  const isTaken = stage.operators.rotate(at.peer, at.key, operator, graceMs);
-  const name = clientName(stage, operator.clientId);
-  return `${told(stage, at)} gives ${name} a new secret, the old one ends in ${graceMs} ms${outcome(isTaken)}`;
+  const isAccepted = state.operators.rotate(at.peer, at.key, operator, graceMs);
+  const name = clientName(state, operator.clientId);
+  return `${actorName(state, at)} gives ${name} a new secret, the old one ends in ${graceMs} ms${outcome(isAccepted)}`;
 }
 
-function renewLicense(stage: Stage, [a, b, c, d]: Numbers): string | undefined {
-  const { world, operators } = stage;
-  const peer = pick(upOf(stage), a);
+function renewLicense(state: RunState, [a, b, c, d]: Numbers): string | undefined {
+  const { world, operators } = state;
+  const peer = pick(upOf(state), a);
   if (peer === undefined) return undefined;
   const { ends = [] } = world.license;
   // If the license ended its own operator, no operator could add hosts any more.
@@ -233,11 +237,11 @@ function renewLicense(stage: Stage, [a, b, c, d]: Numbers): string | undefined {
     ({ clientId }) => clientId !== world.license.operator?.client_id,
   );
   const victim = d % 4 === 0 ? pick(below, b)?.clientId : undefined;
-  const outcast = d % 4 === 1 ? pick(membersAt(stage, peer), b)?.identity.peerId : undefined;
+  const outcast = d % 4 === 1 ? pick(membersAt(state, peer), b)?.identity.peerId : undefined;
   const ended: PeerId | ClientId | undefined = victim ?? outcast;
-  const isManned = d % 4 === 0 || c % 3 === 0;
-  const first = isManned ? operators.licensed(world.license).keys[0] : undefined;
-  const until = isFounder(stage, ended) ? { decisions_until: rfc3339FromMs(world.now) } : {};
+  const namesOperator = d % 4 === 0 || c % 3 === 0;
+  const first = namesOperator ? operators.licensed(world.license).keys[0] : undefined;
+  const until = isFounder(state, ended) ? { decisions_until: rfc3339FromMs(world.now) } : {};
   const document = world.renewLicense({
     ...(ended === undefined || ends.some(({ id }) => id === ended) ? {} : { ends: [...ends, { id: ended, ...until }] }),
     ...(first === undefined
@@ -245,8 +249,8 @@ function renewLicense(stage: Stage, [a, b, c, d]: Numbers): string | undefined {
       : { operator: { client_id: first.clientId, public_key: Buffer.from(first.publicKey).toString("base64url") } }),
   });
   world.feed(peer, { type: "license", document });
-  const whom = victim === undefined ? outcast && nameOf(world.peerNamed(outcast)) : clientName(stage, victim);
-  const operator = first === undefined ? "" : `, with ${clientName(stage, first.clientId)} as its operator`;
+  const whom = victim === undefined ? outcast && nameOf(world.peerNamed(outcast)) : clientName(state, victim);
+  const operator = first === undefined ? "" : `, with ${clientName(state, first.clientId)} as its operator`;
   return `${nameOf(peer)} gets a new license${whom === undefined ? "" : ` that ends ${whom}`}${operator}`;
 }
 
@@ -254,32 +258,32 @@ function renewLicense(stage: Stage, [a, b, c, d]: Numbers): string | undefined {
  * Whether the client founded a cluster. Its earlier decisions must then stay valid: without them, the cluster has no
  * members.
  */
-function isFounder({ world }: Stage, id: string | undefined): boolean {
+function isFounder({ world }: RunState, id: string | undefined): boolean {
   return world.peers.some(({ founder }) => founder.clientId === id);
 }
 
-function membersAt({ world }: Stage, { node, identity }: SimPeer): SimPeer[] {
+function membersAt({ world }: RunState, { node, identity }: SimPeer): SimPeer[] {
   return world.peers.filter(
     (peer) => peer.identity.peerId === identity.peerId || node.peers.isMember(peer.identity.peerId),
   );
 }
 
-function upOf({ world }: Stage): SimPeer[] {
+function upOf({ world }: RunState): SimPeer[] {
   return world.peers.filter(({ isUp }) => isUp);
 }
 
 /** Candidates for an add: mostly standalone hosts, sometimes any host. */
-function others(stage: Stage, number: number): SimPeer[] {
-  const { peers } = stage.world;
+function others(state: RunState, number: number): SimPeer[] {
+  const { peers } = state.world;
   const lone = peers.filter(({ node }) => node.cluster.openUntil !== undefined);
   return number % 8 === 0 || lone.length === 0 ? peers : lone;
 }
 
-function told(stage: Stage, { operator, peer }: At): string {
-  return `${clientName(stage, operator.clientId)} at ${nameOf(peer)}`;
+function actorName(state: RunState, { operator, peer }: OperatorAtPeer): string {
+  return `${clientName(state, operator.clientId)} at ${nameOf(peer)}`;
 }
 
-function clientName({ operators }: Stage, id: ClientId): string {
+function clientName({ operators }: RunState, id: ClientId): string {
   return `client ${operators.all.findIndex(({ clientId }) => clientId === id)}`;
 }
 
@@ -287,8 +291,8 @@ export function nameOf(peer: SimPeer | undefined): string {
   return `P${peer?.index}`;
 }
 
-function outcome(isTaken: boolean): string {
-  return isTaken ? "" : " (refused)";
+function outcome(isAccepted: boolean): string {
+  return isAccepted ? "" : " (refused)";
 }
 
 function both(first: string | undefined, second: string | undefined): string | undefined {

@@ -31,7 +31,7 @@ const plainServer = "10.72.3.10";
  * Puts an emulated long-distance link between gamma and the backbone, and adds plain routes. Returns a function that
  * removes the link.
  */
-async function moveApart(run: Run, { namespaceByPlace }: World): Promise<() => Promise<void>> {
+async function insertLongLink(run: Run, { namespaceByPlace }: World): Promise<() => Promise<void>> {
   const { backbone, client, alpha, gamma, server } = namespaceByPlace;
   const ip = (namespace: string, ...lines: string[]) =>
     runCommand(["ip", "-n", namespace, "-batch", "-"], { stdin: `${lines.join("\n")}\n` });
@@ -69,8 +69,11 @@ type Copied = { bytes: number; sha256?: string; error?: string };
  * Copies the file by plain routing and through Arctic. Returns the result of the copy through Arctic, or throws if that
  * copy is incomplete.
  */
-export async function copyFarApart(run: Run, world: World): Promise<{ bytes: number; rate: string; detail: string }> {
-  const moveBack = await moveApart(run, world);
+export async function copyOverLongLink(
+  run: Run,
+  world: World,
+): Promise<{ bytes: number; rate: string; detail: string }> {
+  const removeLongLink = await insertLongLink(run, world);
   const copies: Running[] = [];
   const start = (name: string, host: string): (() => Copied) => {
     const path = logPath(run, name);
@@ -83,7 +86,7 @@ export async function copyFarApart(run: Run, world: World): Promise<{ bytes: num
     return await watch(run, world, arctic, plain);
   } finally {
     for (const copy of copies) await copy.stop(1_000);
-    await moveBack();
+    await removeLongLink();
   }
 }
 

@@ -11,7 +11,7 @@ import { withCleanup } from "../../test/support/cleanup.ts";
 import { namespaceNamed, pidsOf } from "./load.ts";
 
 /** Separate namespaces for each contender (client, a, b, server), so that they do not affect each other. */
-export interface Course {
+export interface Testbed {
   readonly name: string;
   readonly world: World;
   /** The processes that relay. */
@@ -41,17 +41,17 @@ const CAPTURE = `table inet rival {
 }`;
 
 /** No relay: a and b forward packets. */
-export async function directCourse(): Promise<Course> {
+export async function directTestbed(): Promise<Testbed> {
   const world = await prepared(async (made) => {
     await serve(made);
     await forwarding(made, "a");
     await oneHop(made);
   });
-  return courseOf("direct", world, [], async () => undefined);
+  return testbedOf("direct", world, [], async () => undefined);
 }
 
 /** Two complete data planes. */
-export async function arcticCourse(workers: number): Promise<Course & { readonly pair: Pair }> {
+export async function arcticTestbed(workers: number): Promise<Testbed & { readonly pair: Pair }> {
   const pair = await startPair(["--workers", String(workers)], BUILT);
   const { world } = pair;
   await serve(world);
@@ -61,22 +61,22 @@ export async function arcticCourse(workers: number): Promise<Course & { readonly
     [service(SERVICE, "exit", PEER_A, { routes, fully_transparent: true })],
   );
   await pair.active("a");
-  const course = courseOf("arctic", world, [/pegasus-worker/], async () => {
+  const testbed = testbedOf("arctic", world, [/pegasus-worker/], async () => {
     const { pegasus } = await pair.service("a", SERVICE);
     return pegasus.bytes_in + pegasus.bytes_out;
   });
-  return { ...course, pair, destroy: () => pair.destroy() };
+  return { ...testbed, pair, destroy: () => pair.destroy() };
 }
 
 /** The relay engine alone on a. b forwards packets. */
-export async function engineCourse(): Promise<Course> {
+export async function engineTestbed(): Promise<Testbed> {
   let relay: Child | undefined;
   const world = await capturedWorld(async (made) => {
     await oneHop(made);
     relay = made.start("a", ...NODE, program("one-hop"));
     await relay.waitFor(/listening/);
   });
-  return courseOf("engine", world, [/one-hop/], async () => {
+  return testbedOf("engine", world, [/one-hop/], async () => {
     relay?.process.stdin?.write("count\n");
     await sleep(100);
     return Number(/carried (\d+)\n$/.exec(relay?.output() ?? "")?.[1]);
@@ -84,7 +84,7 @@ export async function engineCourse(): Promise<Course> {
 }
 
 /** HAProxy on a, with TPROXY and the client's address. b forwards packets. */
-export async function haproxyOneHop(tuned: boolean): Promise<Course> {
+export async function haproxyOneHop(tuned: boolean): Promise<Testbed> {
   const world = await capturedWorld(async (made) => {
     await oneHop(made);
     await haproxy(made, "a", tuned ? ["tune.bufsize 262144"] : [], [
@@ -98,11 +98,11 @@ export async function haproxyOneHop(tuned: boolean): Promise<Course> {
       "  server original 0.0.0.0:0",
     ]);
   });
-  return courseOf(tuned ? "haproxy, tuned" : "haproxy", world, [/^haproxy/], async () => undefined);
+  return testbedOf(tuned ? "haproxy, tuned" : "haproxy", world, [/^haproxy/], async () => undefined);
 }
 
 /** Two HAProxies with mutual TLS 1.3 between them. The server sees b's address. */
-export async function haproxyPair(): Promise<Course> {
+export async function haproxyPair(): Promise<Testbed> {
   const world = await capturedWorld(async (made) => {
     await certificates(made);
     const mutual = (own: string, other: string) =>
@@ -132,18 +132,18 @@ export async function haproxyPair(): Promise<Course> {
       ],
     );
   });
-  return courseOf("haproxy pair", world, [/^haproxy/], async () => undefined);
+  return testbedOf("haproxy pair", world, [/^haproxy/], async () => undefined);
 }
 
 /** Node.js with a TLS connection for every TCP connection. */
-export async function tlsAConnection(): Promise<Course> {
+export async function tlsPerConnection(): Promise<Testbed> {
   const world = await capturedWorld(async (made) => {
     await certificates(made);
-    const script = program("tls-a-connection");
+    const script = program("tls-per-connection");
     await made.start("b", ...NODE, script, "exit", made.folder, "10.71.3.2", String(ECHO_PORT)).waitFor(/listening/);
     await made.start("a", ...NODE, script, "entry", made.folder, "10.71.2.2").waitFor(/listening/);
   });
-  return courseOf("tls a connection", world, [/tls-a-connection/], async () => undefined);
+  return testbedOf("TLS per connection", world, [/tls-per-connection/], async () => undefined);
 }
 
 /** Prepares a world, and removes it if that fails. */
@@ -226,7 +226,7 @@ async function certificates(world: World): Promise<void> {
   }
 }
 
-function courseOf(name: string, world: World, relays: readonly RegExp[], carried: Course["carried"]): Course {
+function testbedOf(name: string, world: World, relays: readonly RegExp[], carried: Testbed["carried"]): Testbed {
   return {
     name,
     world,
@@ -240,42 +240,42 @@ function courseOf(name: string, world: World, relays: readonly RegExp[], carried
 }
 
 /** The namespaces of a world, by their names in /proc. */
-export function namespacesOf(course: Course): string[] {
-  return (["client", "a", "b", "server"] as const).map((host) => namespaceNamed(course.world.name(host)));
+export function namespacesOf(testbed: Testbed): string[] {
+  return (["client", "a", "b", "server"] as const).map((host) => namespaceNamed(testbed.world.name(host)));
 }
 
 /** Opens worlds on demand and destroys them all at the end, also after a signal. */
-export async function withCourses<T>(
-  use: (open: <C extends Course>(course: Promise<C>) => Promise<C>) => Promise<T>,
+export async function withTestbeds<T>(
+  use: (open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>) => Promise<T>,
 ): Promise<T> {
-  const opening: Promise<Course>[] = [];
+  const opening: Promise<Testbed>[] = [];
   const destroy = async (): Promise<void> => {
-    for (const course of await Promise.allSettled(opening))
-      if (course.status === "fulfilled") await course.value.destroy();
+    for (const testbed of await Promise.allSettled(opening))
+      if (testbed.status === "fulfilled") await testbed.value.destroy();
   };
   return withCleanup(destroy, () =>
-    use((course) => {
-      opening.push(course);
-      return course;
+    use((testbed) => {
+      opening.push(testbed);
+      return testbed;
     }),
   );
 }
 
 /** Two data planes with one service that carries all protocols except TCP through the tunnel. */
-export async function tempestCourse(): Promise<Course & { readonly pair: Pair }> {
-  const course = await arcticCourse(1);
-  await course.pair.active("b");
-  await innerNetwork(course.world);
+export async function tempestTestbed(): Promise<Testbed & { readonly pair: Pair }> {
+  const testbed = await arcticTestbed(1);
+  await testbed.pair.active("b");
+  await innerNetwork(testbed.world);
   return {
-    ...course,
+    ...testbed,
     name: "tempest",
-    relays: () => wireguards(course.world),
-    carried: async () => (await course.pair.service("a", SERVICE)).tempest.bytes_in,
+    relays: () => wireguards(testbed.world),
+    carried: async () => (await testbed.pair.service("a", SERVICE)).tempest.bytes_in,
   };
 }
 
 /** A bare wireguard-go on a and b, with routes through it. */
-export async function rawTunnelCourse(): Promise<Course> {
+export async function rawTunnelTestbed(): Promise<Testbed> {
   const world = await prepared(async (made) => {
     await serve(made);
     for (const host of ["a", "b"] as const) {
@@ -288,7 +288,7 @@ export async function rawTunnelCourse(): Promise<Course> {
     await innerNetwork(made);
     await sleep(1_000);
   });
-  return courseOf("wireguard-go", world, [/^wireguard-go/], async () => undefined);
+  return testbedOf("wireguard-go", world, [/^wireguard-go/], async () => undefined);
 }
 
 export const INNER_SERVER = "10.99.0.2";

@@ -6,7 +6,7 @@ import { startTicksOf } from "../../examples/quickstart/host/remove.ts";
 import { addresses, type World } from "../../examples/quickstart/host/world.ts";
 import { closeRun, logPath, openRun, type Run } from "../../examples/quickstart/run.ts";
 import { poll } from "../../examples/quickstart/state.ts";
-import { tellStory } from "../../examples/quickstart/story.ts";
+import { runWithTraffic } from "../../examples/quickstart/steps.ts";
 import { Screen } from "../../examples/quickstart/view/screen.ts";
 
 export type HostName = "alpha" | "beta" | "gamma";
@@ -24,14 +24,14 @@ interface Background {
  * Runs the quickstart in `directory` and leaves its cluster up. @throws Error if a check fails, after everything is
  * removed.
  */
-export async function openLivingCluster(directory: string): Promise<LivingCluster> {
+export async function startRunningCluster(directory: string): Promise<RunningCluster> {
   const run = await openRun(directory, new Screen(process.stderr), new AbortController().signal);
   try {
-    const { checks, arctic, world } = await tellStory(run, { quick: true });
+    const { checks, arctic, world } = await runWithTraffic(run, { quick: true });
     const failed = checks.all.filter(({ ok }) => !ok).map(({ name, detail }) => `${name}: ${detail}`);
     if (arctic === undefined || world === undefined || failed.length > 0)
       throw new Error(`the quickstart's checks failed: ${failed.join("; ")}`);
-    return new LivingCluster(run, arctic, world);
+    return new RunningCluster(run, arctic, world);
   } catch (error) {
     await closeRun(run);
     throw error;
@@ -39,7 +39,7 @@ export async function openLivingCluster(directory: string): Promise<LivingCluste
 }
 
 /** The quickstart's cluster with active services: three built agents and data planes, in network namespaces. */
-export class LivingCluster {
+export class RunningCluster {
   readonly run: Run;
   readonly arctic: Arctic;
   readonly world: World;
@@ -77,8 +77,8 @@ export class LivingCluster {
   /** Waits until the data plane has applied the plan of the host's agent, which ends the agent's start. */
   async agentApplied(host: HostName): Promise<void> {
     await poll(60_000, async () => {
-      const said = this.#log(host).slice(this.#logStartByHost.get(host) ?? 0);
-      return said.includes("dataplane.plan_applied") ? undefined : `the agent of ${host} has not applied its plan`;
+      const logged = this.#log(host).slice(this.#logStartByHost.get(host) ?? 0);
+      return logged.includes("dataplane.plan_applied") ? undefined : `the agent of ${host} has not applied its plan`;
     });
   }
 

@@ -1,7 +1,7 @@
 import type { Host } from "./host.ts";
 
 /** Lists what a package could leave behind: files, accounts, units, processes and network settings, one per line. */
-const LOOK = `
+const SNAPSHOT_SCRIPT = `
 find / -xdev \\( -path /proc -o -path /sys -o -path /root -o -path /var/log \\) -prune -o -iname '*arctic*' -print
 getent passwd | grep arctic
 getent group | grep arctic
@@ -16,8 +16,8 @@ grep -rs . /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf
 grep -s . /proc/sys/net/ipv4/ip_forward /proc/sys/net/core/*
 `;
 
-export async function tracesOn(host: Host): Promise<ReadonlySet<string>> {
-  const { output } = await host.try(LOOK);
+export async function snapshotOf(host: Host): Promise<ReadonlySet<string>> {
+  const { output } = await host.try(SNAPSHOT_SCRIPT);
   return new Set(output.split("\n"));
 }
 

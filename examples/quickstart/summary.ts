@@ -7,7 +7,7 @@ import { logPath, type Run } from "./run.ts";
 import type { Checks } from "./view/result.ts";
 
 /** Prints the results after the checks: a table, the cluster's status, and which checks failed. */
-export async function tellEnd(run: Run, checks: Checks, arctic: Arctic | undefined): Promise<void> {
+export async function printSummary(run: Run, checks: Checks, arctic: Arctic | undefined): Promise<void> {
   const { screen } = run;
   if (checks.all.some(({ amount }) => amount !== undefined)) {
     screen.heading("Traffic by engine");
@@ -29,7 +29,7 @@ export async function tellEnd(run: Run, checks: Checks, arctic: Arctic | undefin
 }
 
 /** Prints the last lines of the logs of failed checks, since the end of the run removes the logs. */
-export function tellLogs(run: Run, checks: Checks): void {
+export function printLogs(run: Run, checks: Checks): void {
   const names = new Set(checks.all.filter(({ ok }) => !ok).flatMap(({ logs = [] }) => logs));
   for (const name of names) {
     run.screen.heading(`last lines of the log of ${name}`);
@@ -63,10 +63,10 @@ export async function stayUp(run: Run, checks: Checks, arctic?: Arctic, world?: 
     void keepBusy(run, world);
   }
   screen.line("\nRunning until Ctrl-C.");
-  const told = new Set<Running>();
+  const reported = new Set<Running>();
   const watch = setInterval(() => {
-    for (const one of run.processes.filter((process) => process.hasEnded() && !told.has(process))) {
-      told.add(one);
+    for (const one of run.processes.filter((process) => process.hasEnded() && !reported.has(process))) {
+      reported.add(one);
       screen.line(`${screen.mark(false)} ${one.name} exited unexpectedly: see ${one.logPath}`);
     }
   }, 1_000);

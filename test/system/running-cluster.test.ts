@@ -9,19 +9,19 @@ import { addresses } from "../../examples/quickstart/host/world.ts";
 import { seededHash } from "../../examples/quickstart/programs/stream.ts";
 import { checkout } from "../../examples/quickstart/run.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
-import { type HostName, type LivingCluster, openLivingCluster } from "../support/living-cluster.ts";
+import { type HostName, type RunningCluster, startRunningCluster } from "../support/running-cluster.ts";
 import { describeSystem } from "../support/system.ts";
 
-const SEED = "living-cluster";
+const SEED = "running-cluster";
 const BYTES = 100_000_000;
 
 let folder = "";
-let cluster: LivingCluster;
+let cluster: RunningCluster;
 
 describeSystem("a running cluster", allCapabilities, () => {
   beforeAll(async () => {
-    folder = mkdtempSync("/tmp/arctic-living-cluster-");
-    cluster = await openLivingCluster(join(folder, "run"));
+    folder = mkdtempSync("/tmp/arctic-running-cluster-");
+    cluster = await startRunningCluster(join(folder, "run"));
   });
   afterAll(async () => {
     await cluster?.close();

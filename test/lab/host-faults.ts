@@ -1,7 +1,7 @@
+import type { Checks } from "./checks.ts";
 import type { Host } from "./host.ts";
 import { packetsInCleartext } from "./network.ts";
 import { echoed } from "./site.ts";
-import type { Story } from "./story.ts";
 
 /** Faults of real hosts. Arctic must work in spite of each, or say what is wrong and what to do. */
 
@@ -13,15 +13,15 @@ const occupy = (socatAddress: string) => `systemd-run --unit lab-port --collect 
 const RELEASE_PORT = "systemctl stop lab-port";
 
 /** Needs a service from host a to host b, and leaves it working. */
-export async function testBadHosts(story: Story, a: Host, b: Host): Promise<void> {
+export async function testBadHosts(checks: Checks, a: Host, b: Host): Promise<void> {
   const expectTraffic = async () => {
     await echoed("TCP", a, b, 90);
     await echoed("UDP", a, b, 90);
-    await a.says(SERVICE, /\bactive/);
+    await a.waitForOutput(SERVICE, /\bactive/);
   };
-  await story.check("a firewall that blocks a service is named, with the rule to add", async () => {
+  await checks.check("a firewall that blocks a service is named, with the rule to add", async () => {
     await b.run(firewall("tcp dport 61000 drop"));
-    await b.says("arctic-dataplane check", /inet lab.*tcp dport 61000 accept/s);
+    await b.waitForOutput("arctic-dataplane check", /inet lab.*tcp dport 61000 accept/s);
     await b.run(NO_FIREWALL);
   });
   for (const [listener, port, look] of [
@@ -29,58 +29,58 @@ export async function testBadHosts(story: Story, a: Host, b: Host): Promise<void
     ["TCP-LISTEN:61000,reuseaddr", 61000, "journalctl -u arctic-dataplane -n 20"],
     ["UDP-RECVFROM:51840", 51840, SERVICE],
   ] as const) {
-    await story.check(`a taken port ${port} is named, and used as soon as it is free`, async () => {
+    await checks.check(`a taken port ${port} is named, and used as soon as it is free`, async () => {
       await b.run(`systemctl stop arctic-dataplane && arctic-dataplane --cleanup && ${occupy(listener)}`);
       await b.run("systemctl --no-block start arctic-dataplane");
-      await b.says(look, new RegExp(`${port}.*another process listens there; stop it`, "s"));
+      await b.waitForOutput(look, new RegExp(`${port}.*another process listens there; stop it`, "s"));
       await b.run(RELEASE_PORT);
       await expectTraffic();
     });
   }
   if (!a.hasOwnKernel) return;
-  await story.check("a kernel without IPv6 carries TCP, refuses the rest, and says why", async () => {
+  await checks.check("a kernel without IPv6 carries TCP, refuses the rest, and says why", async () => {
     await a.bootWith("ipv6.disable=1");
     await echoed("TCP", a, b, 90);
-    await a.says(SERVICE, /degraded.*remove ipv6.disable=1/s);
+    await a.waitForOutput(SERVICE, /degraded.*remove ipv6.disable=1/s);
     const leaked = await packetsInCleartext();
     if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
   });
-  await story.check("a host that boots with a clock of 2020 says so, and recovers when the clock is set", async () => {
+  await checks.check("a host that boots with a clock of 2020 says so, and recovers when the clock is set", async () => {
     await a.bootWith(`systemd.clock_usec=${Date.UTC(2020, 0) * 1000}`);
-    await a.says("arctic health --readyz", /clock differs.*set it/s);
+    await a.waitForOutput("arctic health --readyz", /clock differs.*set it/s);
     await a.run(`date --set @${Math.round(Date.now() / 1000)}`);
     await expectTraffic();
   });
 }
 
 /** Takes host b out of host a's cluster, and lets it join again. One ticket survives all failed attempts. */
-export async function testBadJoins(story: Story, a: Host, b: Host): Promise<void> {
+export async function testBadJoins(checks: Checks, a: Host, b: Host): Promise<void> {
   let join = "";
   let startOver = "";
-  await story.check("join on a member of another cluster says how to leave that", async () => {
+  await checks.check("join on a member of another cluster says how to leave that", async () => {
     await a.run("arctic peers delete site-b --yes");
     join = `arctic join ${JSON.parse(await a.run("arctic peers invite --json")).ticket} --name site-c`;
-    [startOver] = await b.says(join, /systemctl stop .*/);
+    [startOver] = await b.waitForOutput(join, /systemctl stop .*/);
     await b.run(`${startOver}; arctic init`);
-    await b.says(join, /member of another cluster.*ticket is unused.*systemctl stop/s);
+    await b.waitForOutput(join, /member of another cluster.*ticket is unused.*systemctl stop/s);
     await b.run(`${startOver}; rm -r .config/arctic`);
   });
-  await story.check("join says what to do without root, and with an altered ticket", async () => {
-    await b.says(`runuser -u nobody -- ${join}`, /only root.*sudo/s);
-    await b.says(join.replace("arctic1:", "arctic1:AAAA"), /incomplete or was changed.*Copy/s);
+  await checks.check("join says what to do without root, and with an altered ticket", async () => {
+    await b.waitForOutput(`runuser -u nobody -- ${join}`, /only root.*sudo/s);
+    await b.waitForOutput(join.replace("arctic1:", "arctic1:AAAA"), /incomplete or was changed.*Copy/s);
   });
-  await story.check("join names a firewall and a taken port", async () => {
+  await checks.check("join names a firewall and a taken port", async () => {
     await a.run(firewall(`ip saddr ${b.address} tcp dport 8080 drop`));
-    await b.says(`${join} --timeout ${2 * b.slowness}`, /does not answer.*firewall.*ticket is unused/s);
+    await b.waitForOutput(`${join} --timeout ${2 * b.slowness}`, /does not answer.*firewall.*ticket is unused/s);
     await a.run(NO_FIREWALL);
     await b.run(`systemctl stop arctic-agent && ${occupy("TCP-LISTEN:8080,reuseaddr")}`);
-    await b.says(join, /another program answers.*api_port/s);
+    await b.waitForOutput(join, /another program answers.*api_port/s);
     await b.run(`${RELEASE_PORT} && systemctl start arctic-agent`);
   });
-  await story.check("the same ticket then works, but only once", async () => {
+  await checks.check("the same ticket then works, but only once", async () => {
     await b.run(join);
-    await a.says("arctic peers list", /site-c.*connected/);
+    await a.waitForOutput("arctic peers list", /site-c.*connected/);
     await b.run(startOver);
-    await b.says(join, /(was used already|has used this ticket).*arctic peers invite/s);
+    await b.waitForOutput(join, /(was used already|has used this ticket).*arctic peers invite/s);
   });
 }

@@ -1,18 +1,18 @@
 import { join } from "node:path";
 import { type Arctic, arcticIn, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
-import { copyFarApart } from "./far-apart.ts";
+import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
 import { makeLicense } from "./license.ts";
+import { copyOverLongLink } from "./long-link.ts";
 import type { Options } from "./options.ts";
-import { proveCounters } from "./proof.ts";
 import { checkout, type Run } from "./run.ts";
 import { waitUntilActive, waitUntilConverged } from "./state.ts";
 import {
   download,
-  downloadAsOneself,
+  downloadTransparently,
   echo,
   exchangeDatagrams,
-  expectNoWay,
+  expectUnreachable,
   startServer,
   type Transfer,
 } from "./traffic.ts";
@@ -28,7 +28,7 @@ const smallBytes = 5_000_000;
 const datagrams = 100;
 const echoes = 5;
 
-export interface Story {
+export interface Outcome {
   readonly checks: Checks;
   readonly arctic: Arctic | undefined;
   /** The network of a run with traffic. */
@@ -38,7 +38,7 @@ export interface Story {
 /**
  * Runs the quickstart with traffic: network, license, cluster, services, traffic, counters. Leaves everything running.
  */
-export async function tellStory(run: Run, { quick }: Pick<Options, "quick">): Promise<Story> {
+export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">): Promise<Outcome> {
   const checks = new Checks(run.screen, run.signal);
   let arctic: Arctic | undefined;
   let world: World | undefined;
@@ -48,7 +48,7 @@ export async function tellStory(run: Run, { quick }: Pick<Options, "quick">): Pr
     await makeCluster(run, checks, world, arctic);
     await sendTraffic(run, checks, world, quick ? bulkBytes.quick : bulkBytes.whole);
     if (!quick) await sendFar(run, checks, world);
-    await proveCounters(checks, arctic);
+    await checkCounters(checks, arctic);
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;
   }
@@ -65,7 +65,7 @@ async function prepare(run: Run, checks: Checks): Promise<World> {
   if (world === undefined) throw new Stopped();
   const built = world;
   await checks.need("the client cannot reach the server yet", [], async () => {
-    await expectNoWay(run, built);
+    await expectUnreachable(run, built);
     return undefined;
   });
   return built;
@@ -121,13 +121,13 @@ async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number
   await carry("ICMP echo", byTempest(echoes), () => echo(run, world, server, echoes));
   await carry("ICMP echo, IPv6", byTempest(echoes), () => echo(run, world, serverV6, echoes));
   await carry("download as the client itself", byPegasus("own-address", smallBytes), () =>
-    downloadAsOneself(run, world, serverSecond, smallBytes),
+    downloadTransparently(run, world, serverSecond, smallBytes),
   );
 }
 
 async function sendFar(run: Run, checks: Checks, world: World): Promise<void> {
   await checks.make("a file between sites 100 ms apart, 1 % of packets lost", pathLogs, async () => {
-    const { bytes, rate, detail } = await copyFarApart(run, world);
+    const { bytes, rate, detail } = await copyOverLongLink(run, world);
     const claim = { service: "server-lan", engine: "pegasus", amount: bytes } as const;
     return { claim, amount: `${(bytes / 1e6).toFixed(0)} MB`, rate, detail };
   });

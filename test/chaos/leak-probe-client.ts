@@ -19,4 +19,4 @@ for (const address of ADDRESSES) {
   }, 25);
 }
 setInterval(() => process.stdout.write(`tried ${tried}\n`), 500);
-process.stdout.write("pressing\n");
+process.stdout.write("probing\n");

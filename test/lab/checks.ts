@@ -2,7 +2,7 @@
  * Runs checks and prints a line with the time for each. `check` rethrows the error of a failed check, since later ones
  * depend on it.
  */
-export class Story {
+export class Checks {
   #passed = 0;
   #failed = 0;
 
@@ -21,7 +21,7 @@ export class Story {
   }
 
   /** The summary. A test that ended before its first check counts as failed. */
-  get verdict(): string {
+  get summary(): string {
     return `${this.#passed} passed, ${this.hasFailed ? 1 : 0} failed`;
   }
 

@@ -11,7 +11,7 @@ const engineNames = { pegasus: "Pegasus", tempest: "Tempest" } as const;
  * Checks that the data planes' counters at the entry and the exit account for the traffic of every check, in the
  * service and engine that it claims. Only then sets `carried_by` of the checks.
  */
-export async function proveCounters(checks: Checks, arctic: Arctic): Promise<void> {
+export async function checkCounters(checks: Checks, arctic: Arctic): Promise<void> {
   const claimed = checks.all.filter(({ ok, claim }) => ok && claim !== undefined);
   let isProven = true;
   for (const host of ["alpha", "gamma"]) {
@@ -24,7 +24,7 @@ export async function proveCounters(checks: Checks, arctic: Arctic): Promise<voi
         return shortfall(services, claimed);
       });
       expectNoDetour(services, claimed);
-      return { detail: told(services) };
+      return { detail: describeCounters(services) };
     });
     isProven = isProven && checks.all.at(-1)?.ok === true;
   }
@@ -69,7 +69,7 @@ function counted(services: readonly Service[], name: string, engine: Claim["engi
   return [traffic?.tempest.packets_in ?? 0, traffic?.tempest.packets_out ?? 0];
 }
 
-function told(services: readonly Service[]): string {
+function describeCounters(services: readonly Service[]): string {
   return services
     .map(({ name, traffic }) => {
       const megabytes = ((traffic?.pegasus.bytes_out ?? 0) / 1e6).toFixed(1);
