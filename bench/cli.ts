@@ -26,7 +26,7 @@ async function starts(directory: string): Promise<Row[]> {
   };
   const run = (...args: string[]) => timeOf(ARCTIC, args);
   const [key, roots, license] = ["root.key", "roots.json", "license.json"].map((name) => join(directory, name));
-  if (key === undefined || roots === undefined || license === undefined) throw new Error("three paths were named");
+  if (key === undefined || roots === undefined || license === undefined) throw new Error("expected three paths");
   run("license", "keygen", "--out", key, "--roots", roots);
   run("license", "issue", "--key", key, "--max-nodes=9", "--max-services=9", "--expires=9d", "--out", license);
   const agent = await startAgent(join(directory, "agent"), roots);

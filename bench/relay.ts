@@ -20,7 +20,7 @@ const { values } = parseArgs({
   options: {
     /** Round trip of each line, in ms. */
     distance: { type: "string", multiple: true, default: ["2", "40"] },
-    /** Of each line, in Mbit/s. A busy machine carries less than it should. */
+    /** Each line's rate, in Mbit/s. A busy machine carries less than it should. */
     rate: { type: "string", default: "150" },
     seconds: { type: "string", default: "6" },
     json: { type: "boolean" },

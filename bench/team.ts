@@ -61,7 +61,7 @@ async function reunion(away: "dialling" | "listening") {
   const [gone, stayed] = away === "dialling" ? [dialling, listening] : [listening, dialling];
   await gone.close();
   await putAll(stayed, "meanwhile");
-  // Long enough that the one that stayed tries as rarely as after a day.
+  // Long enough for the remaining device to reach its longest backoff.
   await new Promise((resolve) => setTimeout(resolve, 20_000));
   Date.now = () => realNow() + DAY_MS;
   const startedAt = performance.now();
@@ -142,7 +142,7 @@ try {
     limited("a newcomer joins, median", "ms", median(meetings.map(({ joined }) => joined)), 300),
     limited("a first item arrives, median", "ms", median(meetings.map(({ received }) => received)), 100),
     limited(`back after a day, ${CHANGES} changes each`, "ms", await reunion("dialling"), 3_000),
-    limited("the same, the one that listens was away", "ms", await reunion("listening"), 3_000),
+    limited("the same, if the device that listens was away", "ms", await reunion("listening"), 3_000),
     limited(`longest pause of a page that joins and gets ${CHANGES} items, median`, "ms", median(pauses), 16),
     limited("the same, worst of five pages", "ms", Math.max(...pauses), 16),
     limited("before that, once: the curve's tables", "ms", median(pages.map(({ tablesMs }) => tablesMs)), 16),

@@ -18,7 +18,7 @@ const { values } = parseArgs({
     quick: { type: "boolean" },
     /** One cell alone, such as `100,1`: round trip in ms, lost packets in percent. */
     cell: { type: "string", multiple: true },
-    /** Of the path, in Mbit/s. A busy machine carries less than it should. */
+    /** The path's rate, in Mbit/s. A busy machine carries less than it should. */
     rate: { type: "string", default: "300" },
     seconds: { type: "string", default: "6" },
     /** One kind of traffic alone: `one`, `ten`, `fetch`, `beside` or `shared`. */
@@ -71,7 +71,7 @@ function cells(): Cell[] {
   );
 }
 
-/** Puts the emulated path between a and b, and routes past their services beside it. */
+/** Puts the emulated path between a and b, and adds plain routes that bypass their services. */
 async function insertLongPath(world: World, middle: string): Promise<LongPath> {
   await run("ip", ["netns", "add", middle]);
   await world.inside("a", "ip", "link", "del", "wan0");
@@ -103,7 +103,7 @@ async function insertLongPath(world: World, middle: string): Promise<LongPath> {
     }
   }
   for (const host of ["client", "a", "b", "server"] as const) {
-    // What one cell taught the kernel about a path must not help or hinder in the next.
+    // TCP metrics that the kernel caches in one cell must not affect the next.
     await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
   }
   await world.start("server", ...NODE, program("transfer"), "serve", String(PORT)).waitFor(/listening/);
@@ -111,7 +111,7 @@ async function insertLongPath(world: World, middle: string): Promise<LongPath> {
 }
 
 async function measure(pair: Pair, path: LongPath, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
-  // Links that stood before would know another path.
+  // Links of the previous cell have adapted to another path.
   await pair.apply([], []);
   await path.set({ roundTripMs, lossPercent, rateMbit: Number(values.rate) });
   const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];

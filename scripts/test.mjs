@@ -11,11 +11,11 @@ import { setup } from "./support/setup.mjs";
 await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
   const folder = mkdtempSync(join(tmpdir(), "arctic-test-"));
-  // Whatever the tests write besides, they write below one folder, which goes away with them.
+  // The tests write their temporary files below one folder, which is removed afterwards.
   process.env.TMPDIR = folder;
   // Programs are tested as they were just built.
   process.env.ARCTIC_TEST_BUILT = "1";
-  // Some run as another user, who has to get at a folder in here.
+  // Some programs run as another user, who must be able to reach a folder in here.
   chmodSync(folder, 0o711);
   // The tests start the same programs hundreds of times, as several users.
   process.env.NODE_COMPILE_CACHE = join(folder, "code");
@@ -36,7 +36,7 @@ await main(async () => {
 function conclude(code, report) {
   const { passed, failed, skipped } = report;
   const errored = code !== 0 && failed === 0;
-  if (errored) note(`vitest ended with ${code} although no test failed: its own words are above`);
+  if (errored) note(`vitest ended with ${code} although no test failed: see its output above`);
   if (passed + failed === 0) note("no test ran");
   const counted = errored ? 1 : failed;
   process.stdout.write(`${passed} passed, ${counted} failed${skipped > 0 ? `, ${skipped} skipped` : ""}\n`);

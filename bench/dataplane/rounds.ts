@@ -51,8 +51,10 @@ const isUndisturbed = ({ foreign }: Round<unknown>): boolean => foreign <= MAX_F
 function say(tried: number, kept: readonly Round<unknown>[]): void {
   const worst = Math.max(...kept.map(({ foreign }) => foreign));
   const noise =
-    worst > MAX_FOREIGN_LOAD ? `; others kept ${worst.toFixed(2)} of a processor busy, so read the ratios alone` : "";
-  process.stderr.write(`${tried} rounds, the ${kept.length} calmest count${noise}\n`);
+    worst > MAX_FOREIGN_LOAD
+      ? `; other programs kept ${worst.toFixed(2)} of a processor busy, so trust only the ratios`
+      : "";
+  process.stderr.write(`${tried} rounds, the ${kept.length} least disturbed count${noise}\n`);
 }
 
 export interface MedianRow<T> {

@@ -244,7 +244,7 @@ export function namespacesOf(testbed: Testbed): string[] {
   return (["client", "a", "b", "server"] as const).map((host) => namespaceNamed(testbed.world.name(host)));
 }
 
-/** Opens worlds on demand and destroys them all at the end, also after a signal. */
+/** Opens testbeds on demand and destroys them all at the end, also after a signal. */
 export async function withTestbeds<T>(
   use: (open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>) => Promise<T>,
 ): Promise<T> {

@@ -227,7 +227,7 @@ function clusterOf(crypto: Crypto, identities: readonly Identity[], license: Lic
   const customerId = license.customer_id;
   const decider = { crypto, operator: operatorKeyFrom(crypto, "the crowd's operator", { now }), customerId, now };
   const [first, ...others] = identities.map(({ peerId }) => peerId);
-  if (first === undefined) throw new Error("a cluster has peers");
+  if (first === undefined) throw new Error("a cluster needs peers");
   const { clusterId, records: founding } = foundCluster(decider, first);
   const own = identities.map((identity, index) => {
     const body = {

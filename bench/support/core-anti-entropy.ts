@@ -15,13 +15,13 @@ export function oneMissing(): Row[] {
   const records = services(owners, RECORDS - 1);
   const pair = new NodePair(records, records, owners);
   const [target] = owners;
-  if (target === undefined) throw new Error("there are owners");
+  if (target === undefined) throw new Error("there are no owners");
   const written = pair.a.handle(
     { type: "write", kind: "service", id: serviceId(RECORDS), body: serviceBody(target, RECORDS) },
     atBoth(NOW),
   ).record;
   if (written === undefined || pair.a.registry.hashes.services === pair.b.registry.hashes.services)
-    throw new Error("b misses the record");
+    throw new Error("b should lack the record");
   pair.sent.length = 0;
   pair.deliver("a", { type: "sync" }, LATER);
   if (pair.b.registry.hashes.services !== pair.a.registry.hashes.services) throw new Error("it was not repaired");

@@ -8,7 +8,7 @@ const RECORDS = 100_000;
 /** A node that has read 100,000 services from its disk. */
 export function bigRegistry(): Row[] {
   const [self, ...owners] = identities(1 + RECORDS / 1000);
-  if (self === undefined) throw new Error("identities were made");
+  if (self === undefined) throw new Error("there are no identities");
   const before = heapUsed();
   const node = filledNode(self, owners);
   const megabytes = (heapUsed() - before) / 1e6;

@@ -34,7 +34,7 @@ const decider = { crypto, operator, customerId: license.customer_id, now: NOW - 
 /** The benchmark's cluster, and the decisions that make these peers its members. */
 export function clusterOf(members: readonly Identity[]) {
   const [first, ...others] = members.map(({ peerId }) => peerId);
-  if (first === undefined) throw new Error("a cluster has members");
+  if (first === undefined) throw new Error("a cluster needs members");
   const { clusterId, records } = foundCluster(decider, first);
   return { clusterId, decisions: [...records, ...others.map((peer) => admitPeer(decider, peer))] };
 }

@@ -19,7 +19,7 @@ export class NodePair {
 
   constructor(atA: readonly SignedRecord[], atB: readonly SignedRecord[], owners: readonly Identity[]) {
     const [a, b] = identities(2);
-    if (a === undefined || b === undefined) throw new Error("two identities were made");
+    if (a === undefined || b === undefined) throw new Error("expected two identities");
     const members = [a, b, ...owners];
     this.a = createNode(a, members, atA);
     this.b = createNode(b, members, atB);

@@ -65,7 +65,7 @@ export function grafanaDashboard(): object {
   };
 }
 
-/** Adds the label `name` where the legend shows it: the other metrics have only ids. */
+/** Adds the label `name` if the legend shows it: the other metrics have only ids. */
 function named(expression: string, legend: string): string {
   if (!legend.includes("{{name}}")) return expression;
   const [id, names] = expression.includes("service") ? ["service_id", "service_info"] : ["peer_id", "peer_info"];

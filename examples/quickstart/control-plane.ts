@@ -31,7 +31,7 @@ export async function runControlPlane(run: Run): Promise<{ checks: Checks; arcti
       await arctic.text("compose", "apply", "-f", composeFile, "--license-file", license, "--save-config", "--yes");
       return composeFile;
     });
-    await checks.need("all three hold the same state", agentLogs, async () => {
+    await checks.need("all three have the same state", agentLogs, async () => {
       await waitUntilConverged(arctic, hosts, 120_000);
       return "converged";
     });

@@ -22,7 +22,9 @@ export async function openDashboard(run: Run, arctic: Arctic, world: World): Pro
   run.processes.push(
     startProcess(run.inventory, { name: "port-forward", namespace, argv, logPath: logPath(run, "port-forward") }),
   );
-  await poll(10_000, async () => (existsSync(socketPath) ? undefined : "the way to the dashboard has not opened"));
+  await poll(10_000, async () =>
+    existsSync(socketPath) ? undefined : "the port forward to the dashboard has not started",
+  );
   const server = createServer({ allowHalfOpen: true }, (near) => {
     const far = connect({ path: socketPath, allowHalfOpen: true });
     near.on("error", () => far.destroy()).pipe(far);

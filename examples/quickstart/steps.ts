@@ -93,7 +93,7 @@ async function makeCluster(run: Run, checks: Checks, world: World, arctic: Arcti
     await arctic.text("compose", "apply", "-f", composeFile, "--license-file", license, "--save-config", "--yes");
     return "bootstrapped, joined, services created";
   });
-  await checks.need("all three hold the same state", agentLogs, async () => {
+  await checks.need("all three have the same state", agentLogs, async () => {
     await waitUntilConverged(arctic, hosts, 120_000);
     return "converged";
   });

@@ -107,7 +107,7 @@ export async function echo(run: Run, world: World, host: string, count: number):
     throw new Error(`${received ?? 0} of ${count} echoes were answered\n${stderr.trim()}`);
   return {
     amount: `${received} of ${count} answered`,
-    rate: `${average} ms there and back`,
+    rate: `${average} ms round trip`,
     proof: `${transmitted} sent`,
   };
 }

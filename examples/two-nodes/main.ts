@@ -72,7 +72,7 @@ const LINK = "the only link";
 const decider = { crypto: nobleCrypto, operator: alice.operator, customerId, now };
 const admission = admitPeer(decider, bob.identity.peerId);
 const dial = feed(alice, { type: "join", address: "bob.example:8080", admission }).find(({ type }) => type === "dial");
-if (dial?.type !== "dial") throw new Error("a join dials");
+if (dial?.type !== "dial") throw new Error("the join did not dial");
 const binding = new Uint8Array(32).fill(7);
 feed(bob, { type: "opened", link: LINK, direction: "in", binding, remoteHost: "alice.example" });
 feed(alice, { type: "opened", link: LINK, direction: "out", binding, dial: dial.dial, address: dial.address });
@@ -97,7 +97,7 @@ const again = alice.node.handle(
 );
 say(`alice writes it once more: ${again.rejection?.message}`);
 const areEqual = JSON.stringify(alice.node.registry.hashes) === JSON.stringify(bob.node.registry.hashes);
-say(`both hold the same: ${areEqual}`);
+say(`both have the same records: ${areEqual}`);
 
 function hostNamed(name: string): Host {
   const identity = createIdentity(nobleCrypto, now);

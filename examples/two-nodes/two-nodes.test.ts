@@ -17,7 +17,7 @@ describe("the example of two nodes", () => {
       'alice reads: ["Hello, bob.","Hello, alice."]',
       'bob reads: ["Hello, alice."]',
       expect.stringContaining("a deleted id cannot be used again"),
-      "both hold the same: true",
+      "both have the same records: true",
     ]);
   });
 });

@@ -18,7 +18,7 @@ export async function pathsOfThisMachine() {
   const found = output.split("\0").filter((path) => path !== "" && pattern.test(textOf(path)));
   return found.length === 0
     ? undefined
-    : `${found.join("\n")}\nhold ${paths.join(" or ")}: write a path relative to the checkout`;
+    : `${found.join("\n")}\ncontain ${paths.join(" or ")}: write a path relative to the checkout`;
 }
 
 /** Leaves out paths of one segment, such as /src or /root, because a text may mean them. */
@@ -47,7 +47,7 @@ export async function resolvedAddresses() {
     .flatMap((line, index) => (/"resolved"|[a-z]:\/\//i.test(line) ? [`${index + 1}: ${line.trim()}`] : []));
   return found.length === 0
     ? undefined
-    : `package-lock.json holds addresses; take them out: npm run lock\n${found.join("\n")}`;
+    : `package-lock.json contains addresses; remove them: npm run lock\n${found.join("\n")}`;
 }
 
 /** Removes addresses, funding notes and workspace links from the lock file. Returns true if there were any. */

@@ -9,7 +9,7 @@ const rules = createRequire(import.meta.url)("../../.dependency-cruiser.cjs") as
 };
 
 describe("imports", () => {
-  it("have rules that say why, so that a broken build explains itself", () => {
+  it("have rules with a comment that explains a failure", () => {
     expect(rules.forbidden.filter(({ comment }) => comment === undefined || comment.length < 20)).toEqual([]);
   });
 });

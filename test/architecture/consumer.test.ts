@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 
-/** A project of somebody else's: the built package under node_modules, no ambient types at all. */
+/** Another project: the built package under node_modules, no ambient types at all. */
 describe("core as another project uses it", () => {
   const folder = mkdtempSync(join(tmpdir(), "arctic-consumer-"));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -22,7 +22,7 @@ describe("core as another project uses it", () => {
     expect(stdout).toBe("");
   });
 
-  it("runs with nothing but the language", () => {
+  it("runs in Node without flags", () => {
     const bare = ["-e", `import(${JSON.stringify(join(folder, "main.js"))}).then(({ said }) => console.log(said))`];
     expect(execFileSync(process.execPath, bare, { encoding: "utf8" })).toBe("peer 1 true license_malformed\n");
   });

@@ -29,7 +29,7 @@ function unexplained(entry: string): string[] {
 }
 
 describe("the exports of core", () => {
-  it.each(ENTRIES)("is explained, all of %s", (entry) => {
+  it.each(ENTRIES)("all have a doc comment in %s", (entry) => {
     expect(unexplained(entry)).toEqual([]);
   });
 });

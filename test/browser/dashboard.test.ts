@@ -5,7 +5,7 @@ import { until } from "../../packages/agent/test/helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
-describeInBrowser("the dashboard, in a real browser at real agents", () => {
+describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let cluster: TestCluster;
   let browser: Browser;
   let context: BrowserContext;
@@ -52,7 +52,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     await other.close();
   });
 
-  it("keeps nothing that a script could read", async () => {
+  it("stores nothing that a script could read", async () => {
     const stored = await page.evaluate(() => [document.cookie, { ...localStorage }, { ...sessionStorage }]);
     expect(stored).toEqual(["", {}, {}]);
     const [cookie] = await context.cookies(`https://${cluster.at(0).agent.address()}/v1`);

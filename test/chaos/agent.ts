@@ -83,9 +83,7 @@ class ExpectedServices {
     return [...this.#stateByName].flatMap(([name, state]) => {
       const found = names.has(name) ? "there" : "gone";
       this.#stateByName.set(name, found);
-      return state === "unknown" || state === found
-        ? []
-        : [`${name} is ${found}, which was acknowledged to be ${state}`];
+      return state === "unknown" || state === found ? [] : [`${name} is ${found}, but was acknowledged as ${state}`];
     });
   }
 }
@@ -126,7 +124,7 @@ async function settled(cluster: RunningCluster, expected: ExpectedServices): Pro
   const findings: string[] = [];
   for (const host of ["alpha", "gamma"] as const) {
     try {
-      // An agent that has just started may not yet be reached by the one that relays to it.
+      // Relayed requests may not yet reach an agent that has just started.
       await poll(SETTLED_MS, () => differenceAt(cluster, host).catch(messageOf));
     } catch (error) {
       findings.push(`${host}: ${messageOf(error)}`);
@@ -143,7 +141,7 @@ async function differenceAt(cluster: RunningCluster, host: "alpha" | "gamma"): P
   const surplus = [...held].filter((id) => !services.some((service) => service.id === id));
   if (lacking.length === 0 && surplus.length === 0) return undefined;
   const problems = lacking.map(({ name, state, reason }) => `${name} is ${state}${reason ? `: ${reason}` : ""}`);
-  return [...problems, ...surplus.map((id) => `the kernel holds ${id}, which is gone`)].join("; ");
+  return [...problems, ...surplus.map((id) => `the kernel still has the deleted service ${id}`)].join("; ");
 }
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

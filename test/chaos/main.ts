@@ -122,7 +122,7 @@ function read(args: readonly string[]): Kills | Outages | Deaths | string {
       ["flows", values.flows === undefined ? [] : [values.flows], 1],
     ] as const) {
       const wrong = texts.find((text) => !Number.isSafeInteger(Number(text)) || Number(text) < least);
-      if (wrong !== undefined) return `--${flag}: ${wrong} is no whole number from ${least} on.`;
+      if (wrong !== undefined) return `--${flag}: ${wrong} is not a whole number of at least ${least}.`;
     }
     if (type === "exits") return { type, kills: Number(values.kills), seed: Number(values.seed) };
     if (type === "outage") {

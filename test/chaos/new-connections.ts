@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * `HOST PORT`: opens a new connection every 50 ms and asks the tests' server who it sees. After a line on standard input it
+ * `HOST PORT`: opens a new connection every 50 ms and asks the server for its source address. After a line on standard input it
  * prints all {@link Attempt}s.
  */
 

@@ -4,7 +4,7 @@ import { type Pair, startCarryingPair } from "../../packages/dataplane/test/syst
 import { withCleanup } from "../support/cleanup.ts";
 import type { Totals } from "./steady-flows.ts";
 
-/** Something that happens to two hosts while TCP flows between them are busy. No flow may end or lose a byte. */
+/** A fault that hits two hosts while TCP flows between them are busy. No flow may end or lose a byte. */
 export interface Outage {
   readonly name: string;
   readonly happen: (pair: Pair) => Promise<void>;

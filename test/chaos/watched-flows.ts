@@ -27,7 +27,7 @@ export async function watchFlows(cluster: RunningCluster): Promise<WatchedFlows>
     const [, read = "0"] = [...reader.output().matchAll(/^read (\d+)$/gm)].at(-1) ?? [];
     const [, why] = /^ended (.*)$/m.exec(reader.output()) ?? [];
     const found =
-      why === undefined && Number(read) > lastRead ? [] : [`the TCP flow stands still: ${why ?? "nothing"}`];
+      why === undefined && Number(read) > lastRead ? [] : [`the TCP flow has stalled: ${why ?? "no error"}`];
     lastRead = Number(read);
     return found;
   };

@@ -117,7 +117,7 @@ describe("ids.json", () => {
   it.each(refused)("refused: $name", ({ prefix, id }) => {
     expect(isId(prefix as "peer", id)).toBe(false);
   });
-  it.each(peer_ids)("$public_key bears $id", ({ public_key, minted_at_ms, id }) => {
+  it.each(peer_ids)("$public_key has the id $id", ({ public_key, minted_at_ms, id }) => {
     expect(peerIdFromKey(crypto, bytesOf64(public_key), minted_at_ms)).toBe(id);
   });
   it.each(committed)("$name commits: $commits", ({ id, public_key, commits }) => {
@@ -150,7 +150,7 @@ describe("licenses.json", () => {
 describe("records.json", () => {
   const { valid, refused, order, digests } = readVectors("records.json");
   for (const [provider, crypto] of Object.entries(providers)) {
-    it.each(valid)(`${provider}: $name holds and has its hash`, ({ record, hash }) => {
+    it.each(valid)(`${provider}: $name is valid and has its hash`, ({ record, hash }) => {
       expect(checkRecordShape(record).ok).toBe(true);
       expect(checkRecordProof(crypto, record)).toEqual({ ok: true, value: record });
       expect(hexFromBytes(contentHash(crypto, record))).toBe(hash);

@@ -29,7 +29,7 @@ export function recordCorpus(seed: number): Corpus {
   });
   const peers = [0, 1, 2, 3].map(() => world.addPeer());
   const [a, b, c, d] = peers;
-  if (a === undefined || b === undefined || c === undefined || d === undefined) throw new Error("four peers were made");
+  if (a === undefined || b === undefined || c === undefined || d === undefined) throw new Error("expected four peers");
   for (const other of [b, c, d]) {
     world.join(a, other);
     world.runFor(3000);

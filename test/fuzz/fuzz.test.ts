@@ -50,10 +50,10 @@ describe("the fuzzer", () => {
   it("can store a validly signed record over the member's link", () => {
     const pair = new Pair(corpus);
     const [owner] = corpus.peers;
-    if (owner === undefined) throw new Error("there are peers");
+    if (owner === undefined) throw new Error("there are no peers");
     const held = pair.target.registry.size;
     const member = corpus.peers[3];
-    if (member === undefined) throw new Error("there are four peers");
+    if (member === undefined) throw new Error("expected four peers");
     corpus.world.feed(member, {
       type: "write",
       kind: "service",

@@ -15,7 +15,7 @@ export class Pair {
 
   constructor(corpus: Corpus) {
     const [target, , , member] = corpus.peers;
-    if (target === undefined || member === undefined) throw new Error("the corpus has four peers");
+    if (target === undefined || member === undefined) throw new Error("the corpus needs four peers");
     this.#timeMs = corpus.world.now;
     this.#address = target.address;
     this.target = nodeOf(corpus, target, this.#now);

@@ -3,7 +3,7 @@ import { type Corpus, recordCorpus } from "./corpus.ts";
 import { mutated } from "./mutate.ts";
 import { targetsOf } from "./targets.ts";
 
-/** Inputs a batch. The seed of a batch reproduces its failures. */
+/** Inputs per batch. The seed of a batch reproduces its failures. */
 export const RUNS_PER_BATCH = 1000;
 /** An input that takes more processor time would allow denial of service. */
 const SLOW_MS = 2000;

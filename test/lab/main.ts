@@ -22,7 +22,7 @@ const HELP = `npm run lab -- COMMAND
   run HOST LINE...    run a shell command on a host, as root
   put HOST FILE...    copy files into its /root
   reboot HOST...      restart hosts, and wait until they are up
-  down [HOST...]      stop hosts and forget their disks
+  down [HOST...]      stop hosts and delete their disks
   purge               stop all hosts, and remove the network and the images
 `;
 

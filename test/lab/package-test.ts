@@ -91,7 +91,7 @@ export async function testPackage(
       if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
     },
   );
-  await checks.check("nor does it if its data plane cannot start", async () => {
+  await checks.check("a host whose data plane cannot start sends nothing unencrypted", async () => {
     const broken = "/etc/systemd/system/arctic-dataplane.service.d";
     await a.run(`mkdir ${broken}; printf '[Service]\nExecStart=\nExecStart=/bin/false\n' >${broken}/broken.conf`);
     await a.reboot();

@@ -54,7 +54,7 @@ describe("the simulator", () => {
     const checkers = new Checkers(world);
     const peer = world.addPeer();
     const [own] = [...peer.node.registry.all()];
-    if (own === undefined) throw new Error("a bootstrapped peer has its own record");
+    if (own === undefined) throw new Error("the peer lacks its own record");
     const forged = { ...own, version: own.version + 1 };
     checkers.checkEffect(peer, { type: "persist", records: [forged], drop: [], book: [] });
     checkers.checkEffect(peer, { type: "persist", records: [own], drop: [], book: [] });

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 /** One end of a transport under test. */
 export interface Station {
   readonly transport: Transport;
-  /** By which the other station reaches this one. */
+  /** The address at which the other station reaches this one. */
   readonly address: string;
   /** This station's host, as the other one sees it. */
   readonly host: string;

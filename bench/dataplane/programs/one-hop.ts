@@ -17,7 +17,7 @@ const count = (bytes: number): void => {
 
 for (const text of ["127.0.0.1", "::1"]) {
   const address = parseAddress(text);
-  if (address === undefined) throw new Error(`${text} is no address`);
+  if (address === undefined) throw new Error(`${text} is not an address`);
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
   server.on("connection", (socket) => {
     socket.on("error", () => {});

@@ -20,7 +20,7 @@ const tls = {
 
 if (role === "entry") {
   const address = parseAddress("127.0.0.1");
-  if (address === undefined) throw new Error("127.0.0.1 is no address");
+  if (address === undefined) throw new Error("127.0.0.1 is not an address");
   const server = createServer({ noDelay: true }, (socket) => {
     join(socket, connect({ ...tls, host, port: LINK_PORT, checkServerIdentity: () => undefined }));
   });

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 /**
  * `serve PORT` sends as many bytes as it is asked for, again and again on one connection. `bulk HOST PORT STREAMS SECONDS`
  * prints how many Mbit/s all streams together received; `fetch HOST PORT BYTES COUNT` the median time in ms of a request by
- * a new connection; `ask HOST PORT BYTES COUNT` the same by one connection that stands.
+ * a new connection; `ask HOST PORT BYTES COUNT` the same on one open connection.
  */
 
 const [role = "", host = "", portText = "0", amount = "0", more = "0"] = process.argv.slice(2);

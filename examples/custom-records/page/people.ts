@@ -2,7 +2,7 @@ import { el } from "./dom.ts";
 import type { Card } from "./packet.ts";
 import type { PageView, Person } from "./view.ts";
 
-/** A person's initial, name and mark. */
+/** A person's initial, name and short id. */
 export function personElement({ name, shortId, peerId, isMe }: Person): HTMLElement {
   const avatar = el("span", { className: "avatar", ariaHidden: "true" }, name.slice(0, 1).toUpperCase());
   avatar.style.setProperty("--hue", String(hueOf(peerId)));

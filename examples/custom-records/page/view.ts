@@ -13,7 +13,7 @@ import type { Host, Refusal } from "./host.ts";
 import { NOTE_KIND, type NoteBody } from "./note.ts";
 import type { Card } from "./packet.ts";
 
-/** A person on the page. The name is their own claim. The mark is part of their id, which commits to their key. */
+/** A person on the page. The name is their own claim. The short id is part of their id, which commits to their key. */
 export interface Person {
   readonly peerId: string;
   readonly name: string;
@@ -111,7 +111,10 @@ function writingOf(host: Host, now: Millis): Writing {
   const { cluster } = host.node;
   if (host.failure !== undefined) return { state: "ended", reason: host.failure };
   if (cluster.writesFrom > now)
-    return { state: "waiting", reason: "Asking the others first what they hold of your notes: ten seconds at most." };
+    return {
+      state: "waiting",
+      reason: "Asking the others first for their copies of your notes. This takes ten seconds at most.",
+    };
   return { state: "open" };
 }
 

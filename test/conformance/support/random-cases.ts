@@ -192,7 +192,7 @@ function authorityCase(dice: Dice) {
     ])();
   };
   const [founder] = operators;
-  if (founder === undefined) throw new Error("there are operators");
+  if (founder === undefined) throw new Error("there are no operators");
   const founding = [
     createClient(by(founder), founder, ["admin"]),
     createClient(by(founder), operatorOf("ann"), ["admin"]),

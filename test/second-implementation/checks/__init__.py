@@ -1,4 +1,4 @@
-"""One function a vector file. Each yields (section, name, expected, found); `found` never depends on `expected`."""
+"""One function per vector file. Each yields (section, name, expected, found); `found` never depends on `expected`."""
 
 from . import encoding, trust, registry, wire
 

@@ -79,7 +79,7 @@ function admitAgain(state: RunState, peer: SimPeer, stranger: SimPeer): string |
 }
 
 /**
- * Runs until there are no complaints, and still none after a quiet period, in which old connections may deliver late
+ * Runs until there are no violations, and still none after a quiet period, in which old connections may deliver late
  * frames. Throws if a peer wakes up in a busy loop.
  */
 function settle(state: RunState): void {

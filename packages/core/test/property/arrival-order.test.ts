@@ -18,7 +18,7 @@ const keys = [founder, ann, annsSecond, ben, bensSecond];
 const at = (key: typeof ann, minute: number) => by(key, NOW - HOUR_MS + minute * MINUTE_MS);
 
 /**
- * Decisions of three operators about each other and about peers: with and without the right to them, early and late.
+ * Decisions of three operators about each other and about peers: with and without permission, early and late.
  */
 const decisions: readonly SignedRecord[] = [
   createClient(at(founder, 1), ann, ["admin"]),
@@ -61,7 +61,7 @@ const someOf = (records: readonly SignedRecord[], maxLength: number) =>
     .shuffledSubarray([...records.keys()], { minLength: 1, maxLength })
     .map((picked) => picked.flatMap((index) => records[index] ?? []));
 
-/** A peer that every record was shown to, one frame each, until nothing is new any more. */
+/** A peer that received every record in a frame of its own, repeatedly until its registry stopped changing. */
 function shown(records: readonly SignedRecord[]) {
   const { bob, link } = memberLink();
   for (let round = 0; round < 5; round += 1)
@@ -89,7 +89,7 @@ function heldAfter(records: readonly SignedRecord[]) {
 }
 
 describe("a peer's registry", () => {
-  it("depends on the records that it received, never on their order, and its disk holds the same", () => {
+  it("depends on the records that it received, never on their order, and matches its disk", () => {
     fc.assert(
       fc.property(someOf(universe, 24), (records) => {
         const one = heldAfter(records);

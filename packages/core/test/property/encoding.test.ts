@@ -106,7 +106,7 @@ describe("texts that have one spelling", () => {
         const size = 2 ** (32 - prefix);
         const first = Math.floor(bits / size) * size;
         const network = parseCidr(`${dotted(first)}/${prefix}`);
-        if (network === undefined) throw new Error("a canonical network parses");
+        if (network === undefined) throw new Error("a canonical network did not parse");
         const isIn = (number: number) => isInCidr(network, { family: 4, value: BigInt(number) });
         expect([isIn(first), isIn(first + size - 1), isIn(first - 1), isIn(first + size)]).toEqual([
           true,
@@ -132,7 +132,7 @@ function dotted(number: number): string {
   return [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join(".");
 }
 
-/** The same value with the members of every object the other way round. */
+/** The same value with the members of every object in reverse order. */
 function reversed(any: JsonValue): JsonValue {
   if (typeof any !== "object" || any === null) return any;
   if (Array.isArray(any)) return any.map(reversed);

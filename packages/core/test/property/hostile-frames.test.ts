@@ -7,7 +7,7 @@ import { RawLink } from "../support/raw-link.ts";
 import type { TestPeer } from "../support/test-peer.ts";
 import { clusterOf } from "../support/world.ts";
 
-/** Frames that honest peers said to each other, of every kind that a cluster says by itself. */
+/** Frames between honest peers, of every type that a cluster sends by itself. */
 const honest = (() => {
   const { network, alice, bob } = clusterOf({
     alice: {},
@@ -25,12 +25,12 @@ const junk = fc.oneof(
   fc.jsonValue({ maxDepth: 3 }) as fc.Arbitrary<unknown>,
 );
 
-/** An honest frame of which one place, somewhere inside, is another value, or is gone. */
+/** An honest frame in which one nested value is replaced or removed. */
 const mutated = fc
   .tuple(fc.constantFrom(...honest), fc.nat(10_000), fc.option(junk, { nil: undefined }))
   .map(([frame, seed, value]) => JSON.stringify(withChange(JSON.parse(frame), seed, value)));
 
-/** An honest frame of which some characters are others. */
+/** An honest frame in which some characters are replaced. */
 const garbled = fc
   .tuple(
     fc.constantFrom(...honest),

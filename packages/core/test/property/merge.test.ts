@@ -8,7 +8,7 @@ import { crypto, hashed, identityOf, NOW, operatorOf, recordOf, versionOf } from
 
 const owners = [identityOf("a"), identityOf("b"), operatorOf("c")];
 
-/** Few owners, ids, versions and texts, so that keys meet, versions are equal and contents differ. */
+/** Few owners, ids, versions and texts, so that keys collide, versions are equal and contents differ. */
 const recordBy = (...of: typeof owners): fc.Arbitrary<Hashed> =>
   fc
     .record({

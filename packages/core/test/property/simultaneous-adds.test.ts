@@ -57,7 +57,7 @@ describe("two lone peers that add each other at once", () => {
     let added = 0;
     fc.assert(
       fc.property(fc.infiniteStream(fc.nat(1000)), fc.nat(24), fc.boolean(), (order, frames, areAnnounced) => {
-        // Peers that announce no addresses know each other by those that were dialled alone.
+        // Peers that announce no addresses know only the addresses that they dialled.
         const { network, one, other } = areAnnounced ? announced() : unannounced();
         network.pick = (connections) => order.next().value % connections;
         let left = frames;

@@ -24,7 +24,7 @@ import {
 import { admitPeer, createClient, type Decider, revoke } from "../../src/trust/sign-decision.ts";
 import { createTestCrypto } from "./crypto.ts";
 
-/** The present of the tests, unless one says otherwise. */
+/** The current time in tests, unless a test sets another. */
 export const NOW: Millis = Date.UTC(2026, 0, 15, 12);
 
 /** A crypto provider for signing and hashing, without random bytes. */

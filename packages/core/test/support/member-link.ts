@@ -5,14 +5,14 @@ import { admissionOf, crypto, identityOf, operatorOf } from "./fixtures.ts";
 import { RawLink } from "./raw-link.ts";
 import { TestPeer, type TestPeerOptions } from "./test-peer.ts";
 
-/** bob, and a live link to him that the test speaks as alice, a member, after her first heartbeat. */
+/** bob, and a live link to him on which the test acts as the member alice, after her first heartbeat. */
 export function memberLink(options: TestPeerOptions & { readonly others?: readonly Identity[] } = {}) {
   const alice = identityOf("alice");
   const { others = [], records = [], operator = operatorOf("bob"), ...rest } = options;
   const admissions = [alice, ...others].map(({ peerId }) => admissionOf(operator, peerId));
   const bob = new TestPeer("bob", { ...rest, operator, records: [...admissions, ...records] });
   const link = new RawLink(bob, options.startedAt === undefined ? {} : { now: options.startedAt });
-  if (!link.handshake(alice, options.license)) throw new Error("a member is let in");
+  if (!link.handshake(alice, options.license)) throw new Error("the node refused a member");
   // Both hold the same records, so that he begins to write.
   const { license } = bob.node.cluster;
   link.say({
@@ -30,7 +30,7 @@ export function memberLink(options: TestPeerOptions & { readonly others?: readon
   return { alice, bob, link, operator };
 }
 
-/** The refusals that the node told its host of, as `code × count`. */
+/** The refusals that the node reported to its host, as `code × count`. */
 export function refusalsOf(peer: TestPeer): string[] {
   return peer.notices.flatMap((notice) =>
     notice.type === "refused" ? [`${notice.rejection.code} × ${notice.count}`] : [],

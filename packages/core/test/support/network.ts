@@ -33,7 +33,7 @@ export class Network {
   readonly transcript: string[] = [];
   readonly frames: Frame[] = [];
   tap: Tap = (frame) => frame.text;
-  /** Which of so many connections moves next, from 0. In the order of sending unless a test says otherwise. */
+  /** Picks the index of the connection that delivers next. The default is the order of sending. */
   pick: (connections: number) => number = () => 0;
   readonly #peerByAddress = new Map<string, TestPeer>();
   readonly #otherEndByLink = new Map<LinkId, End>();
@@ -45,7 +45,7 @@ export class Network {
     for (const peer of peers) this.#peerByAddress.set(peer.address, peer);
   }
 
-  /** No new connection between the two, and none that is open survives. */
+  /** Closes the connections between two peers, and refuses new ones. */
   cut(a: TestPeer, b: TestPeer): void {
     this.#cuts.add(pairOf(a, b));
     for (const [link, end] of [...this.#otherEndByLink]) {
@@ -95,7 +95,7 @@ export class Network {
     for (let delivered = 0; ; delivered += 1) {
       const next = this.#next();
       if (next === undefined) return;
-      if (delivered > INPUTS_PER_RUN) throw new Error("the peers do not come to rest");
+      if (delivered > INPUTS_PER_RUN) throw new Error("the peers never stop sending");
       this.#handle(next.to, next.input);
     }
   }

@@ -88,13 +88,13 @@ export class RawLink {
     return this.heard.findLast((message): message is MessageOf<T> => message.type === type);
   }
 
-  /** Says hello as the initiator. The proof that answers the welcome is left for the caller to say. */
+  /** Sends a hello as the initiator. The caller sends the proof that answers the welcome. */
   greet(identity: Identity, options: ProofOptions = {}): MessageOf<"proof"> {
     const { license = licenseOf(), invitation, role = "initiator", binding = this.binding } = options;
     const hello = greetingOf(identity);
     this.say({ type: "hello", ...hello });
     const welcome = this.last("welcome");
-    if (welcome === undefined) throw new Error("whoever says a proper hello is answered");
+    if (welcome === undefined) throw new Error("the node did not answer a valid hello");
     const signature = signed(role, identity, hello, welcome, binding);
     return {
       type: "proof",

@@ -2,7 +2,7 @@ import { peerBody } from "./fixtures.ts";
 import { Network } from "./network.ts";
 import { TestPeer, type TestPeerOptions } from "./test-peer.ts";
 
-/** A network with one bootstrapped peer a name, each a cluster of its own. */
+/** A network with one bootstrapped peer for each name, each in a cluster of its own. */
 export function worldOf<N extends string>(options: Readonly<Record<N, TestPeerOptions>>) {
   const network = new Network();
   const peers = Object.fromEntries(

@@ -26,7 +26,7 @@ describe("a wall clock that is set", () => {
     expect(bob.notices.filter(({ type }) => type === "peer_unlinked")).toEqual([]);
   });
 
-  it("has records that were written ahead signed again with the present time, so that others accept them", () => {
+  it("makes the peer sign its future-dated records again, so that others accept them", () => {
     const { alice, bob, network } = clusterOf({ alice: {}, bob: {} });
     const id = serviceIdOf("early");
     const input = { type: "write" as const, kind: "service", id, body: serviceBody(alice.id) };

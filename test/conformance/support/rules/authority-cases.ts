@@ -292,7 +292,7 @@ function borrowed(record: SignedRecord, thief: OperatorKey, kind: string, id: Ow
 }
 
 function bodyOf(record: SignedRecord): JsonObject {
-  if (isTombstone(record)) throw new Error("a decision is live");
+  if (isTombstone(record)) throw new Error("the decision is a tombstone");
   return record.body;
 }
 

@@ -32,7 +32,7 @@ export function overlayVectors() {
 function neighbours(members: number, self: number, now_ms: number) {
   const list = ids.slice(0, members);
   const own = ids[self];
-  if (own === undefined) throw new Error("self is among the peers");
+  if (own === undefined) throw new Error("self is not among the peers");
   const { targets, pingEveryMs } = neighboursOf(own, list, now_ms);
   return {
     members,

@@ -51,7 +51,7 @@ describe("a member that reports a duplicate of this peer", () => {
 });
 
 describe("a peer with two links to one identity", () => {
-  it("tells both hosts if the older link answers a later ping", () => {
+  it("notifies both hosts if the older link answers a later ping", () => {
     const { older, newer } = twoLinks("first", "second");
     older.wake(NOW + 2500);
     const { effects } = older.say({ type: "pong", nonce: older.last("ping")?.nonce ?? "" });
@@ -139,7 +139,7 @@ describe("two running hosts with one identity", () => {
   });
 });
 
-/** Two finished links that alice dialled to bob, the older one replaced by the newer, with the boot ids that she says on them. */
+/** Two live links from alice to bob, on which she sends these boot ids. The newer one replaces the older. */
 function twoLinks(first: string, second: string) {
   const bob = new TestPeer("bob", { records: [admissionOf(operatorOf("bob"), alice.peerId)] });
   const [older, newer] = [new RawLink(bob), new RawLink(bob)];
@@ -147,7 +147,7 @@ function twoLinks(first: string, second: string) {
     [older, first],
     [newer, second],
   ] as const) {
-    if (!link.handshake(alice)) throw new Error("a member is let in");
+    if (!link.handshake(alice)) throw new Error("the node refused a member");
     const { hashes } = bob.node.registry;
     link.say({ type: "heartbeat", boot, seq: 1, time: new Date(NOW).toISOString(), hashes, records: [] });
   }

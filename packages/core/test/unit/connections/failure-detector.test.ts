@@ -13,10 +13,10 @@ function slowLink(handshakeMs: number) {
   const slow = new RawLink(bob);
   slow.now += handshakeMs;
   link.now = slow.now;
-  if (!slow.handshake(carol)) throw new Error("a member is let in");
+  if (!slow.handshake(carol)) throw new Error("the node refused a member");
   const pings: { readonly at: number; readonly nonce: string }[] = [];
   let closedAt: number | undefined;
-  /** Wakes bob whenever he asks for it, until an instant or the end of carol's link. Answers with the instant. */
+  /** Wakes bob whenever he asks for it, until an instant or the end of carol's link. Returns the instant. */
   const until = (end: number) => {
     while (closedAt === undefined && bob.node.wakeAt <= end) {
       const now = Math.max(slow.now, bob.node.wakeAt);
@@ -34,13 +34,13 @@ function slowLink(handshakeMs: number) {
     link.now = slow.now;
     return slow.now;
   };
-  /** Until carol was pinged once more. */
+  /** Runs until bob pings carol again. */
   const nextPing = () => {
     const before = pings.length;
     while (pings.length === before) until(bob.node.wakeAt);
     return pings.at(-1) ?? { at: 0, nonce: "" };
   };
-  /** Between the pings that carol leaves without an answer, and from the last of them to the end of the link. */
+  /** The times between unanswered pings to carol, and from the last of them to the end of the link. */
   const waits = () => {
     pings.length = 0;
     const end = until(slow.now + 5 * 60 * SECOND_MS);
@@ -55,14 +55,14 @@ describe("a peer that answers no ping", () => {
     [100, LIMITS.pingTimeoutMs],
     [300, 4 * 300],
     [10 * SECOND_MS, 4 * LIMITS.slowestAnswerMs],
-  ])("and took %i ms for its handshake is given %i ms for each of four", (handshakeMs, waitMs) => {
+  ])("and took %i ms for its handshake gets %i ms for each of four pings", (handshakeMs, waitMs) => {
     expect(slowLink(handshakeMs).waits()).toEqual(new Array(LIMITS.pingTries).fill(waitMs));
   });
 
-  it("gets time according to its last answer, measured from the last repetition of the ping", () => {
+  it("gets a timeout that follows its last round trip, measured from the last repetition of the ping", () => {
     const { slow, until, nextPing, waits } = slowLink(0);
     const { at, nonce } = nextPing();
-    // It is said again before the answer: the first one may have been lost.
+    // The ping is repeated before the answer, since the first one may have been lost.
     until(at + LIMITS.pingTimeoutMs + 200);
     slow.say({ type: "pong", nonce });
     expect(waits()).toEqual(new Array(LIMITS.pingTries).fill(4 * 200));
@@ -71,7 +71,7 @@ describe("a peer that answers no ping", () => {
     expect(quick.waits()).toEqual(new Array(LIMITS.pingTries).fill(LIMITS.pingTimeoutMs));
   });
 
-  it("is kept while any message of it arrives, and given up after the usual silence", () => {
+  it("stays linked while other messages arrive, and is disconnected after the usual silence", () => {
     const { slow, until, isOpen } = slowLink(0);
     for (let at = NOW; at < NOW + 30 * SECOND_MS; at += 200) {
       until(at);

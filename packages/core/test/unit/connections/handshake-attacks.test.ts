@@ -165,7 +165,7 @@ describe("the handshake under attack", () => {
 
   it("a key with torsion is not accepted", () => {
     const [, generator] = torsion();
-    if (generator === undefined) throw new Error("there is torsion");
+    if (generator === undefined) throw new Error("no torsion point was found");
     const publicKey = encode(add(decode(mallory.publicKey), generator));
     const { bob } = worldOf({ bob: {} });
     const link = new RawLink(bob);
@@ -176,7 +176,7 @@ describe("the handshake under attack", () => {
     expect(link.closedWith).toBe("handshake_key_mismatch");
   });
 
-  it("twins of base64url in a greeting are refused", () => {
+  it("non-canonical base64url in a greeting is refused", () => {
     const { bob } = worldOf({ bob: {} });
     for (const field of ["challenge", "public_key"] as const) {
       const hello = greetingOf(mallory);

@@ -119,7 +119,7 @@ describe("a member's connectivity report", () => {
       "record_owner_unknown × 1",
     ]);
   });
-  it("is checked at most twenty times a frame", () => {
+  it("is checked at most twenty times per frame", () => {
     const inner = createTestCrypto("bob");
     let verified = 0;
     const verify: typeof inner.verify = (...args) => {
@@ -146,7 +146,7 @@ describe("a member's connectivity report", () => {
     const grace = identityOf("grace");
     const world = memberLink({ others: [...others, grace] });
     const hearer = new RawLink(world.bob);
-    if (!hearer.handshake(frank)) throw new Error("a member is let in");
+    if (!hearer.handshake(frank)) throw new Error("the node refused a member");
     expect([dave, erin, frank, grace].map((owner) => isPassedOn(world.link, suspects(owner)))).toEqual([
       true,
       true,
@@ -162,7 +162,7 @@ describe("a member's connectivity report", () => {
     const records = [recordOf(carol, "peer", carol.peerId, { body })];
     const world = memberLink({ others, records });
     const hearer = new RawLink(world.bob);
-    if (!hearer.handshake(frank)) throw new Error("a member is let in");
+    if (!hearer.handshake(frank)) throw new Error("the node refused a member");
     let at = NOW;
     for (; !isGone(world) && at < NOW + 60_000; at += 250) {
       wake(world.bob, [hearer, world.link], at);
@@ -181,7 +181,7 @@ describe("a member's connectivity report", () => {
     const owners = Array.from({ length: 20 }, (_, index) => identityOf(`owner ${index}`));
     const world = memberLink({ others: [...others, ...owners] });
     const hearer = new RawLink(world.bob);
-    if (!hearer.handshake(carol)) throw new Error("a member is let in");
+    if (!hearer.handshake(carol)) throw new Error("the node refused a member");
     const seconds = 8;
     const said: string[] = [];
     for (let at = NOW; at < NOW + seconds * 1000; at += 500) {
@@ -200,7 +200,7 @@ describe("a member's connectivity report", () => {
   it("is passed on within two seconds although another member reports without end", () => {
     const world = memberLink({ others });
     const hearer = new RawLink(world.bob);
-    if (!hearer.handshake(carol)) throw new Error("a member is let in");
+    if (!hearer.handshake(carol)) throw new Error("the node refused a member");
     let suspectedAt: number | undefined;
     for (let at = NOW; at < NOW + 20_000; at += 250) {
       wake(world.bob, [hearer, world.link], at);

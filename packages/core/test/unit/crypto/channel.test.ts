@@ -34,7 +34,7 @@ describe("X25519", () => {
     }
   });
 
-  it("refuses keys that no secret has", () => {
+  it("refuses public keys that belong to no secret key", () => {
     const [zero, one, minusOne, offCurve] = [0n, 1n, 2n ** 255n - 20n, 2n].map((u) =>
       Uint8Array.from({ length: 32 }, (_, at) => Number((u >> BigInt(8 * at)) & 255n)),
     );

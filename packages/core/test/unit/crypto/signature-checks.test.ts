@@ -50,7 +50,7 @@ describe("signature checks ahead of the node", () => {
     expect(sum(slices)).toBe(60);
   });
 
-  it("leave out what the node holds", async () => {
+  it("skip records that the node already has", async () => {
     const { checks, slices } = slowChecks();
     await checks.prepareMessage(messageWith([note("ann", "one"), note("ann", "two")]), ({ id }) => id === "one");
     expect(sum(slices)).toBe(2);
@@ -75,7 +75,7 @@ describe("signature checks ahead of the node", () => {
     expect(sum(unable.slices)).toBe(11);
   });
 
-  it("take a known signature over another text for what it is", async () => {
+  it("refuse a cached signature over another text", async () => {
     const { checks } = slowChecks();
     const honest = note("ann", "one") as SignedRecord & { readonly body: object };
     await checks.prepareMessage(messageWith([honest]), () => false);
@@ -84,7 +84,7 @@ describe("signature checks ahead of the node", () => {
     expect(checks.crypto.verify(key, new TextEncoder().encode("another text"), signature)).toBe(false);
   });
 
-  it("end with a message whose signatures are wrong", async () => {
+  it("stop early if a message has wrong signatures", async () => {
     const { checks, slices } = slowChecks();
     const forged = Array.from({ length: 50 }, (_, index) => ({ ...note("ann", `note-${index}`), id: "forged" }));
     await checks.prepareMessage(messageWith(forged), () => false);

@@ -75,7 +75,7 @@ describe("strict Ed25519", () => {
     const secretKey = bytesOf("provider");
     const message = bytesOf("message");
     const [a, b] = Object.values(providers);
-    if (a === undefined || b === undefined) throw new Error("two providers");
+    if (a === undefined || b === undefined) throw new Error("expected two providers");
     expect(a.sign(secretKey, message)).toEqual(b.sign(secretKey, message));
     expect(verifySignature(a.publicKeyOf(secretKey), message, b.sign(secretKey, message), a)).toBe(true);
   });

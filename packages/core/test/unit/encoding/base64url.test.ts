@@ -9,7 +9,7 @@ describe("base64url", () => {
       expect(bytesFromBase64url(base64urlFromBytes(bytes))).toEqual(bytes);
     }
   });
-  it("refuses each twin: a text whose unused bits are not zero", () => {
+  it("refuses a text whose unused bits are not zero", () => {
     for (const text of ["Zh", "Zi", "Zj", "Z_", "Zm9", "Zm-"]) expect(bytesFromBase64url(text)).toBeUndefined();
   });
   it("refuses padding, the other alphabet, white space, and characters beyond ASCII", () => {

@@ -51,7 +51,7 @@ describe("a peer that is behind all its neighbours", () => {
     const { bob } = memberLink({ others });
     const links = others.map((other) => {
       const link = new RawLink(bob);
-      if (!link.handshake(other)) throw new Error("a member is let in");
+      if (!link.handshake(other)) throw new Error("the node refused a member");
       return link;
     });
     /** Wakes bob, answers his pings, and returns the links that got a heartbeat. */

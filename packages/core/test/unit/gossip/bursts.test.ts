@@ -19,7 +19,7 @@ const alice = identityOf("alice");
 const note = (name: string) => recordOf(alice, "app.note", name, { body: {} });
 const dialsIn = (effects: readonly Effect[]) => effects.flatMap((effect) => (effect.type === "dial" ? [effect] : []));
 
-/** Wakes bob at an instant; alice answers his pings. All that he does. */
+/** Wakes bob at an instant; alice answers his pings. Returns his effects. */
 function wake({ bob, link }: ReturnType<typeof memberLink>, at: number): Effect[] {
   link.now = at;
   const effects = [...bob.handle({ type: "wake" }, at).effects];
@@ -61,7 +61,7 @@ describe("many new members in a row", () => {
 describe("new records one after the other", () => {
   const pushesIn = (lines: readonly string[]) => lines.filter((line) => line.includes("push"));
 
-  /** carol has a link to bob alone, and hears of alice's writes through him. */
+  /** carol has a link to bob alone, and receives alice's writes through him. */
   function chain() {
     const world = clusterOf({ alice: {}, bob: {}, carol: {} });
     world.network.cut(world.alice, world.carol);
@@ -77,7 +77,7 @@ describe("new records one after the other", () => {
     return { ...world, write, toCarol };
   }
 
-  it("go on in one frame, except the first, which goes at once", () => {
+  it("are batched in one frame, except the first, which is sent at once", () => {
     const { network, carol, write, toCarol } = chain();
     for (const name of ["one", "two", "three"]) write(name);
     expect(toCarol()).toEqual(["bob → carol push [service]"]);

@@ -18,7 +18,7 @@ const services = (count: number, tag: string) =>
     ),
   );
 
-/** bob holds many records that alice, on the link, has not got: she asks for all of them. */
+/** bob has many records that his neighbour alice lacks. She asks for all of them. */
 function asked(count: number) {
   const records = services(count, "s");
   const world = memberLink({ records, license });
@@ -49,7 +49,7 @@ describe("many records for one link", () => {
     const ids = recordsIn(messages).map(({ id }) => id);
     for (let windows = 0; windows < 20 && ids.length < total; windows += 1) {
       const nonce = messages.findLast(({ type }) => type === "ping")?.nonce;
-      if (nonce === undefined) throw new Error("it asks whether all was heard");
+      if (nonce === undefined) throw new Error("no ping followed the window");
       expect(recordsIn(said(bob.handle({ type: "wake" }, link.now + 100)))).toEqual([]);
       messages = said(link.say({ type: "pong", nonce }));
       ids.push(...recordsIn(messages).map(({ id }) => id));
@@ -75,7 +75,7 @@ describe("many records for one link", () => {
     const hashes = new Array(256).fill("A".repeat(11));
     for (let turns = 0; turns < 10 && ids.length < total; turns += 1) {
       ids.push(...recordsIn(messages).map(({ id }) => id));
-      // It holds next to nothing yet, and says so.
+      // The receiver reports that it has almost no records yet.
       expect(said(link.say({ type: "buckets", group: "services", hashes, is_answer: true }))).toEqual([]);
       const nonce = messages.findLast(({ type }) => type === "ping")?.nonce ?? "";
       messages = said(link.say({ type: "pong", nonce }));

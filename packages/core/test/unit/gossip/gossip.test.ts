@@ -114,7 +114,7 @@ describe("gossip", () => {
   it("a peer that always reports equal hashes still receives its neighbour's own records now and then", () => {
     const { bob, link } = memberLink();
     const { record } = bob.handle(write("one"), NOW);
-    if (record === undefined) throw new Error("the write was made");
+    if (record === undefined) throw new Error("the write was refused");
     link.heard.length = 0;
     for (let second = 1; second <= 15 * 60; second += 1) {
       link.wake(NOW + second * SECOND_MS);
@@ -370,6 +370,6 @@ function clusterOfTen() {
   const world = clusterOf(Object.fromEntries(names.map((name) => [name, {}])) as Record<string, TestPeerOptions>);
   const peers = names.map((name) => world[name] as TestPeer);
   const [first] = peers;
-  if (first === undefined) throw new Error("there are peers");
+  if (first === undefined) throw new Error("there are no peers");
   return { network: world.network, peers, first };
 }

@@ -19,7 +19,7 @@ it.each([29, 31, 100])("a peer that slept for %i days brings nothing back that w
     network.now += DAY_MS / 4;
     for (const peer of [alice, bob]) network.feed(peer, { type: "wake" });
   }
-  // Whose clock jumped hears its neighbour first, and looks after the rest an hour later.
+  // After a clock jump, a peer first waits for its neighbour's time. It expires records an hour later.
   network.advance(2 * HOUR_MS);
   // Records without a renewal are gone, and so is the proof of the deletion.
   expect(alice.node.registry.get("service", alice.id, gone) === undefined).toBe(days > 30);

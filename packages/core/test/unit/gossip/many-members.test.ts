@@ -9,7 +9,7 @@ import { RawLink } from "../../support/raw-link.ts";
 const VICTIM = "victim.example:443";
 const [alice, carol] = [identityOf("alice"), identityOf("carol")];
 
-/** bob, whose other members are alice and carol, after an operator let in as many strangers, each of which says that it lives at the victim's address, or at its own. */
+/** bob in a cluster with alice, carol and many admitted strangers. Each stranger announces the victim's address or its own. */
 function crowded(count: number, addressOf: (index: number) => string = () => VICTIM) {
   const license = licenseOf({ max_nodes: 16 });
   const world = memberLink({ license, others: [carol] });
@@ -41,7 +41,7 @@ describe("hundreds of strangers that an operator admitted", () => {
     const addresses = new Set(dials.map(({ address }) => address));
     expect([...addresses]).toEqual([VICTIM]);
     expect(dials.length).toBeGreaterThan(4);
-    // Four tries each, and now and then one of those that are gone.
+    // Four attempts for each, and an occasional retry of an unreachable peer.
     expect(dials.length).toBeLessThan(4 * (2 * Math.log2(strangers.length) + 6) + 40);
   });
 
@@ -51,7 +51,7 @@ describe("hundreds of strangers that an operator admitted", () => {
       code: "node_limit_exceeded",
     });
     const [first] = strangers;
-    if (first === undefined) throw new Error("there are strangers");
+    if (first === undefined) throw new Error("there are no strangers");
     expect(bob.node.peers.isMember(first.peerId)).toBe(true);
   });
 

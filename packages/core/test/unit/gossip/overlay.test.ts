@@ -35,16 +35,16 @@ function stepsToAll(neighbours: ReadonlyMap<PeerId, ReadonlySet<PeerId>>, from: 
 }
 
 describe("the overlay", () => {
-  it("up to 32 peers link all with all", () => {
+  it("is a full mesh for up to 32 peers", () => {
     for (const count of [1, 2, 31, 32]) {
       const members = peers.slice(0, count);
       for (const peer of members) expect(linkTargets(peer, members)).toHaveLength(count - 1);
     }
   });
-  it.each([33, 50, 100, 255, 256, 257, 500])("%i peers are connected in a few steps, by few links each", (count) => {
+  it.each([33, 50, 100, 255, 256, 257, 500])("%i peers are a few hops apart, with few links each", (count) => {
     const neighbours = neighboursOf(peers.slice(0, count));
     const [first] = neighbours.keys();
-    if (first === undefined) throw new Error("there are peers");
+    if (first === undefined) throw new Error("there are no peers");
     expect(stepsToAll(neighbours, first)).toBeLessThanOrEqual(Math.ceil(Math.log2(count)));
     for (const set of neighbours.values()) expect(set.size).toBeLessThanOrEqual(2 * (Math.ceil(Math.log2(count)) + 3));
   });
@@ -64,7 +64,7 @@ describe("the overlay", () => {
       for (const target of targets) expect(linkTargets(target, members)).toContain(peer);
     }
   });
-  it("has one of two neighbours dial, and all dial about equally many", () => {
+  it("lets only one of two neighbours dial, and spreads the dials evenly", () => {
     const members = peers.slice(0, 100);
     const dialledBy = new Map(members.map((peer) => [peer, drawn(peer, members, NOW).dialled]));
     for (const peer of members) {
@@ -83,7 +83,7 @@ describe("the overlay", () => {
   it("changes slowly: a new ring changes few links, and after a day most are new", () => {
     const members = peers.slice(0, 200);
     const [self] = members;
-    if (self === undefined) throw new Error("there are peers");
+    if (self === undefined) throw new Error("there are no peers");
     const now = new Set(linkTargets(self, members));
     const stayed = (at: number) => linkTargets(self, members, at).filter((peer) => now.has(peer)).length;
     expect(stayed(nextDrawAt(members.length, NOW) - 1)).toBe(now.size);

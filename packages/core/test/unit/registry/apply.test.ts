@@ -99,7 +99,7 @@ describe("a record that comes over a link", () => {
     expect(verified() - before).toBe(LIMITS.refusalsPerMinute + 1);
   });
 
-  it("that is already held is recognised by its text and never verified twice", () => {
+  it("that is already stored is recognised by its text and never verified twice", () => {
     const { crypto, verified } = countingCrypto("bob");
     const { link, bob } = memberLink({ crypto });
     link.push(serviceAt(NOW));
@@ -158,7 +158,7 @@ describe("a record that comes over a link", () => {
     expect(bob.node.registry.get("app.note", alice.peerId, "x")).toEqual(note(alice, "x"));
   });
 
-  it("expired is refused, unless it is durable", () => {
+  it("that has expired is refused, unless it is durable", () => {
     const { bob, link } = memberLink();
     link.push(note(alice, "x", { at: NOW - 30 * DAY_MS - 1 }), note(alice, "y", { at: NOW - 30 * DAY_MS }));
     link.push(admissionOf(operator, carol.peerId, NOW - 300 * DAY_MS));
@@ -176,7 +176,7 @@ describe("a record that comes over a link", () => {
     expect(bob.node.registry.hashes.others).not.toBe(before);
   });
 
-  it("with a value from a newer version is held, hashed and passed on, but not read", () => {
+  it("with a value from a newer version is stored, hashed and passed on, but not read", () => {
     const { bob, link } = memberLink();
     const before = bob.node.registry.hashes.services;
     const strange = { body: serviceBody(bobId, { transport_type: "quic" }) };

@@ -34,7 +34,7 @@ describe("a local write", () => {
     expect(effects[1]).toMatchObject({ link: link.id, text: JSON.stringify({ type: "push", records: [record] }) });
   });
 
-  it("counts on within one millisecond, and while the clock is slightly back", () => {
+  it("increments the version within one millisecond, and while the clock is slightly behind", () => {
     const { bob } = memberLink();
     const versions = [NOW, NOW, NOW - 5 * MINUTE_MS].map((now) => writeService(bob, now).record?.version);
     expect(versions).toEqual([versionOf(NOW), versionOf(NOW) + 1, versionOf(NOW) + 2]);
@@ -64,7 +64,7 @@ describe("a local write", () => {
     expect(step.effects).toEqual([]);
   });
 
-  it("under a deleted id is refused while the tombstone is held, for 30 days", () => {
+  it("under a deleted id is refused while the tombstone is stored, for 30 days", () => {
     const bob = new TestPeer("bob");
     writeService(bob, NOW);
     expect(bob.handle({ type: "delete", kind: "service", id: serviceId }, NOW + 1).record).toMatchObject({
@@ -196,7 +196,7 @@ describe("a clock that falls back and is corrected", () => {
     const { record } = writeService(bob, NOW);
     writeService(bob, NOW - HOUR_MS, { name: "written while the clock was wrong" });
     link.now = NOW + MINUTE_MS;
-    if (record === undefined) throw new Error("the write was made");
+    if (record === undefined) throw new Error("the write was refused");
     link.push(record);
     expect(bob.notices.some(({ type }) => type === "duplicate_identity")).toBe(false);
     const [held] = bob.node.registry.live("service");

@@ -34,7 +34,7 @@ describe("the digest of a registry", () => {
   });
   it("one change affects one bucket of one group", () => {
     const [first = services[0]] = services;
-    if (first === undefined) throw new Error("there are services");
+    if (first === undefined) throw new Error("there are no services");
     const registry = registryOf(services);
     const before = registry.digest("services").shortHashes().map(hexFromBytes);
     const hashesBefore = registry.hashes;
@@ -49,7 +49,7 @@ describe("the digest of a registry", () => {
   });
   it("covers version and content, and leaves out dropped records", () => {
     const [first] = services;
-    if (first === undefined) throw new Error("there are services");
+    if (first === undefined) throw new Error("there are no services");
     const body = serviceBody(bob.peerId);
     const later = recordOf(alice, "service", first.id, { body }, { version: first.version + 1 });
     expect(registryOf([later]).hashes).not.toEqual(registryOf([first]).hashes);

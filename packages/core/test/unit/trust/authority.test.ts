@@ -101,7 +101,7 @@ describe("a peer that has ended", () => {
 });
 
 describe("a decision", () => {
-  it("is held if its key made it in time, and is undecided for an unknown key", () => {
+  it("is kept if its key signed it in time, and is undecided for an unknown key", () => {
     const second = operatorOf("second", founder.clientId);
     const rotation = rotateKey(by(founder, START), second, [founder.keyId], DAY_MS);
     const authority = authorityOf(founder, [...founding, rotation]);

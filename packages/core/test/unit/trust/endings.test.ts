@@ -60,7 +60,7 @@ describe("deleted records and ended peers", () => {
     expect(refusalsOf(bob)).toEqual(["record_key_mismatch × 1", "record_signature_invalid × 1"]);
   });
 
-  it("a peer that left takes its records with it, and none comes back", () => {
+  it("the records of a peer that left are dropped, and none comes back", () => {
     const { bob, link } = memberLink({ others: [carol] });
     const left = recordOf(carol, "peer", carol.peerId, { deleted: true });
     link.push(note(carol, "x"), note(alice, "y"));
@@ -156,7 +156,7 @@ describe("own records from other peers", () => {
   it("an own write that comes back does not indicate a duplicate", () => {
     const { bob: peer, link } = memberLink();
     const { record } = peer.bootstrap(NOW);
-    if (record === undefined) throw new Error("the write was made");
+    if (record === undefined) throw new Error("the write was refused");
     const later = peer.handle(
       { type: "write", kind: "peer", id: peer.id, body: peerBody("bob", { description: "later" }) },
       NOW,
@@ -171,7 +171,7 @@ describe("own records from other peers", () => {
     const { bob: peer } = memberLink({ startedAt });
     peer.handle({ type: "write", kind: "service", id: serviceId, body: serviceBody(alice.peerId) }, startedAt);
     const { record } = peer.handle({ type: "delete", kind: "service", id: serviceId }, startedAt);
-    if (record === undefined) throw new Error("the deletion was made");
+    if (record === undefined) throw new Error("the deletion was refused");
     for (let at = startedAt; at <= NOW; at += DAY_MS / 4) peer.handle({ type: "wake" }, at);
     expect(peer.node.registry.get("service", bob.peerId, serviceId)).toBeUndefined();
     const again = memberLinkOf(peer);
@@ -182,6 +182,6 @@ describe("own records from other peers", () => {
 
 function memberLinkOf(peer: Parameters<typeof refusalsOf>[0]): RawLink {
   const link = new RawLink(peer, { now: NOW });
-  if (!link.handshake(alice)) throw new Error("a member is let in");
+  if (!link.handshake(alice)) throw new Error("the node refused a member");
   return link;
 }

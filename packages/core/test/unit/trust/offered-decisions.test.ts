@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { NOW, versionOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
 
-it("an offered decision is wanted if its version is lower, and then replaces the held one", () => {
+it("an offered decision is wanted if its version is lower, and then replaces the stored one", () => {
   const { alice, link, operator } = memberLink();
   const offer = (version: number) => {
     const before = link.heard.length;

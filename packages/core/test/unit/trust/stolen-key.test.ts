@@ -29,6 +29,6 @@ it("a rotation that ends a key years ago does not void its earlier decisions", (
 
 it("an admission whose body is not understood has no effect", () => {
   const [founding] = foundingOf(founder);
-  if (founding === undefined) throw new Error("a founder signs its own client");
+  if (founding === undefined) throw new Error("the founder's credential is missing");
   expect(membersBy(founding, recordOf(founder, "admission", peerId, { body: { of: "tomorrow" } }))).toEqual([]);
 });

@@ -67,7 +67,7 @@ describe("a peer that a cluster invites", () => {
     expect(invite(bob, { as: identityOf("eve") })).toMatchObject(stayed);
     expect(invite(bob)).toMatchObject(moved);
   });
-  it("is open for an hour, or for as long as its owner said last", () => {
+  it("is open for an hour, or for the time that its owner set last", () => {
     expect(invite(bobWith(), { now: NOW + HOUR_MS - 1 })).toMatchObject(moved);
     const bob = bobWith();
     expect(invite(bob, { now: NOW + HOUR_MS })).toMatchObject(stayed);
@@ -145,7 +145,7 @@ describe("an operator's add", () => {
     expect(adder.notices).toContainEqual({ type: "joined", address: bob.address, peer: bob.id });
     expect(adder.node.cluster.openUntil).toBeUndefined();
   });
-  it("of a member connects both, though neither has heard of the other", () => {
+  it("of a member connects both, though neither knows the other", () => {
     const { network, alice: one, bob: other } = clusterOf({ alice: {}, bob: {} });
     const { carol, dave } = worldOf({ carol: {}, dave: {} });
     network.add(carol, dave);

@@ -85,7 +85,7 @@ describe("a guest that has become a member", () => {
     for (const one of links.slice(1)) peer.handle({ type: "closed", link: one.id }, NOW);
     expect(noted()).toHaveLength(before);
     const [first] = guests;
-    if (first === undefined) throw new Error("there are guests");
+    if (first === undefined) throw new Error("there are no guests");
     link.push(admissionOf(operator, first.peerId));
     expect(noted().slice(before)).toEqual([expect.objectContaining({ peer: first.peerId, reachability: "connected" })]);
     expect(peer.node.peers.get(first.peerId)).toMatchObject({ reachability: "connected", lastSeenAt: NOW });
