@@ -8,7 +8,7 @@ export const MEMBERSHIP =
 
 export function runHistory(seed: number, isHostile: boolean): RunResult {
   const { violations } = play(historyOf(seed, isHostile));
-  return { violations: violations, counts: noFaults(), convergedAfterMs: 0 };
+  return { violations, counts: noFaults(), convergedAfterMs: 0 };
 }
 
 /**
