@@ -7,7 +7,8 @@ import {
   type Site,
   uplinkOf,
 } from "../packages/dataplane/test/system/support/nat-world.ts";
-import { BUILT, NODE, program } from "./dataplane/worlds.ts";
+import { withCleanup } from "../test/support/cleanup.ts";
+import { BUILT, NODE, program } from "./dataplane/testbeds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -19,7 +20,7 @@ const { values } = parseArgs({
   options: {
     /** Round trip of each line, in ms. */
     distance: { type: "string", multiple: true, default: ["2", "40"] },
-    /** Of each line, in Mbit/s. A busy machine carries less than it should. */
+    /** Each line's rate, in Mbit/s. A busy machine carries less than it should. */
     rate: { type: "string", default: "150" },
     seconds: { type: "string", default: "6" },
     json: { type: "boolean" },
@@ -31,12 +32,10 @@ const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance
 
 async function main(): Promise<void> {
   const sites = await makeNatWorld(["restricted", "open"], ["restricted", "open"], BUILT);
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.on(signal, () => void sites.destroy().finally(() => process.exit(1)));
-  try {
+  await withCleanup(sites.destroy, async () => {
     const [[from, openFrom], [to, openTo]] = [sites.entries, sites.exits];
     if (from === undefined || openFrom === undefined || to === undefined || openTo === undefined) return;
-    const lines = [await lengthen(sites, from), await lengthen(sites, to)];
+    const lines = [await insertLongPath(sites, from), await insertLongPath(sites, to)];
     for (const site of sites.exits)
       await sites.world.start(`lan${site.number}`, ...NODE, program("transfer"), "serve", PORT).waitFor(/listening/);
     const rows: Row[] = [];
@@ -51,13 +50,11 @@ async function main(): Promise<void> {
       }
     }
     report(rows);
-  } finally {
-    await sites.destroy();
-  }
+  });
 }
 
 /** Puts an emulated line between a site and the internet. */
-async function lengthen({ world }: NatWorld, site: Site) {
+async function insertLongPath({ world }: NatWorld, site: Site) {
   const [near, far] = [uplinkOf(site), `${uplinkOf(site)}far`];
   const script = [
     `ip link set ${near} nomaster`,

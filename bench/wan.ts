@@ -3,8 +3,9 @@ import { parseArgs, promisify } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
 import type { World } from "../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../test/support/cleanup.ts";
 import { type LongPath, openLongPath } from "./dataplane/long-path.ts";
-import { BUILT, NODE, program, SERVICE } from "./dataplane/worlds.ts";
+import { BUILT, NODE, program, SERVICE } from "./dataplane/testbeds.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -17,7 +18,7 @@ const { values } = parseArgs({
     quick: { type: "boolean" },
     /** One cell alone, such as `100,1`: round trip in ms, lost packets in percent. */
     cell: { type: "string", multiple: true },
-    /** Of the path, in Mbit/s. A busy machine carries less than it should. */
+    /** The path's rate, in Mbit/s. A busy machine carries less than it should. */
     rate: { type: "string", default: "300" },
     seconds: { type: "string", default: "6" },
     /** One kind of traffic alone: `one`, `ten`, `fetch`, `beside` or `shared`. */
@@ -45,10 +46,8 @@ async function main(): Promise<void> {
     await pair.destroy();
     await run("ip", ["netns", "del", middle]).catch(() => {});
   };
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.on(signal, () => void remove().finally(() => process.exit(1)));
-  try {
-    const path = await lengthen(pair.world, middle);
+  await withCleanup(remove, async () => {
+    const path = await insertLongPath(pair.world, middle);
     const rows: Row[] = [];
     process.stderr.write(`The path is made by ${path.madeBy}.\n`);
     for (const [index, cell] of cells().entries()) {
@@ -56,9 +55,7 @@ async function main(): Promise<void> {
       if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${index + 1} of ${cells().length} paths measured\n`);
     }
     report(rows);
-  } finally {
-    await remove();
-  }
+  });
 }
 
 function cells(): Cell[] {
@@ -74,8 +71,8 @@ function cells(): Cell[] {
   );
 }
 
-/** Puts the emulated path between a and b, and routes past their services beside it. */
-async function lengthen(world: World, middle: string): Promise<LongPath> {
+/** Puts the emulated path between a and b, and adds plain routes that bypass their services. */
+async function insertLongPath(world: World, middle: string): Promise<LongPath> {
   await run("ip", ["netns", "add", middle]);
   await world.inside("a", "ip", "link", "del", "wan0");
   for (const [host, end, number] of [
@@ -106,7 +103,7 @@ async function lengthen(world: World, middle: string): Promise<LongPath> {
     }
   }
   for (const host of ["client", "a", "b", "server"] as const) {
-    // What one cell taught the kernel about a path must not help or hinder in the next.
+    // TCP metrics that the kernel caches in one cell must not affect the next.
     await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
   }
   await world.start("server", ...NODE, program("transfer"), "serve", String(PORT)).waitFor(/listening/);
@@ -114,7 +111,7 @@ async function lengthen(world: World, middle: string): Promise<LongPath> {
 }
 
 async function measure(pair: Pair, path: LongPath, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
-  // Links that stood before would know another path.
+  // Links of the previous cell have adapted to another path.
   await pair.apply([], []);
   await path.set({ roundTripMs, lossPercent, rateMbit: Number(values.rate) });
   const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];

@@ -1,3 +1,4 @@
+import { type Row, row } from "../support/report.ts";
 import { foreignBetween, type Load, loadNow } from "./load.ts";
 
 /** Runs every contender once per round, so that all run under the same conditions. */
@@ -22,14 +23,14 @@ export interface RoundOptions {
 }
 
 /** A round with more load by other programs is disturbed. */
-const CALM = 0.15;
+const MAX_FOREIGN_LOAD = 0.15;
 
 export async function interleave<T>(
   contenders: readonly Contender<T>[],
   { namespaces, wanted, most }: RoundOptions,
 ): Promise<Round<T>[]> {
   const rounds: Round<T>[] = [];
-  for (let tried = 0; tried < most && rounds.filter(isCalm).length < wanted; tried += 1) {
+  for (let tried = 0; tried < most && rounds.filter(isUndisturbed).length < wanted; tried += 1) {
     const byName = new Map<string, T>();
     let foreign = 0;
     // Reverses the order every other time, because each run affects the next one.
@@ -45,10 +46,34 @@ export async function interleave<T>(
   return kept;
 }
 
-const isCalm = ({ foreign }: Round<unknown>): boolean => foreign <= CALM;
+const isUndisturbed = ({ foreign }: Round<unknown>): boolean => foreign <= MAX_FOREIGN_LOAD;
 
 function say(tried: number, kept: readonly Round<unknown>[]): void {
   const worst = Math.max(...kept.map(({ foreign }) => foreign));
-  const noise = worst > CALM ? `; others kept ${worst.toFixed(2)} of a processor busy, so read the ratios alone` : "";
-  process.stderr.write(`${tried} rounds, the ${kept.length} calmest count${noise}\n`);
+  const noise =
+    worst > MAX_FOREIGN_LOAD
+      ? `; other programs kept ${worst.toFixed(2)} of a processor busy, so trust only the ratios`
+      : "";
+  process.stderr.write(`${tried} rounds, the ${kept.length} least disturbed count${noise}\n`);
+}
+
+export interface MedianRow<T> {
+  readonly name: string;
+  readonly unit: string;
+  readonly rounds: readonly Round<T>[];
+  /** Names of the two contenders. */
+  readonly ours: string;
+  readonly rival: string;
+  readonly of: (value: T) => number;
+  readonly target: { atLeast: number } | { atMost: number };
+}
+
+/** Chooses the round with the median ratio. So both values of a row are from the same round. */
+export function medianRow<T>({ name, unit, rounds, ours, rival, of, target }: MedianRow<T>): Row {
+  const pairs = rounds.flatMap(({ byName }) => {
+    const [one, other] = [byName.get(ours), byName.get(rival)];
+    return one === undefined || other === undefined ? [] : [{ one: of(one), other: of(other) }];
+  });
+  const middle = pairs.sort((a, b) => a.one / a.other - b.one / b.other)[Math.floor(pairs.length / 2)];
+  return row(name, unit, middle?.one ?? Number.NaN, rival, middle?.other ?? Number.NaN, target);
 }

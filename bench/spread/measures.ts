@@ -39,12 +39,12 @@ function spreadOf(cluster: SimulatedCluster, loss: number): number {
   return (reachedAt ?? Number.POSITIVE_INFINITY) - startedAt;
 }
 
-/** Bytes per second that an idle host sends: the mean of all hosts, and the maximum. */
-export function idleBytes(cluster: SimulatedCluster, forMs: number): { readonly mean: number; readonly most: number } {
+/** Bytes per second that an idle host sends: the mean of all hosts. */
+export function idleBytes(cluster: SimulatedCluster, forMs: number): number {
   cluster.count();
   cluster.runFor(forMs);
   const rates = cluster.hosts.map(({ sentBytes }) => (sentBytes * 1000) / forMs);
-  return { mean: rates.reduce((sum, rate) => sum + rate, 0) / rates.length, most: Math.max(...rates) };
+  return rates.reduce((sum, rate) => sum + rate, 0) / rates.length;
 }
 
 /** The longest time, in seconds, until every host reports a dead one as unreachable. */
@@ -72,13 +72,13 @@ function isKnownToBeGone(cluster: SimulatedCluster, dead: Host): boolean {
 export function falseAlarms(cluster: SimulatedCluster, peerHours: number, loss: number): number {
   let alarms = 0;
   cluster.loss = loss;
-  const said = new Set<string>();
+  const reported = new Set<string>();
   cluster.onStep = (_, effects) => {
     for (const effect of effects) {
       if (effect.type !== "notify" || effect.notice.type !== "peer_reachability") continue;
       const name = `${effect.notice.peer} ${Math.floor(cluster.now / 60_000)}`;
-      if (!effect.notice.isReachable && !said.has(name)) alarms += 1;
-      said.add(name);
+      if (!effect.notice.isReachable && !reported.has(name)) alarms += 1;
+      reported.add(name);
     }
   };
   cluster.runFor((peerHours / cluster.hosts.length) * 3_600_000);

@@ -5,13 +5,13 @@ import { until } from "../../packages/agent/test/helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
-describeInBrowser("the dashboard, in a real browser at real agents", () => {
+describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let cluster: TestCluster;
   let browser: Browser;
   let context: BrowserContext;
   let page: Page;
   /** Errors of the page, and of its content security policy. */
-  const mistakes: string[] = [];
+  const pageErrors: string[] = [];
   const hosts = new Set<string>();
 
   const openContext = async () => {
@@ -28,8 +28,8 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
     context = await openContext();
     page = await context.newPage();
-    page.on("console", (message) => message.type() === "error" && mistakes.push(message.text()));
-    page.on("pageerror", (error) => mistakes.push(error.message));
+    page.on("console", (message) => message.type() === "error" && pageErrors.push(message.text()));
+    page.on("pageerror", (error) => pageErrors.push(error.message));
     page.on("request", (request) => hosts.add(new URL(request.url()).host));
   });
   afterAll(async () => {
@@ -52,7 +52,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     await other.close();
   });
 
-  it("keeps nothing that a script could read", async () => {
+  it("stores nothing that a script could read", async () => {
     const stored = await page.evaluate(() => [document.cookie, { ...localStorage }, { ...sessionStorage }]);
     expect(stored).toEqual(["", {}, {}]);
     const [cookie] = await context.cookies(`https://${cluster.at(0).agent.address()}/v1`);
@@ -130,7 +130,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
 
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(mistakes.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

@@ -1,4 +1,4 @@
-import { rfc3339FromMs } from "@arctic/core";
+import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
 import type { SimPeer } from "../simulation/sim-peer.ts";
 import { World } from "../simulation/world.ts";
 
@@ -12,7 +12,7 @@ export interface Corpus {
   readonly peers: readonly SimPeer[];
 }
 
-const FRAMES_A_TYPE = 40;
+const FRAMES_PER_TYPE = 40;
 
 export function recordCorpus(seed: number): Corpus {
   const world = new World(seed);
@@ -22,14 +22,14 @@ export function recordCorpus(seed: number): Corpus {
     if (input.type === "received") {
       const type = /^\{"type":"(\w+)"/.exec(input.text)?.[1] ?? "none";
       const known = framesByType.get(type) ?? [];
-      if (known.length < FRAMES_A_TYPE) framesByType.set(type, [...known, input.text]);
+      if (known.length < FRAMES_PER_TYPE) framesByType.set(type, [...known, input.text]);
     }
     for (const effect of effects)
       if (effect.type === "persist") for (const record of effect.records) documents.add(JSON.stringify(record));
   });
   const peers = [0, 1, 2, 3].map(() => world.addPeer());
   const [a, b, c, d] = peers;
-  if (a === undefined || b === undefined || c === undefined || d === undefined) throw new Error("four peers were made");
+  if (a === undefined || b === undefined || c === undefined || d === undefined) throw new Error("expected four peers");
   for (const other of [b, c, d]) {
     world.join(a, other);
     world.runFor(3000);
@@ -50,16 +50,7 @@ export function recordCorpus(seed: number): Corpus {
 }
 
 function write(world: World, peer: SimPeer, index: number): void {
-  const body = {
-    name: `service ${index}`,
-    target_peer_id: peer.identity.peerId,
-    transport_type: "tcp",
-    requires_interface: false,
-    fully_transparent: false,
-    bandwidth_limit_mbps: 0,
-    routes: [{ route_id: 1, priority: 0, dest_cidr: "10.0.0.0/24" }],
-    created_at: rfc3339FromMs(world.now),
-  };
+  const body = serviceBody(peer.identity.peerId, { name: `service ${index}` });
   for (let count = 0; count < 3; count += 1)
     world.feed(peer, { type: "write", kind: "service", id: peer.newServiceId(world.now + count), body });
 }

@@ -3,9 +3,9 @@ import { type Corpus, recordCorpus } from "./corpus.ts";
 import { mutated } from "./mutate.ts";
 import { targetsOf } from "./targets.ts";
 
-/** Inputs a batch. The seed of a batch reproduces its failures. */
-export const RUNS_A_BATCH = 1000;
-/** An input that takes longer would allow denial of service. */
+/** Inputs per batch. The seed of a batch reproduces its failures. */
+export const RUNS_PER_BATCH = 1000;
+/** An input that takes more processor time would allow denial of service. */
 const SLOW_MS = 2000;
 
 export interface BatchResult {
@@ -33,13 +33,13 @@ export function runBatch(seed: number): BatchResult {
   const failures: string[] = [];
   const triesByTarget: Record<string, number> = {};
   let slowestMs = 0;
-  for (let run = 0; run < RUNS_A_BATCH; run += 1) {
+  for (let run = 0; run < RUNS_PER_BATCH; run += 1) {
     const picked = random.pick(targets);
     if (picked === undefined) throw new Error("there are no targets");
     const [name, target] = picked;
     const text = mutated(random.pick(sources) ?? "", sources, random);
     triesByTarget[name] = (triesByTarget[name] ?? 0) + 1;
-    const startedAt = performance.now();
+    const before = process.cpuUsage();
     try {
       target(text, random);
     } catch (error) {
@@ -49,9 +49,10 @@ export function runBatch(seed: number): BatchResult {
           : String(error);
       if (failures.length < 5) failures.push(`${name}, input ${run}: ${where.slice(0, 300)}`);
     }
-    const tookMs = performance.now() - startedAt;
+    const { user, system } = process.cpuUsage(before);
+    const tookMs = (user + system) / 1000;
     if (tookMs > SLOW_MS) failures.push(`${name}, input ${run}: it took ${Math.round(tookMs)} ms`);
     slowestMs = Math.max(slowestMs, tookMs);
   }
-  return { runs: RUNS_A_BATCH, failures, slowestMs, triesByTarget };
+  return { runs: RUNS_PER_BATCH, failures, slowestMs, triesByTarget };
 }

@@ -1,10 +1,8 @@
-import { fork } from "node:child_process";
-import { availableParallelism } from "node:os";
-import { fileURLToPath } from "node:url";
+import { runJobs } from "../support/worker-pool.ts";
 import { type Fault, type FaultCounts, noFaults } from "./faults.ts";
-import { storyOf } from "./membership/scenario.ts";
+import { traceOf } from "./membership/scenario.ts";
 import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";
-import type { Answer, Order } from "./worker.ts";
+import type { Answer, Job } from "./worker.ts";
 
 /** Totals of a batch. */
 interface Totals {
@@ -19,60 +17,34 @@ if (batch === "help") process.stdout.write(HELP);
 else if ("wrong" in batch) {
   process.stderr.write(`${batch.wrong}\n`);
   process.exitCode = 2;
-} else if (batch.isVerbose) process.exitCode = tell(batch);
+} else if (batch.isVerbose) process.exitCode = printTraces(batch);
 else process.exitCode = await run(batch);
 
 /** Prints each history, with a minimal reproduction if it fails. Returns the exit code. */
-function tell({ from, seeds, isHostile }: Batch): number {
+function printTraces({ from, seeds, isHostile }: Batch): number {
   let failed = 0;
   for (let seed = from; seed < from + seeds; seed += 1) {
-    const story = storyOf(seed, isHostile);
-    process.stdout.write(`seed ${seed}\n${story.text}\n`);
-    if (story.isFailed) failed += 1;
+    const trace = traceOf(seed, isHostile);
+    process.stdout.write(`seed ${seed}\n${trace.text}\n`);
+    if (trace.isFailed) failed += 1;
   }
   return failed === 0 ? 0 : 1;
 }
 
 async function run(asked: Batch): Promise<number> {
   const totals: Totals = { done: 0, failed: 0, slowestMs: 0, counts: noFaults() };
-  let next = asked.from;
-  const seedsLeft = () => (next < asked.from + asked.seeds ? next++ : undefined);
-  const workers = Math.min(availableParallelism(), asked.seeds);
-  await Promise.all(
-    Array.from({ length: workers }, () => work(asked, seedsLeft, (answer) => count(asked, totals, answer))),
-  );
+  const jobs = Array.from({ length: asked.seeds }, (_, index): Job => ({ ...asked, seed: asked.from + index }));
+  await runJobs<Answer>(new URL("worker.ts", import.meta.url), jobs, (answer) => count(asked, totals, answer));
   if (process.stderr.isTTY) process.stderr.write("\n");
   return conclude(asked, totals);
 }
 
-/** Runs seeds in a child process until none are left. */
-function work(asked: Batch, seedsLeft: () => number | undefined, onAnswer: (answer: Answer) => void): Promise<void> {
-  const worker = fork(fileURLToPath(new URL("worker.ts", import.meta.url)), { execArgv: process.execArgv });
-  return new Promise((resolve, reject) => {
-    let isDone = false;
-    const order = () => {
-      const seed = seedsLeft();
-      isDone = seed === undefined;
-      if (seed === undefined) worker.disconnect();
-      else worker.send({ ...asked, seed } satisfies Order);
-    };
-    worker.on("message", (answer: Answer) => {
-      onAnswer(answer);
-      order();
-    });
-    worker.on("exit", (code, signal) =>
-      isDone ? resolve() : reject(new Error(`a worker ended in the middle of a run (${signal ?? code})`)),
-    );
-    order();
-  });
-}
-
 function count(asked: Batch, totals: Totals, answer: Answer): void {
   totals.done += 1;
-  const complaint = complaintIn(answer);
-  if (complaint !== undefined) {
+  const violation = violationIn(answer);
+  if (violation !== undefined) {
     totals.failed += 1;
-    process.stdout.write(`FAILED ${replayOf(asked, answer.seed)}   # ${complaint}\n`);
+    process.stdout.write(`FAILED ${replayOf(asked, answer.seed)}   # ${violation}\n`);
   }
   if ("result" in answer) {
     for (const fault of Object.keys(totals.counts) as Fault[]) totals.counts[fault] += answer.result.counts[fault];
@@ -81,7 +53,7 @@ function count(asked: Batch, totals: Totals, answer: Answer): void {
   if (process.stderr.isTTY) process.stderr.write(`\r${totals.done} of ${asked.seeds} seeds, ${totals.failed} failed`);
 }
 
-function complaintIn(answer: Answer): string | undefined {
+function violationIn(answer: Answer): string | undefined {
   if ("error" in answer) return answer.error;
   const { violations, convergedAfterMs } = answer.result;
   return violations[0] ?? (convergedAfterMs === undefined ? "the peers did not converge" : undefined);

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { run as runCommand } from "./host/command.ts";
 import { type Running, startProcess } from "./host/processes.ts";
 import { addresses, type World } from "./host/world.ts";
-import { seededBytes, sha256 } from "./programs/stream.ts";
+import { seededHash } from "./programs/stream.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 
 /**
@@ -31,7 +31,7 @@ const plainServer = "10.72.3.10";
  * Puts an emulated long-distance link between gamma and the backbone, and adds plain routes. Returns a function that
  * removes the link.
  */
-async function moveApart(run: Run, { namespaceByPlace }: World): Promise<() => Promise<void>> {
+async function insertLongLink(run: Run, { namespaceByPlace }: World): Promise<() => Promise<void>> {
   const { backbone, client, alpha, gamma, server } = namespaceByPlace;
   const ip = (namespace: string, ...lines: string[]) =>
     runCommand(["ip", "-n", namespace, "-batch", "-"], { stdin: `${lines.join("\n")}\n` });
@@ -69,8 +69,11 @@ type Copied = { bytes: number; sha256?: string; error?: string };
  * Copies the file by plain routing and through Arctic. Returns the result of the copy through Arctic, or throws if that
  * copy is incomplete.
  */
-export async function copyFarApart(run: Run, world: World): Promise<{ bytes: number; rate: string; detail: string }> {
-  const moveBack = await moveApart(run, world);
+export async function copyOverLongLink(
+  run: Run,
+  world: World,
+): Promise<{ bytes: number; rate: string; detail: string }> {
+  const removeLongLink = await insertLongLink(run, world);
   const copies: Running[] = [];
   const start = (name: string, host: string): (() => Copied) => {
     const path = logPath(run, name);
@@ -83,7 +86,7 @@ export async function copyFarApart(run: Run, world: World): Promise<{ bytes: num
     return await watch(run, world, arctic, plain);
   } finally {
     for (const copy of copies) await copy.stop(1_000);
-    await moveBack();
+    await removeLongLink();
   }
 }
 
@@ -103,7 +106,8 @@ async function watch(run: Run, world: World, arctic: () => Copied, plain: () => 
     ]);
     if (ours.error !== undefined) throw new Error(`the copy through Arctic failed: ${ours.error}`);
     if (ours.sha256 !== undefined) {
-      if (ours.sha256 !== hashOfFile(seedOf(run))) throw new Error("the copy through Arctic differs from the file");
+      if (ours.sha256 !== seededHash(seedOf(run), fileBytes))
+        throw new Error("the copy through Arctic differs from the file");
       return conclude(ours, theirs, elapsedMs, isBack);
     }
     if (elapsedMs > limitMs) throw new Error(`${ours.bytes} of ${fileBytes} bytes arrived in ${limitMs / 1000} s`);
@@ -115,12 +119,6 @@ async function watch(run: Run, world: World, arctic: () => Copied, plain: () => 
       await uplink("master br0");
     }
   }
-}
-
-function hashOfFile(seed: string): string {
-  const hash = sha256();
-  for (const piece of seededBytes(seed, fileBytes)) hash.update(piece);
-  return hash.digest("hex");
 }
 
 function conclude(ours: Copied, theirs: Copied, elapsedMs: number, wasCut: boolean) {
