@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { sharesOf } from "../../src/pegasus/workers/rate-shares.ts";
+import { sharesOf } from "../../src/pegasus/workers/worker-rates.ts";
 import { BandwidthAllocator, type BandwidthLimit } from "../../src/qos/bandwidth-allocator.ts";
 import { splitRate } from "../../src/qos/rate-split.ts";
 

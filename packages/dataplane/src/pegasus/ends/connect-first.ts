@@ -3,11 +3,11 @@ import { formatAddress } from "../../addresses/cidr.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
+import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { AcceptedEndpoints } from "./accepted-endpoints.ts";
 import { type FirstPacket, readFirstPacket, sendPacket } from "./first-packet.ts";
-import { PendingFlow } from "./pending-flow.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and
@@ -185,3 +185,47 @@ class PendingConnection {
 
 const keyOf = ({ source, destination }: AcceptedEndpoints): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");
+
+/**
+ * A flow whose client does not have a connection yet. It keeps what the server says first, until a splice takes over.
+ */
+class PendingFlow implements FlowHandler {
+  readonly flow: Flow<OpenRequest>;
+  readonly #onAccepted: () => void;
+  readonly #onReset: (code: ResetCode) => void;
+  readonly #pieces: Buffer[] = [];
+  #end: { readonly isBroken: boolean } | undefined;
+
+  /** Call it in the turn of the event loop that created the flow. */
+  constructor(flow: Flow<OpenRequest>, onAccepted: () => void, onReset: (code: ResetCode) => void) {
+    this.flow = flow;
+    this.#onAccepted = onAccepted;
+    this.#onReset = onReset;
+    flow.attach(this);
+  }
+
+  accepted(): void {
+    this.#onAccepted();
+  }
+
+  data(bytes: Buffer): void {
+    this.#pieces.push(bytes);
+  }
+
+  ended(isBroken: boolean): void {
+    this.#end = { isBroken };
+  }
+
+  reset(code: ResetCode): void {
+    this.#onReset(code);
+  }
+
+  writable(): void {}
+
+  /** Repeats the events for the handler of the splice, which the flow has already got. */
+  giveTo(handler: FlowHandler): void {
+    handler.accepted();
+    for (const piece of this.#pieces) handler.data(piece);
+    if (this.#end !== undefined) handler.ended(this.#end.isBroken);
+  }
+}

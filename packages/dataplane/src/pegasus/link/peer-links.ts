@@ -4,10 +4,9 @@ import { ProtocolError } from "../flows/frame.ts";
 import type { HeldMemory } from "../flows/held-memory.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { type Attempt, isDialError } from "./dial-first.ts";
 import { decodeWelcome, encodeHello, MAX_CHANNELS, SESSION_ID_BYTES, WELCOME_BYTES } from "./greeting.ts";
 import { Link, type Receiver } from "./link.ts";
-import { type Dialled, dialPeer } from "./link-dial.ts";
+import { type Attempt, type Dialled, dialPeer, isDialError } from "./link-dial.ts";
 import { Session } from "./session.ts";
 import { WaitingCallers } from "./waiting-callers.ts";
 

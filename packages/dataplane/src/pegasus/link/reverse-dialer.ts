@@ -1,9 +1,8 @@
 import type { TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { isDialError } from "./dial-first.ts";
 import { REVERSE_PROTOCOL } from "./link.ts";
-import { dialPeer } from "./link-dial.ts";
+import { dialPeer, isDialError } from "./link-dial.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The

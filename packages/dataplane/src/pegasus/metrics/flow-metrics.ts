@@ -1,7 +1,7 @@
 import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
 import type { PegasusService } from "../contract.ts";
+import type { ResetCode } from "../flows/frame.ts";
 import type { SpliceWatcher } from "../splice/splice-engine.ts";
-import { outcomeOf } from "./connect-counts.ts";
 import type { LastError, WorkerCounts } from "./worker-counts.ts";
 
 /** Counts the flows of one worker by service, since the worker started. Only `flowsOpen` can decrease. */
@@ -74,3 +74,20 @@ export class FlowMetrics {
     return { at: this.#nowMs(), text: text.slice(0, 1000) };
   }
 }
+
+/** The outcome of a connection whose flow ended before it was established. `undefined`: both ends closed normally. */
+export function outcomeOf(code: ResetCode | undefined): ConnectOutcome {
+  return code === undefined ? "cancelled" : OUTCOMES[code];
+}
+
+const OUTCOMES: Readonly<Record<ResetCode, ConnectOutcome>> = {
+  connect_refused: "refused",
+  connect_unreachable: "unreachable",
+  connect_timeout: "timed_out",
+  connect_failed: "failed",
+  not_admitted: "not_admitted",
+  cancelled: "cancelled",
+  overloaded: "not_carried",
+  stopping: "not_carried",
+  link_lost: "not_carried",
+};

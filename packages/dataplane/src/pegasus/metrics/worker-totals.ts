@@ -1,5 +1,5 @@
+import { CONNECT_OUTCOMES, type ConnectOutcome, type Connects } from "../../contract/connect-outcomes.ts";
 import type { PegasusCounters } from "../contract.ts";
-import { sumOfConnects } from "./connect-counts.ts";
 import type { LastError, WorkerCounts } from "./worker-counts.ts";
 
 /** Sums the counts of all workers. The counts of a worker that died remain, except its open flows and links. */
@@ -78,7 +78,7 @@ function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
     flowsRefused: a.flowsRefused + b.flowsRefused,
     bytesIn: a.bytesIn + b.bytesIn,
     bytesOut: a.bytesOut + b.bytesOut,
-    connects: sumOfConnects(a.connects, b.connects),
+    connects: addConnects(a.connects, b.connects),
     ...(lastRefusal === undefined ? {} : { lastRefusal }),
   };
 }
@@ -107,4 +107,13 @@ type Unmatched = WorkerCounts["unmatched"];
 function addUnmatched(a: Unmatched, b: Unmatched): Unmatched {
   const last = latestOf(a.last, b.last);
   return { flows: a.flows + b.flows, ...(last === undefined ? {} : { last }) };
+}
+
+function addConnects(a: Connects, b: Connects): Connects {
+  const sum: Partial<Record<ConnectOutcome, number>> = { ...a };
+  for (const outcome of CONNECT_OUTCOMES) {
+    const count = b[outcome];
+    if (count !== undefined) sum[outcome] = (sum[outcome] ?? 0) + count;
+  }
+  return sum;
 }

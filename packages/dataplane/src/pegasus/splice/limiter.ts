@@ -1,4 +1,4 @@
-import { TokenBucket } from "./token-bucket.ts";
+import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 
 /** Limits the rate of one service in one direction. Its flows take turns to use one token bucket. */
 
@@ -94,4 +94,135 @@ export class Limiter {
       if (paced.waitingBytes > 0) this.#waiting.add(paced);
     }
   }
+}
+
+/** Queues the bytes of one direction of a flow, and the end after them, until the limiter releases them. */
+export class Pacer implements Paced {
+  readonly #limiter: Limiter;
+  readonly #passOn: (piece: PooledBuffer) => void;
+  readonly #passEnd: () => void;
+  #pieces: PooledBuffer[] = [];
+  #waitingBytes = 0;
+  #state: "open" | "ending" | "ended" = "open";
+
+  /** `passOn` receives the released bytes in order. `passEnd` is called after the last of them. */
+  constructor(limiter: Limiter, passOn: (piece: PooledBuffer) => void, passEnd: () => void) {
+    this.#limiter = limiter;
+    this.#passOn = passOn;
+    this.#passEnd = passEnd;
+  }
+
+  /** Whether the end was passed on. */
+  get hasEnded(): boolean {
+    return this.#state === "ended";
+  }
+
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
+  push(piece: PooledBuffer): void {
+    if (this.#waitingBytes === 0 && this.#limiter.isUnlimited) {
+      this.#passOn(piece);
+      return;
+    }
+    this.#pieces.push(piece);
+    this.#waitingBytes += piece.bytes.length;
+    this.#limiter.request(this);
+  }
+
+  end(): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    this.#endIfEmpty();
+  }
+
+  /** Drops the waiting bytes. */
+  cancel(): void {
+    this.#state = "ended";
+    for (const { giveBack } of this.#pieces) giveBack();
+    this.#pieces = [];
+    this.#waitingBytes = 0;
+    this.#limiter.cancel(this);
+  }
+
+  release(bytes: number): void {
+    let left = bytes;
+    while (left > 0) {
+      const piece = this.#pieces[0];
+      if (piece === undefined) break;
+      const bytes = piece.bytes.subarray(0, left);
+      const isWhole = bytes.length === piece.bytes.length;
+      if (isWhole) this.#pieces.shift();
+      else this.#pieces[0] = { bytes: piece.bytes.subarray(bytes.length), giveBack: piece.giveBack };
+      left -= bytes.length;
+      this.#waitingBytes -= bytes.length;
+      this.#passOn({ bytes, giveBack: isWhole ? piece.giveBack : keep });
+    }
+    this.#endIfEmpty();
+  }
+
+  #endIfEmpty(): void {
+    if (this.#state !== "ending" || this.#waitingBytes > 0) return;
+    this.#state = "ended";
+    this.#passEnd();
+  }
+}
+
+/** Keeps a slice large enough to be worth a write, even at a low rate. */
+const LEAST_BURST_BYTES = 4096;
+/** A busy host may run this process this much late. The burst makes up for the delay. */
+const BURST_SECONDS = 1 / 20;
+const SLICES_A_BURST = 10;
+
+/** A token bucket that holds the bytes of 50 ms. The caller passes the current time, in milliseconds. */
+class TokenBucket {
+  #bytesPerMs: number;
+  #burstBytes: number;
+  #tokens: number;
+  #filledAt: number;
+
+  /** @param bitsPerSecond greater than 0. */
+  constructor(bitsPerSecond: number, nowMs: number) {
+    this.#bytesPerMs = bitsPerSecond / 8000;
+    this.#burstBytes = burstOf(bitsPerSecond);
+    this.#tokens = this.#burstBytes;
+    this.#filledAt = nowMs;
+  }
+
+  /** The most bytes to take at once. It is a fraction of the burst, so that flows take turns within a burst. */
+  get sliceBytes(): number {
+    return Math.max(LEAST_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_A_BURST));
+  }
+
+  setRate(bitsPerSecond: number, nowMs: number): void {
+    this.#fill(nowMs);
+    this.#bytesPerMs = bitsPerSecond / 8000;
+    this.#burstBytes = burstOf(bitsPerSecond);
+    this.#tokens = Math.min(this.#tokens, this.#burstBytes);
+  }
+
+  /** Takes `bytes` (at most a slice) and returns true, or takes nothing and returns false. */
+  take(bytes: number, nowMs: number): boolean {
+    this.#fill(nowMs);
+    if (this.#tokens < bytes) return false;
+    this.#tokens -= bytes;
+    return true;
+  }
+
+  /** Milliseconds until `bytes` can be taken. */
+  waitMs(bytes: number, nowMs: number): number {
+    this.#fill(nowMs);
+    return Math.max(0, (bytes - this.#tokens) / this.#bytesPerMs);
+  }
+
+  #fill(nowMs: number): void {
+    const passedMs = Math.max(0, nowMs - this.#filledAt);
+    this.#filledAt = nowMs;
+    this.#tokens = Math.min(this.#burstBytes, this.#tokens + passedMs * this.#bytesPerMs);
+  }
+}
+
+function burstOf(bitsPerSecond: number): number {
+  return Math.max(LEAST_BURST_BYTES, (bitsPerSecond / 8) * BURST_SECONDS);
 }

@@ -12,7 +12,7 @@ import {
   resetSocket,
   socketFromFd,
 } from "../link/socket.ts";
-import { Pacer } from "./pacer.ts";
+import { Pacer } from "./limiter.ts";
 import type { Splice, SpliceEnd, SpliceEngine, SpliceJob } from "./splice-engine.ts";
 
 /**

@@ -1,8 +1,8 @@
+import { readFileSync } from "node:fs";
 import net from "node:net";
 import { pino } from "pino";
 import { hasBbr } from "../../linux/bbr.ts";
 import type { Pegasus, PegasusLog, PegasusOptions } from "../contract.ts";
-import { flowsAtMost } from "./descriptors.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
 import { workerPathFrom } from "./worker-command.ts";
@@ -95,4 +95,23 @@ function checkPortFree(port: number, host: string | undefined): Promise<void> {
     });
     probe.listen({ port, ...(host === undefined ? {} : { host }) }, () => probe.close(() => resolve()));
   });
+}
+
+/**
+ * Descriptors of a worker that are not for flows: listeners, links, the channel to its parent, and files of its
+ * libraries.
+ */
+const HELD_BACK = 256;
+
+/** The kernel's upper bound for a process without a limit. */
+const KERNEL_MOST = 2 ** 30;
+
+/**
+ * How many flows a worker can hold. Each needs a descriptor, up to the hard limit of this process: Node raises its soft
+ * limit to the hard one, and the workers do the same.
+ * @param limits the text of /proc/self/limits.
+ */
+export function flowsAtMost(limits: string = readFileSync("/proc/self/limits", "utf8")): number {
+  const [, hard = "0"] = /^Max open files +\S+ +(\S+)/m.exec(limits) ?? [];
+  return hard === "unlimited" ? KERNEL_MOST : Math.max(0, Number(hard) - HELD_BACK);
 }

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Limiter, type LimiterClock, type Paced } from "../../../src/pegasus/splice/limiter.ts";
-import { Pacer } from "../../../src/pegasus/splice/pacer.ts";
+import { Limiter, type LimiterClock, type Paced, Pacer } from "../../../src/pegasus/splice/limiter.ts";
 
 /** A clock that the test advances. Timers are up to `lateMs` late, as in a busy event loop. */
 function fakeClock(lateMs: () => number) {

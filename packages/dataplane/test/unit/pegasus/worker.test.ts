@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
-import { flowsAtMost } from "../../../src/pegasus/workers/descriptors.ts";
+import { flowsAtMost } from "../../../src/pegasus/workers/start-pegasus.ts";
 import { rightsToTry, workerCommand, workerPathFrom } from "../../../src/pegasus/workers/worker-command.ts";
 
 describe("a worker", () => {
