@@ -98,7 +98,7 @@ describe("restricted APIs", () => {
     const internals = /[.]_(handle|parent|destroy)|emit[(]"listening"/;
     expect(PACKAGES.flatMap((name) => filesUsing(name, internals))).toEqual([
       "packages/agent/src/api/http/server.ts",
-      "packages/dataplane/src/pegasus/link/socket.ts",
+      "packages/dataplane/src/pegasus/link/node-internals.ts",
     ]);
   });
 

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { fstatSync } from "node:fs";
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
@@ -7,23 +8,26 @@ import { afterEach, describe, expect, test } from "vitest";
 import { describeWhere } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { SocketError } from "../../src/linux/libc.ts";
-import { acceptedEndpoints } from "../../src/pegasus/ends/accepted-endpoints.ts";
 import { createLinkIdentity } from "../../src/pegasus/link/certificate.ts";
 import {
   adoptAccepted,
+  fdOf,
+  type OnRead,
+  plainSocket,
+  readInto,
+  socketFromFd,
+} from "../../src/pegasus/link/node-internals.ts";
+import {
+  acceptedEndpoints,
   bindTransparent,
   checkTransparent,
   isBindable,
   KEEP_ALIVE,
   listenTransparent,
-  type OnRead,
-  plainSocket,
-  readInto,
-  socketFromFd,
 } from "../../src/pegasus/link/socket.ts";
 import { freePort, listen } from "./pegasus/splice-world.ts";
 
-/** Checks undocumented behaviour of the running Node: `handle`, `manualStart`, `pauseOnCreate` and a bound `fd`. */
+/** Checks Pegasus' Linux sockets, and each private API in node-internals.ts on the running Node. */
 
 const missing = (() => {
   try {
@@ -237,6 +241,31 @@ test("a plain socket connects, reads through onread and ends", async () => {
   socket.end("hello");
   await once(socket, "close");
   expect(text()).toMatch(/^127\.0\.0\.1 \d+\nhello$/);
+});
+
+test("fdOf returns the descriptor of a socket until it is closed", async () => {
+  const socket = net.connect(await echoServer(), "127.0.0.1");
+  await once(socket, "connect");
+  expect(fstatSync(fdOf(socket) ?? -1).isSocket()).toBe(true);
+  socket.destroy();
+  expect(fdOf(socket)).toBeUndefined();
+});
+
+test("a socket whose write fails still delivers the data that arrived before the reset", async () => {
+  const server = net.createServer({ pauseOnConnect: true });
+  cleanUps.push(() => server.close());
+  const accepted = once(server, "connection") as Promise<[net.Socket]>;
+  const client = net.connect(await listen(server), "127.0.0.1");
+  const { onread, text } = collector(() => true);
+  // The socket stays paused, so Node itself reads nothing.
+  const socket = adoptAccepted((await accepted)[0], onread);
+  client.write("early answer", () => client.resetAndDestroy());
+  await once(client, "close");
+  expect(text()).toBe("");
+  const writer = setInterval(() => socket.write("upload"), 5);
+  cleanUps.push(() => clearInterval(writer));
+  await once(socket, "error");
+  expect([text(), fdOf(socket)]).toEqual(["early answer", undefined]);
 });
 
 test("an open TLS socket reads into one buffer from then on, and receives the end", async () => {

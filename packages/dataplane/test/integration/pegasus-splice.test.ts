@@ -5,7 +5,7 @@ import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
-import { fdOf } from "../../src/pegasus/link/socket.ts";
+import { fdOf } from "../../src/pegasus/link/node-internals.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";
 import { socketEngine } from "../../src/pegasus/splice/socket-engine.ts";
 import { CLOCK, createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";

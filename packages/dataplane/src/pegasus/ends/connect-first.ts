@@ -6,7 +6,7 @@ import type { PegasusService } from "../contract.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { AcceptedEndpoints } from "./accepted-endpoints.ts";
+import type { AcceptedEndpoints } from "../link/socket.ts";
 import { type FirstPacket, readFirstPacket, sendPacket } from "./first-packet.ts";
 
 /**

@@ -9,12 +9,11 @@ import type { Flow } from "../flows/flow.ts";
 import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
-import { listenTransparent } from "../link/socket.ts";
+import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "../link/socket.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import type { Splice, SpliceEngine, SpliceWatcher } from "../splice/splice-engine.ts";
-import { type AcceptedEndpoints, acceptedEndpoints } from "./accepted-endpoints.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
 import { ConnectFirst } from "./connect-first.ts";
 

@@ -2,7 +2,8 @@ import type { TLSSocket } from "node:tls";
 import { ProtocolError } from "../flows/frame.ts";
 import { QueueDrain } from "../flows/queue-drain.ts";
 import { fingerprintOf } from "./certificate.ts";
-import { fdOf, limitRate, limitUnsent, measurePath, type PathMeasure, readInto, tuneLinkSocket } from "./socket.ts";
+import { fdOf, readInto } from "./node-internals.ts";
+import { limitRate, limitUnsent, measurePath, type PathMeasure, tuneLinkSocket } from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 

@@ -1,5 +1,12 @@
-import net from "node:net";
-import { addressToBytes, formatAddress, type IpAddress, parseAddress } from "../../addresses/cidr.ts";
+import type net from "node:net";
+import {
+  addressFromBytes,
+  addressToBytes,
+  formatAddress,
+  type IpAddress,
+  ipv4Within,
+  parseAddress,
+} from "../../addresses/cidr.ts";
 import { useBbr } from "../../linux/bbr.ts";
 import {
   lastError,
@@ -13,6 +20,7 @@ import {
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import type { DrainSample } from "../flows/queue-drain.ts";
+import { fdOf } from "./node-internals.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,
@@ -73,6 +81,41 @@ export function bindTransparent(source: Endpoint): number {
 export function isBindable(address: IpAddress): boolean | undefined {
   if (canBind(NEVER_LOCAL[address.family])) return undefined;
   return canBind(address);
+}
+
+/**
+ * The source and the original destination of a captured connection. They are read from the kernel, because Node would
+ * return text that must be parsed again.
+ */
+export interface AcceptedEndpoints {
+  readonly source: Endpoint;
+  readonly destination: Endpoint;
+}
+
+/** Undefined if the connection has already ended. */
+export function acceptedEndpoints(socket: net.Socket): AcceptedEndpoints | undefined {
+  const fd = fdOf(socket);
+  if (fd === undefined) return undefined;
+  const [source, destination] = [endpointBy("getpeername", fd), endpointBy("getsockname", fd)];
+  return source === undefined || destination === undefined ? undefined : { source, destination };
+}
+
+/** Size of struct sockaddr_in6, the longest address that is read. */
+const SOCKADDR_BYTES = 28;
+const sockaddr = Buffer.alloc(SOCKADDR_BYTES);
+const sockaddrLength = Buffer.alloc(4);
+
+function endpointBy(call: "getpeername" | "getsockname", fd: number): Endpoint | undefined {
+  sockaddrLength.writeUInt32LE(SOCKADDR_BYTES);
+  if (libc()[call](fd, sockaddr, sockaddrLength) !== 0) return undefined;
+  const found = addressFrom(sockaddr.readUInt16LE(0));
+  return found === undefined ? undefined : { address: found, port: sockaddr.readUInt16BE(2) };
+}
+
+function addressFrom(family: number): IpAddress | undefined {
+  if (family === AF_INET) return addressFromBytes(sockaddr.subarray(4, 8));
+  const found = family === AF_INET6 ? addressFromBytes(sockaddr.subarray(8, 24)) : undefined;
+  return found === undefined ? undefined : ipv4Within(found);
 }
 
 /** Selects BBR, sets how long data may stay unacknowledged, and enlarges the receive buffer. */
@@ -149,95 +192,6 @@ const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
 const DELIVERY_AT = 160;
 
-/** Reads into one shared buffer. `callback` returns false to pause; `socket.resume()` continues. */
-export interface OnRead {
-  readonly buffer: Uint8Array;
-  callback(length: number, buffer: Uint8Array): boolean;
-}
-
-/**
- * Node's constructor options, and some that Node uses itself but does not document. A test checks `handle`,
- * `pauseOnCreate` and `manualStart` on the running Node.
- */
-interface SocketOptions extends net.SocketConstructorOpts {
-  readonly destroy?: (this: net.Socket, error: Error | null, callback: (error?: Error | null) => void) => void;
-  readonly pauseOnCreate?: boolean;
-  readonly manualStart?: boolean;
-}
-
-/** A socket on a bound, unconnected descriptor. It reads nothing until it is connected and resumed. */
-export function socketFromFd(fd: number, onread: OnRead): net.Socket {
-  const options: SocketOptions = { fd, pauseOnCreate: true, ...relayOptions(onread) };
-  return new net.Socket(options);
-}
-
-/** An unconnected socket. The kernel chooses its source address. */
-export function plainSocket(onread: OnRead): net.Socket {
-  return new net.Socket(relayOptions(onread));
-}
-
-/**
- * Moves an accepted, paused connection to a new socket that reads through `onread`. The new socket stays paused until
- * it is resumed. Do not use the old one afterwards.
- */
-export function adoptAccepted(accepted: net.Socket, onread: OnRead): net.Socket {
-  // Node's types declare `handle` only for users' own handles. Node's server passes its TCP handle in the same way.
-  const owner = accepted as unknown as { _handle: NonNullable<net.SocketConstructorOpts["handle"]> | null };
-  const handle = owner._handle ?? undefined;
-  owner._handle = null;
-  // Without its handle, the old socket closes nothing, but the server stops counting it.
-  accepted.destroy();
-  const options: SocketOptions = { handle, manualStart: true, ...relayOptions(onread) };
-  return new net.Socket(options);
-}
-
-/**
- * Makes an open socket read into one buffer, which saves an allocation for each read. Node's own option `onread` does this only for sockets
- * that it connects itself, so this sets what that option sets. On a version of Node without these properties, the socket goes on as before.
- */
-export function readInto(socket: net.Socket, { buffer, callback }: OnRead): void {
-  const symbols = Object.getOwnPropertySymbols(socket);
-  const [kBuffer, kCallback] = ["kBuffer", "kBufferCb"].map((name) => symbols.find((one) => one.description === name));
-  const inner = socket as unknown as Record<symbol, unknown> & {
-    readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
-  };
-  if (kBuffer === undefined || kCallback === undefined || inner._handle?.useUserBuffer === undefined) return;
-  inner[kBuffer] = buffer;
-  inner[kCallback] = callback;
-  inner._handle.useUserBuffer(buffer);
-}
-
-function relayOptions(onread: OnRead): SocketOptions {
-  return {
-    allowHalfOpen: true,
-    onread: { buffer: onread.buffer, callback: (length, buffer) => onread.callback(length, buffer) },
-    destroy(error, callback) {
-      if (error !== null) readRest(this, onread);
-      net.Socket.prototype._destroy.call(this, error, callback);
-    },
-  };
-}
-
-/**
- * Reads what arrived before the other side reset the connection. Node closes the socket when a write fails, although the kernel
- * still has, for example, a server's early answer to an upload.
- */
-function readRest(socket: net.Socket, { buffer, callback }: OnRead): void {
-  const fd = fdOf(socket);
-  if (fd === undefined) return;
-  for (;;) {
-    const length = Number(libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT));
-    if (length <= 0) return;
-    callback(length, buffer);
-  }
-}
-
-export function fdOf(socket: net.Socket): number | undefined {
-  const handle = (socket as unknown as { _handle?: { fd?: number } | null })._handle;
-  const fd = handle?.fd;
-  return fd !== undefined && fd >= 0 ? fd : undefined;
-}
-
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SO_REUSEADDR = 2;
@@ -261,7 +215,6 @@ const TCP_KEEPIDLE = 4;
 const TCP_KEEPINTVL = 5;
 const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
-const MSG_DONTWAIT = 0x40;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;
 

@@ -3,15 +3,8 @@ import { SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
-import {
-  adoptAccepted,
-  hasUnacknowledged,
-  KEEP_ALIVE,
-  type OnRead,
-  plainSocket,
-  resetSocket,
-  socketFromFd,
-} from "../link/socket.ts";
+import { adoptAccepted, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import { hasUnacknowledged, KEEP_ALIVE, resetSocket } from "../link/socket.ts";
 import { Pacer } from "./limiter.ts";
 import type { Splice, SpliceEnd, SpliceEngine, SpliceJob } from "./splice-engine.ts";
 

@@ -1,0 +1,97 @@
+import net from "node:net";
+import { libc } from "../../linux/libc.ts";
+
+/**
+ * All of Pegasus' uses of private Node APIs. docs/decisions/0001-node.md lists them, and pegasus-socket.test.ts checks
+ * each one on the running Node.
+ */
+
+const MSG_DONTWAIT = 0x40;
+
+/** Reads into one shared buffer. `callback` returns false to pause; `socket.resume()` continues. */
+export interface OnRead {
+  readonly buffer: Uint8Array;
+  callback(length: number, buffer: Uint8Array): boolean;
+}
+
+/** Node's constructor options, and some that Node uses itself but does not document. */
+interface SocketOptions extends net.SocketConstructorOpts {
+  readonly destroy?: (this: net.Socket, error: Error | null, callback: (error?: Error | null) => void) => void;
+  readonly pauseOnCreate?: boolean;
+  readonly manualStart?: boolean;
+}
+
+/** A socket on a bound, unconnected descriptor. It reads nothing until it is connected and resumed. */
+export function socketFromFd(fd: number, onread: OnRead): net.Socket {
+  const options: SocketOptions = { fd, pauseOnCreate: true, ...spliceOptions(onread) };
+  return new net.Socket(options);
+}
+
+/** An unconnected socket. The kernel chooses its source address. */
+export function plainSocket(onread: OnRead): net.Socket {
+  return new net.Socket(spliceOptions(onread));
+}
+
+/**
+ * Moves an accepted, paused connection to a new socket that reads through `onread`. The new socket stays paused until
+ * it is resumed. Do not use the old one afterwards.
+ */
+export function adoptAccepted(accepted: net.Socket, onread: OnRead): net.Socket {
+  // Node's types declare `handle` only for users' own handles. Node's server passes its TCP handle in the same way.
+  const owner = accepted as unknown as { _handle: NonNullable<net.SocketConstructorOpts["handle"]> | null };
+  const handle = owner._handle ?? undefined;
+  owner._handle = null;
+  // Without its handle, the old socket closes nothing, but the server stops counting it.
+  accepted.destroy();
+  const options: SocketOptions = { handle, manualStart: true, ...spliceOptions(onread) };
+  return new net.Socket(options);
+}
+
+/**
+ * Makes an open socket read into one buffer, which saves an allocation for each read. Node offers `onread` only for
+ * sockets that it connects itself, so this sets the same private properties. If Node lacks them, the socket keeps
+ * emitting `data` events.
+ */
+export function readInto(socket: net.Socket, { buffer, callback }: OnRead): void {
+  const symbols = Object.getOwnPropertySymbols(socket);
+  const [kBuffer, kCallback] = ["kBuffer", "kBufferCb"].map((name) => symbols.find((one) => one.description === name));
+  const inner = socket as unknown as Record<symbol, unknown> & {
+    readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
+  };
+  if (kBuffer === undefined || kCallback === undefined || inner._handle?.useUserBuffer === undefined) return;
+  inner[kBuffer] = buffer;
+  inner[kCallback] = callback;
+  inner._handle.useUserBuffer(buffer);
+}
+
+function spliceOptions(onread: OnRead): SocketOptions {
+  return {
+    allowHalfOpen: true,
+    onread: { buffer: onread.buffer, callback: (length, buffer) => onread.callback(length, buffer) },
+    destroy(error, callback) {
+      if (error !== null) drainReceiveQueue(this, onread);
+      net.Socket.prototype._destroy.call(this, error, callback);
+    },
+  };
+}
+
+/**
+ * Reads what arrived before the other side reset the connection. Node closes the socket when a write fails, although the kernel
+ * still has, for example, a server's early answer to an upload.
+ */
+function drainReceiveQueue(socket: net.Socket, { buffer, callback }: OnRead): void {
+  const fd = fdOf(socket);
+  if (fd === undefined) return;
+  for (;;) {
+    const length = Number(libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT));
+    if (length <= 0) return;
+    callback(length, buffer);
+  }
+}
+
+/** The socket's file descriptor. Undefined if the socket is closed or runs over a stream. */
+export function fdOf(socket: net.Socket): number | undefined {
+  const handle = (socket as unknown as { _handle?: { fd?: number } | null })._handle;
+  const fd = handle?.fd;
+  return fd !== undefined && fd >= 0 ? fd : undefined;
+}
