@@ -3,10 +3,10 @@ import { formatAddress, parseAddress, parseSocketAddress } from "../../../packag
 import type { Endpoint } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
 import { bindTransparent, listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
 import { Limiter } from "../../../packages/dataplane/src/pegasus/splice/limiter.ts";
-import { socketEngine } from "../../../packages/dataplane/src/pegasus/splice/socket-engine.ts";
+import { Splice } from "../../../packages/dataplane/src/pegasus/splice/splice.ts";
 import { crossedFlows } from "./crossed.ts";
 
-/** The splice engine alone. It accepts connections from TPROXY and connects on with the client's address. Answers `count` with the bytes. */
+/** Two splices alone. They accept connections from TPROXY and connect on with the client's address. Answers `count` with the bytes. */
 
 const PORT = 8701;
 const limit = new Limiter({ nowMs: () => 0, after: () => () => {} });
@@ -26,7 +26,7 @@ for (const text of ["127.0.0.1", "::1"]) {
     const request = { serviceId: "", source, destination, transparent: true, byInterface: false };
     const [near, far] = crossedFlows(request);
     const host = formatAddress(destination.address);
-    socketEngine.splice({
+    new Splice({
       end: {
         type: "dial",
         host,
@@ -38,7 +38,7 @@ for (const text of ["127.0.0.1", "::1"]) {
       limit,
       watcher: { connected: () => {}, fromSocket: () => {}, toSocket: count, finished: () => {} },
     });
-    socketEngine.splice({
+    new Splice({
       end: { type: "accepted", socket },
       flow: near,
       limit,

@@ -145,6 +145,9 @@ export type ProbeOutcome =
   | { readonly type: "silent"; readonly afterMs: number }
   | { readonly type: "no_link"; readonly reason: string };
 
+/** How Pegasus copies bytes. The log and the API report it as `relay_engine`. */
+export const RELAY_ENGINE = "node-onread";
+
 export interface Pegasus {
   /** SHA-256 of the link certificate, in lower-case hex. */
   readonly tlsFingerprint: string;

@@ -7,13 +7,12 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";
-import { socketEngine } from "../../src/pegasus/splice/socket-engine.ts";
+import { Splice } from "../../src/pegasus/splice/splice.ts";
 import { CLOCK, createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";
 
-/** Tests a splice engine over a real link. */
+/** Tests splices over a real link. */
 
 const MEGABYTE = 1024 * 1024;
-const ENGINES = [socketEngine];
 
 /** Pseudo-random bytes from a seed. */
 function* randomBytesOf(seed: number, total: number): Generator<Buffer> {
@@ -56,7 +55,7 @@ function endOf(socket: net.Socket): Promise<string> {
   });
 }
 
-describe.each(ENGINES)("the splice engine $name", (engine) => {
+describe("a splice", () => {
   let world: SpliceWorld;
   const servers: net.Server[] = [];
   const sockets: net.Socket[] = [];
@@ -88,7 +87,7 @@ describe.each(ENGINES)("the splice engine $name", (engine) => {
   };
 
   beforeEach(async () => {
-    world = await createSpliceWorld(engine);
+    world = await createSpliceWorld();
   });
   afterEach(async () => {
     for (const socket of sockets.splice(0)) socket.on("error", () => {}).destroy();
@@ -279,7 +278,7 @@ describe.each(ENGINES)("the splice engine $name", (engine) => {
     const descriptor = readlinkSync(`/proc/self/fd/${fd}`);
     const flow = { attach: () => {}, end: () => {}, reset: () => {}, consume: () => {} } as unknown as Flow;
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
-    const { handler } = engine.splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(CLOCK), watcher });
+    const { handler } = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(CLOCK), watcher });
     const end = endOf(client);
     handler.ended(false);
     handler.reset("cancelled");

@@ -13,7 +13,7 @@ import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "..
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import type { Splice, SpliceEngine, SpliceWatcher } from "../splice/splice-engine.ts";
+import { Splice, type SpliceWatcher } from "../splice/splice.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
 import { ConnectFirst } from "./connect-first.ts";
 
@@ -27,7 +27,6 @@ export interface EntryOptions {
   readonly capturePort: number;
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
-  readonly engine: SpliceEngine;
   readonly metrics: FlowMetrics;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
@@ -328,7 +327,7 @@ export class Entry {
         }
       },
     };
-    const splice: Splice = this.#options.engine.splice({
+    const splice: Splice = new Splice({
       end: { type: "accepted", socket },
       flow: this.#isWithoutWayBack(request) ? refusingActiveFtp(open) : open,
       limit: this.#options.limitOf(service.serviceId),

@@ -6,14 +6,13 @@ import { MAX_FLOWS } from "../flows/mux.ts";
 import { bindTransparent } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import type { Splice, SpliceEnd, SpliceEngine } from "../splice/splice-engine.ts";
+import { Splice, type SpliceEnd } from "../splice/splice.ts";
 import { admit } from "./admission.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
 /** Connects the flows that arrive from other hosts to their destinations. */
 
 export interface ExitOptions {
-  readonly engine: SpliceEngine;
   readonly metrics: FlowMetrics;
   readonly host: HostAddresses;
   limitOf(serviceId: string): Limiter;
@@ -98,7 +97,7 @@ export class Exit {
     counts.flowsTotal += 1;
     const attempt = this.#options.metrics.attempt(service);
     let open: ExitFlow | undefined;
-    const splice = this.#options.engine.splice({
+    const splice = new Splice({
       end: dialFor(request),
       flow,
       limit: this.#options.limitOf(service.serviceId),

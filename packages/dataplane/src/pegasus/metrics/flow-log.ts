@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { formatAddress } from "../../addresses/cidr.ts";
 import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
-import type { SpliceWatcher } from "../splice/splice-engine.ts";
+import type { SpliceWatcher } from "../splice/splice.ts";
 import { count } from "./worker-counts.ts";
 
 /** A TCP connection that has ended, for the log. */

@@ -1,7 +1,7 @@
 import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
 import type { PegasusService } from "../contract.ts";
 import type { ResetCode } from "../flows/frame.ts";
-import type { SpliceWatcher } from "../splice/splice-engine.ts";
+import type { SpliceWatcher } from "../splice/splice.ts";
 import type { LastError, WorkerCounts } from "./worker-counts.ts";
 
 /** Counts the flows of one worker by service, since the worker started. Only `flowsOpen` can decrease. */

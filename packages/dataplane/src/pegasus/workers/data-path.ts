@@ -15,8 +15,6 @@ import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { PeerPaths } from "../paths/peer-paths.ts";
 import { Limiter, type LimiterClock } from "../splice/limiter.ts";
-import { socketEngine } from "../splice/socket-engine.ts";
-import type { SpliceEngine } from "../splice/splice-engine.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
 /** The data path of one worker: the entry, the exit, the links to peers, and the counters. */
@@ -35,9 +33,6 @@ export interface DataPathOptions {
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
 }
-
-/** Copies bytes between sockets and flows. */
-export const ENGINE: SpliceEngine = socketEngine;
 
 const DRAIN_LOOK_MS = 20;
 /** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */
@@ -69,14 +64,12 @@ export class DataPath {
     this.#entry = new Entry({
       capturePort: options.capturePort,
       packetLog: options.packetLog,
-      engine: ENGINE,
       metrics: this.#metrics,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#paths?.linksTo(peerId),
       limitOf: (serviceId) => this.#limitOf("entry", serviceId),
     });
     this.#exit = new Exit({
-      engine: ENGINE,
       metrics: this.#metrics,
       host: createHostAddresses(() => performance.now()),
       limitOf: (serviceId) => this.#limitOf("exit", serviceId),

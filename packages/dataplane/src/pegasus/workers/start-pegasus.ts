@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import net from "node:net";
 import { pino } from "pino";
 import { hasBbr } from "../../linux/bbr.ts";
-import type { Pegasus, PegasusLog, PegasusOptions } from "../contract.ts";
+import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
 import { workerPathFrom } from "./worker-command.ts";
@@ -41,7 +41,6 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
       flowLog: options.flowLog === true,
     },
   });
-  const { engine: relayEngine, rights } = pool;
   const flows = options.workers * flowsAtMost();
   if (flows < FEW_FLOWS) {
     const todo = "raise LimitNOFILE of arctic-dataplane.service, or ulimit -Hn";
@@ -53,8 +52,8 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   log.info(
     {
       workers: options.workers,
-      relay_engine: relayEngine,
-      rights,
+      relay_engine: RELAY_ENGINE,
+      rights: pool.rights,
       link_port: options.linkPort,
       congestion_control: congestionControl,
       flows_at_most: flows,
@@ -63,7 +62,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   );
   return {
     tlsFingerprint: identity.tlsFingerprint,
-    relayEngine,
+    relayEngine: RELAY_ENGINE,
     apply: (plan) => pool.apply(plan),
     counters: async () => ({ ...(await pool.counters()), flowsAtMost: flows }),
     takeUse: () => pool.takeUse(),

@@ -89,10 +89,6 @@ export class WorkerPool {
     return pool;
   }
 
-  get engine(): string {
-    return this.#slots.find(({ worker }) => worker !== undefined)?.worker?.engine ?? "";
-  }
-
   get rights(): WorkerRights {
     return this.#rights;
   }

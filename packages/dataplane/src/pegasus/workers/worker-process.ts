@@ -42,7 +42,6 @@ export class WorkerProcess {
   #lastRequest = 0;
   /** The last plan that was sent to the worker. */
   #stderr = "";
-  #engine = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
   readonly #bytesByKey = new Map<string, number>();
   /** Gets the connections that have ended, if they are logged. */
@@ -84,17 +83,10 @@ export class WorkerProcess {
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
     const said = await worker.#next(START_MS);
-    if (said?.type === "hello") {
-      worker.#engine = said.engine;
-      return worker;
-    }
+    if (said?.type === "hello") return worker;
     worker.kill();
     if (said?.type === "unable") throw new Error(said.reason);
     throw new Error(said === undefined ? (await worker.exited).reason : "its first message was not a hello");
-  }
-
-  get engine(): string {
-    return this.#engine;
   }
 
   get pid(): number | undefined {

@@ -1,7 +1,8 @@
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
+import { RELAY_ENGINE } from "../contract.ts";
 import { checkTransparent } from "../link/socket.ts";
-import { DataPath, ENGINE } from "./data-path.ts";
+import { DataPath } from "./data-path.ts";
 import { listenForSuccessor, type ToFormerWorker } from "./successor.ts";
 import { type FromWorker, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
 
@@ -49,7 +50,7 @@ sayHello();
 function sayHello(): void {
   try {
     checkTransparent();
-    send({ type: "hello", engine: ENGINE.name });
+    send({ type: "hello", engine: RELAY_ENGINE });
   } catch (error) {
     send({ type: "unable", reason: messageOf(error) });
   }

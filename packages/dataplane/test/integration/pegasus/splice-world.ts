@@ -8,7 +8,7 @@ import { createLinkIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
 import { Limiter, type LimiterClock } from "../../../src/pegasus/splice/limiter.ts";
-import type { SpliceEngine, SpliceWatcher } from "../../../src/pegasus/splice/splice-engine.ts";
+import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
 
 /**
  * A splice over real sockets on loopback, without root: client - entry - link - exit - server. It leaves out capture,
@@ -47,7 +47,7 @@ export const CLOCK: LimiterClock = {
   },
 };
 
-export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWorld> {
+export async function createSpliceWorld(): Promise<SpliceWorld> {
   const identities = { entry: createLinkIdentity(new Date()), exit: createLinkIdentity(new Date()) };
   const linkPort = await freePort();
   const entry: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
@@ -64,7 +64,7 @@ export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWor
     onOpen: (flow) => {
       if ("type" in flow.request) throw new Error("the flow carries no connection");
       const { port } = flow.request.destination;
-      engine.splice({
+      new Splice({
         end: { type: "dial", host: "127.0.0.1", port, timeoutMs: 5000 },
         flow,
         limit: limits.exit,
@@ -97,7 +97,7 @@ export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWor
       transparent: false,
       byInterface: false,
     });
-    engine.splice({ end: { type: "accepted", socket }, flow, limit: limits.entry, watcher: watcherOf(entry) });
+    new Splice({ end: { type: "accepted", socket }, flow, limit: limits.entry, watcher: watcherOf(entry) });
   });
   const capturePort = await listen(capture);
   return {

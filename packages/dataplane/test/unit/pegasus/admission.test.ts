@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { formatAddress, parseAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../../src/addresses/forbidden-addresses.ts";
 import type { PegasusPlan, PegasusService } from "../../../src/pegasus/contract.ts";
@@ -9,7 +9,7 @@ import type { OpenRequest } from "../../../src/pegasus/flows/frame.ts";
 import { MAX_FLOWS } from "../../../src/pegasus/flows/mux.ts";
 import { FlowMetrics } from "../../../src/pegasus/metrics/flow-metrics.ts";
 import type { Limiter } from "../../../src/pegasus/splice/limiter.ts";
-import type { SpliceJob } from "../../../src/pegasus/splice/splice-engine.ts";
+import * as splices from "../../../src/pegasus/splice/splice.ts";
 
 const SERVICE = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const PEER = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
@@ -246,16 +246,16 @@ describe("the host's owner", () => {
 
 test("one peer cannot use up the descriptors of a worker, however many sessions it has", () => {
   const OTHER = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAW";
-  const jobs: SpliceJob[] = [];
+  const jobs: splices.SpliceJob[] = [];
+  class SpliceWithoutSocket {
+    constructor(job: splices.SpliceJob) {
+      jobs.push(job);
+    }
+  }
+  const spy = vi.spyOn(splices, "Splice", "get").mockReturnValue(SpliceWithoutSocket as typeof splices.Splice);
+  onTestFinished(() => spy.mockRestore());
   const { plan, host } = context([exit(), exit({ peerId: OTHER_PEER, serviceId: OTHER })]);
   const own = new Exit({
-    engine: {
-      name: "none",
-      splice(job) {
-        jobs.push(job);
-        return { handler: undefined as never, reset: () => {} };
-      },
-    },
     metrics: new FlowMetrics(() => 0),
     host,
     limitOf: () => undefined as unknown as Limiter,

@@ -1,21 +1,53 @@
 import type { Socket } from "node:net";
 import { SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
-import type { FlowHandler } from "../flows/flow.ts";
+import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import { adoptAccepted, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
 import { hasUnacknowledged, KEEP_ALIVE, resetSocket } from "../link/socket.ts";
-import { Pacer } from "./limiter.ts";
-import type { Splice, SpliceEnd, SpliceEngine, SpliceJob } from "./splice-engine.ts";
+import { type Limiter, Pacer } from "./limiter.ts";
 
 /**
- * Splices through Node sockets that all read into one buffer of the worker. Each read is copied before the next one. An
- * idle flow therefore needs no buffer, and a busy one is read in large pieces.
+ * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
+ * before the next one. An idle flow therefore needs no buffer, and a busy one is read in large pieces.
  */
-export const socketEngine: SpliceEngine = {
-  name: "node-onread",
-  splice: (job) => new OnreadSplice(job),
-};
+
+export interface SpliceJob {
+  readonly end: SpliceEnd;
+  readonly flow: Flow;
+  readonly watcher: SpliceWatcher;
+  /** Limits how fast it reads the socket. Each host limits the bytes that enter its links. */
+  readonly limit: Limiter;
+}
+
+export type SpliceEnd =
+  /** An accepted, paused socket that nothing has read from. Its TCP options come from its listener. */
+  | { readonly type: "accepted"; readonly socket: Socket }
+  | {
+      readonly type: "dial";
+      readonly host: string;
+      readonly port: number;
+      readonly timeoutMs: number;
+      /**
+       * Each function creates a socket bound to a source address and returns its descriptor. If that source is taken,
+       * it tries the next one. Absent: the kernel chooses the source.
+       */
+      readonly sources?: readonly (() => number)[];
+    };
+
+export interface SpliceWatcher {
+  /** The connection to the destination is established. */
+  connected(): void;
+  /** Bytes read from the socket. */
+  fromSocket(bytes: number): void;
+  /** Bytes that the kernel accepted for the socket. */
+  toSocket(bytes: number): void;
+  /**
+   * Called once, when the flow was reset for this reason, or both directions ended (`undefined`). No other call
+   * follows.
+   */
+  finished(reason: ResetCode | undefined): void;
+}
 
 /** One read fills one write of a link. */
 const READ_BYTES = 4 * SENT_DATA_BYTES;
@@ -31,9 +63,10 @@ type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 /** Errors of a source address and port that another connection to the same destination still uses. */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL"]);
 
-let sharedBuffer: Buffer | undefined;
+const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-class OnreadSplice implements Splice {
+export class Splice {
+  /** Handles the events of the flow. */
   readonly handler: FlowHandler;
   readonly #job: SpliceJob;
   #socket: Socket;
@@ -62,6 +95,7 @@ class OnreadSplice implements Splice {
     flow.attach(this.handler);
   }
 
+  /** Resets both the TCP connection and the flow. */
   reset(code: ResetCode): void {
     if (this.#state === "finished") return;
     this.#job.flow.reset(code);
@@ -120,7 +154,7 @@ class OnreadSplice implements Splice {
   }
 
   #onRead(): OnRead {
-    return { buffer: readBuffer(), callback: (length, buffer) => this.#read(length, buffer) };
+    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer) };
   }
 
   /**
@@ -135,7 +169,7 @@ class OnreadSplice implements Splice {
       if (this.#state === "connecting") this.reset(connectCodeOf(error));
       else this.#break();
     });
-    socket.on("end", () => this.#socketEnded());
+    socket.on("end", () => this.#fromSocket.end());
     socket.on("close", () => {
       if (isOurs) this.#socketClosed();
     });
@@ -180,10 +214,6 @@ class OnreadSplice implements Splice {
   #passEnd(): void {
     this.#job.flow.end(this.#isBroken);
     this.#finishIfBroken();
-  }
-
-  #socketEnded(): void {
-    this.#fromSocket.end();
   }
 
   #socketClosed(): void {
@@ -290,9 +320,4 @@ function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
       return "connect_unreachable";
   }
   return "connect_failed";
-}
-
-function readBuffer(): Buffer {
-  sharedBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES);
-  return sharedBuffer;
 }
