@@ -4,7 +4,7 @@ import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
-import { admit } from "../pegasus/ends/admission.ts";
+import { createFlowFilter } from "../pegasus/ends/flow-filter.ts";
 import type { HostAddresses } from "../pegasus/ends/host-addresses.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import type { HostLink } from "../planning/host-links.ts";
@@ -163,8 +163,9 @@ async function exitHops(service: PlanService, question: Question, means: TraceMe
   const policy = pegasusPlan.exitPolicy;
   const plan = policy === undefined ? pegasusPlan : { ...pegasusPlan, exitPolicy: policyFor(protocol, policy) };
   const linkFingerprint = plan.peers.find(({ peerId }) => peerId === service.peer_id)?.tlsFingerprint ?? "";
-  const checkAdmission = (byInterface: boolean) =>
-    admit(
+  const filter = createFlowFilter(plan, host);
+  const check = (byInterface: boolean) =>
+    filter(
       {
         serviceId: service.service_id,
         source: { address: source, port: CLIENT_PORT },
@@ -172,12 +173,12 @@ async function exitHops(service: PlanService, question: Question, means: TraceMe
         transparent: service.fully_transparent,
         byInterface,
       },
-      { plan, linkFingerprint, host },
+      linkFingerprint,
     );
-  const byRoute = checkAdmission(false);
-  const admission = byRoute.type === "denied" && service.interface !== undefined ? checkAdmission(true) : byRoute;
-  if (admission.type === "denied")
-    return [failing("exit", `${admission.reason}: change the service, or this host's exit policy`)];
+  const byRoute = check(false);
+  const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
+  if (verdict.type === "denied")
+    return [failing("exit", `${verdict.reason}: change the service, or this host's exit policy`)];
   const admitted = ok("exit", "the service and this host's exit policy allow it");
   const to = formatAddress(destination);
   const way = await means.runner.run(["ip", "route", "get", to]);

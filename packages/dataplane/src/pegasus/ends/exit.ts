@@ -7,7 +7,7 @@ import { bindTransparent } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice, type SpliceEnd } from "../splice/splice.ts";
-import { admit } from "./admission.ts";
+import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
 /** Connects the flows that arrive from other hosts to their destinations. */
@@ -32,22 +32,23 @@ export class Exit {
   readonly #flows = new Set<ExitFlow>();
   /** By the fingerprint of the peer that opened them. */
   readonly #countByPeer = new Map<string, number>();
-  #plan = NO_PLAN;
+  #filter: FlowFilter;
   #isStopping = false;
 
   constructor(options: ExitOptions) {
     this.#options = options;
+    this.#filter = createFlowFilter(NO_PLAN, options.host);
   }
 
   get flowCount(): number {
     return this.#flows.size;
   }
 
-  /** Applies a plan. Resets the open flows that it does not admit. */
+  /** Applies a plan. Resets the open flows that it does not allow. */
   apply(plan: PegasusPlan): void {
-    this.#plan = plan;
+    this.#filter = createFlowFilter(plan, this.#options.host);
     for (const flow of [...this.#flows]) {
-      if (this.#checkAdmission(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
+      if (this.#filter(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
     }
   }
 
@@ -60,7 +61,7 @@ export class Exit {
   }
 
   /**
-   * Connects a flow to its destination, or resets it if the plan does not admit it.
+   * Connects a flow to its destination, or resets it if the plan does not allow it.
    * @param linkFingerprint of the certificate that the peer proved.
    */
   open(flow: Flow, request: OpenRequest, linkFingerprint: string): void {
@@ -73,22 +74,18 @@ export class Exit {
       flow.reset("overloaded");
       return;
     }
-    const admission = this.#checkAdmission(request, linkFingerprint);
-    if (admission.type === "admitted") {
-      this.#splice(flow, request, linkFingerprint, admission.service);
+    const verdict = this.#filter(request, linkFingerprint);
+    if (verdict.type === "allowed") {
+      this.#splice(flow, request, linkFingerprint, verdict.service);
       return;
     }
     const { metrics } = this.#options;
-    if (admission.service === undefined) metrics.refuseUnmatched(admission.reason);
+    if (verdict.service === undefined) metrics.refuseUnmatched(verdict.reason);
     else {
-      metrics.refuse(admission.service, admission.reason);
-      metrics.countConnect(admission.service, "not_admitted");
+      metrics.refuse(verdict.service, verdict.reason);
+      metrics.countConnect(verdict.service, "not_admitted");
     }
     flow.reset("not_admitted");
-  }
-
-  #checkAdmission(request: OpenRequest, linkFingerprint: string) {
-    return admit(request, { plan: this.#plan, linkFingerprint, host: this.#options.host });
   }
 
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {

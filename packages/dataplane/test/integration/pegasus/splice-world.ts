@@ -12,7 +12,7 @@ import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.t
 
 /**
  * A splice over real sockets on loopback, without root: client - entry - link - exit - server. It leaves out capture,
- * matching, admission and transparent sources, which the system tests cover.
+ * matching, the flow filter and transparent sources, which the system tests cover.
  */
 
 export interface Side {

@@ -2,8 +2,9 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { formatAddress, parseAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../../src/addresses/forbidden-addresses.ts";
 import type { PegasusPlan, PegasusService } from "../../../src/pegasus/contract.ts";
-import { type AdmissionContext, admit } from "../../../src/pegasus/ends/admission.ts";
 import { Exit } from "../../../src/pegasus/ends/exit.ts";
+import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";
+import type { HostAddresses } from "../../../src/pegasus/ends/host-addresses.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../../src/pegasus/flows/frame.ts";
 import { MAX_FLOWS } from "../../../src/pegasus/flows/mux.ts";
@@ -45,7 +46,13 @@ const exit = (changes: Partial<PegasusService> = {}): PegasusService => ({
 
 const peer = (peerId: string, tlsFingerprint: string) => ({ peerId, addresses: [], port: 61000, tlsFingerprint });
 
-const context = (services: PegasusService[], changes: Partial<AdmissionContext> = {}): AdmissionContext => ({
+interface Context {
+  readonly plan: PegasusPlan;
+  readonly linkFingerprint: string;
+  readonly host: HostAddresses;
+}
+
+const context = (services: PegasusService[], changes: Partial<Context> = {}): Context => ({
   plan: { peers: [peer(PEER, "aa"), peer(OTHER_PEER, "bb")], services, clusterPorts: [61000] },
   linkFingerprint: "aa",
   host: {
@@ -55,32 +62,33 @@ const context = (services: PegasusService[], changes: Partial<AdmissionContext> 
   ...changes,
 });
 
-const reasonFor = (request: OpenRequest, service = exit(), changes: Partial<AdmissionContext> = {}) => {
-  const admission = admit(request, context([service], changes));
-  return admission.type === "admitted" ? "admitted" : admission.reason;
+const reasonFor = (request: OpenRequest, service = exit(), changes: Partial<Context> = {}) => {
+  const { plan, host, linkFingerprint } = context([service], changes);
+  const verdict = createFlowFilter(plan, host)(request, linkFingerprint);
+  return verdict.type === "allowed" ? "allowed" : verdict.reason;
 };
 
-describe("the exit admits", () => {
+describe("the exit allows", () => {
   test("a flow whose peer, source and destination match a service", () => {
-    expect(reasonFor(flow())).toBe("admitted");
+    expect(reasonFor(flow())).toBe("allowed");
   });
 
   test("any source if a route has only a destination, and any destination if it has only a source", () => {
     const toOnly = exit({ routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }] });
-    expect(reasonFor(flow({ from: "192.0.2.1" }), toOnly)).toBe("admitted");
+    expect(reasonFor(flow({ from: "192.0.2.1" }), toOnly)).toBe("allowed");
     const fromOnly = exit({ routes: [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24" }] });
-    expect(reasonFor(flow({ to: "198.51.100.1" }), fromOnly)).toBe("admitted");
+    expect(reasonFor(flow({ to: "198.51.100.1" }), fromOnly)).toBe("allowed");
   });
 
   test("any ordinary destination if the flow came through the service's interface", () => {
     const byInterface = flow({ to: "198.51.100.1", byInterface: true });
-    expect(reasonFor(byInterface, exit({ routes: [], interface: { networks: ["10.71.1.0/24"] } }))).toBe("admitted");
-    expect(reasonFor(byInterface, exit({ routes: [], interface: { networks: [] } }))).toBe("admitted");
+    expect(reasonFor(byInterface, exit({ routes: [], interface: { networks: ["10.71.1.0/24"] } }))).toBe("allowed");
+    expect(reasonFor(byInterface, exit({ routes: [], interface: { networks: [] } }))).toBe("allowed");
   });
 });
 
 describe("the exit denies", () => {
-  test.each<[string, string, OpenRequest, PegasusService, Partial<AdmissionContext>]>([
+  test.each<[string, string, OpenRequest, PegasusService, Partial<Context>]>([
     ["a service whose entry is here", "does not end here", flow(), exit({ role: "entry" }), {}],
     ["another service's id", "does not end here", flow({ serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAW" }), exit(), {}],
     ["a flow from another peer", `did not come from ${PEER}`, flow(), exit(), { linkFingerprint: "bb" }],
@@ -206,18 +214,17 @@ describe("the host's owner", () => {
   const under = (exitPolicy: PegasusPlan["exitPolicy"], request: OpenRequest, service = exit()) => {
     const asked = context([service]);
     const plan = exitPolicy === undefined ? asked.plan : { ...asked.plan, exitPolicy };
-    const admission = admit(request, { ...asked, plan });
-    return admission.type === "admitted" ? "admitted" : admission.reason;
+    return reasonFor(request, service, { plan });
   };
   const none = { allowHost: [], allow: [], sources: [] };
 
   test("can restrict the destinations of all services with exit_allow", () => {
-    expect(under({ ...none, allow: ["10.71.3.0/25"] }, flow())).toBe("admitted");
+    expect(under({ ...none, allow: ["10.71.3.0/25"] }, flow())).toBe("allowed");
     expect(under({ ...none, allow: ["192.0.2.0/24"] }, flow())).toContain("exit_allow does not name");
   });
 
   test("can restrict the sources of all services with exit_sources", () => {
-    expect(under({ ...none, sources: ["10.71.1.0/24"] }, flow())).toBe("admitted");
+    expect(under({ ...none, sources: ["10.71.1.0/24"] }, flow())).toBe("allowed");
     expect(under({ ...none, sources: ["10.99.0.0/16"] }, flow())).toContain("exit_sources does not name");
   });
 
@@ -228,15 +235,15 @@ describe("the host's owner", () => {
       "lies in a network of this host",
     );
     const named = { ...none, sources: ["10.71.3.0/24"] };
-    expect(under(named, inItsName, exit({ routes, fullyTransparent: true }))).toBe("admitted");
-    expect(under(none, { ...inItsName, transparent: false }, exit({ routes }))).toBe("admitted");
+    expect(under(named, inItsName, exit({ routes, fullyTransparent: true }))).toBe("allowed");
+    expect(under(none, { ...inItsName, transparent: false }, exit({ routes }))).toBe("allowed");
   });
 
   test("can allow single ports of the host's own addresses", () => {
     const lifted = (port: number) => ({ ...none, allowHost: [{ cidr: "10.71.3.1/32", protocol: "tcp", port }] });
     const toHost = flow({ to: "10.71.3.1" });
     expect(under(none, toHost)).toContain("is this host itself");
-    expect(under(lifted(toHost.destination.port), toHost)).toBe("admitted");
+    expect(under(lifted(toHost.destination.port), toHost)).toBe("allowed");
     expect(under(lifted(toHost.destination.port + 1), toHost)).toContain("is this host itself");
     expect(under({ ...none, allowHost: [{ cidr: "10.71.3.1/32", protocol: "udp" }] }, toHost)).toContain(
       "is this host itself",
