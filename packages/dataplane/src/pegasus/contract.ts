@@ -52,6 +52,17 @@ export interface PegasusService {
   readonly refuse?: string;
 }
 
+/** One end of a service. Counters and rate limits belong to it. */
+export type ServiceEnd = Pick<PegasusService, "serviceId" | "role">;
+
+/** A service's end as the key of a map. */
+export const serviceKey = ({ role, serviceId }: ServiceEnd): string => `${role} ${serviceId}`;
+
+export function parseServiceKey(key: string): ServiceEnd {
+  const [role, serviceId = ""] = key.split(" ");
+  return { serviceId, role: role === "exit" ? "exit" : "entry" };
+}
+
 export interface PegasusPlan {
   readonly peers: readonly PegasusPeer[];
   readonly services: readonly PegasusService[];
@@ -66,6 +77,8 @@ export interface PegasusPlan {
   /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
 }
+
+export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export interface PegasusOptions {
   /** Folder (mode 0700) for the link key and certificate. The first start creates them. */
@@ -94,9 +107,7 @@ export interface PegasusLog {
   error(fields: Readonly<Record<string, unknown>>, event: string): void;
 }
 
-export interface PegasusServiceCounters {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
+export interface PegasusServiceCounters extends ServiceEnd {
   readonly flowsOpen: number;
   readonly flowsTotal: number;
   /** From the client to the server. */
@@ -129,9 +140,7 @@ export interface PegasusCounters {
 }
 
 /** The TCP traffic of a service with a rate limit, summed over all workers. */
-export interface LimitedUse {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
+export interface LimitedUse extends ServiceEnd {
   /** Bytes that entered the links. */
   readonly bytes: number;
 }
@@ -158,7 +167,7 @@ export interface Pegasus {
   /** Returns the use of each service with a rate limit since the last call. */
   takeUse(): readonly LimitedUse[];
   /** Changes the rate limit of a service, in bits per second, until the next plan. */
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void;
+  setRate(service: ServiceEnd, bitsPerSecond: number): void;
   /**
    * Ends the control of the workers. They continue for half a minute. If the next data plane starts within this time,
    * it takes the new flows, and the open ones end by themselves. If open flows may not outlive this data plane, it does

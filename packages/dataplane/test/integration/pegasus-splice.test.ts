@@ -8,7 +8,7 @@ import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";
 import { Splice } from "../../src/pegasus/splice/splice.ts";
-import { CLOCK, createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";
+import { createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";
 
 /** Tests splices over a real link. */
 
@@ -278,7 +278,7 @@ describe("a splice", () => {
     const descriptor = readlinkSync(`/proc/self/fd/${fd}`);
     const flow = { attach: () => {}, end: () => {}, reset: () => {}, consume: () => {} } as unknown as Flow;
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
-    const { handler } = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(CLOCK), watcher });
+    const { handler } = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(), watcher });
     const end = endOf(client);
     handler.ended(false);
     handler.reset("cancelled");

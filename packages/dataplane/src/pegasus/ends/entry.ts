@@ -1,19 +1,20 @@
+import { once } from "node:events";
 import net from "node:net";
-import { formatAddress, type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { createMatcher, matchRoute, type Packet, type RouteMatch } from "../../contract/match.ts";
 import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
-import type { PegasusPlan, PegasusService } from "../contract.ts";
+import type { PegasusPlan, PegasusService, ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
+import { type Endpoint, formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
 import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "../link/socket.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import { Splice, type SpliceWatcher } from "../splice/splice.ts";
+import { Splice } from "../splice/splice.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
 import { ConnectFirst } from "./connect-first.ts";
 
@@ -31,7 +32,7 @@ export interface EntryOptions {
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
   linksOf(peerId: string): PeerLinks | undefined;
-  limitOf(serviceId: string): Limiter;
+  limitOf(service: ServiceEnd): Limiter;
 }
 
 interface EntryFlow {
@@ -82,7 +83,7 @@ export class Entry {
       splice: (socket, service, held) => held.giveTo(this.#splice(socket, service, held.flow).handler),
       failed: (service, request, code, afterMs) => {
         metrics.countConnect(service, outcomeOf(code));
-        if (code !== "cancelled") metrics.refuse(service, `${describe(request.destination)}: ${REASONS[code]}`);
+        if (code !== "cancelled") metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[code]}`);
         options.flowLog?.addRefused(request, code, afterMs);
       },
     });
@@ -219,13 +220,7 @@ export class Entry {
       if (endpoints === undefined) socket.destroy();
       else take(socket, endpoints);
     });
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ fd }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ fd }), "listening");
     // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
     server.on("error", (error) => this.#options.metrics.refuseUnmatched(`accepting failed: ${error.message}`));
     return server;
@@ -237,7 +232,7 @@ export class Entry {
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
-      metrics.refuseUnmatched(`${describe(source)} to ${describe(destination)}: ${services}`);
+      metrics.refuseUnmatched(`${formatEndpoint(source)} to ${formatEndpoint(destination)}: ${services}`);
       socket.resetAndDestroy();
       return;
     }
@@ -303,34 +298,21 @@ export class Entry {
 
   #splice(socket: net.Socket, service: PegasusService, open: Flow<OpenRequest>): Splice {
     const { request } = open;
-    const counts = this.#options.metrics.of(service);
-    counts.flowsOpen += 1;
-    counts.flowsTotal += 1;
-    const attempt = this.#options.metrics.attempt(service);
-    const watcher: SpliceWatcher = {
+    const watcher = this.#options.metrics.countFlow(service, {
       connected: () => {
         flow.isConnected = true;
-        attempt.connected();
-      },
-      fromSocket: (bytes) => {
-        counts.bytesIn += bytes;
-      },
-      toSocket: (bytes) => {
-        counts.bytesOut += bytes;
       },
       finished: (reason) => {
-        counts.flowsOpen -= 1;
-        attempt.finished(reason);
         this.#flows.delete(flow);
         if (reason !== undefined && reason !== "cancelled") {
-          this.#options.metrics.refuse(service, `${describe(request.destination)}: ${REASONS[reason]}`);
+          this.#options.metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[reason]}`);
         }
       },
-    };
-    const splice: Splice = new Splice({
+    });
+    const splice = new Splice({
       end: { type: "accepted", socket },
       flow: this.#isWithoutWayBack(request) ? refusingActiveFtp(open) : open,
-      limit: this.#options.limitOf(service.serviceId),
+      limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
     const flow: EntryFlow = { service, request, isConnected: false, reset: (code) => splice.reset(code) };
@@ -365,8 +347,4 @@ function listenUnlessMissing(endpoint: Endpoint): number | undefined {
     if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return undefined;
     throw error;
   }
-}
-
-function describe({ address, port }: Endpoint): string {
-  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }

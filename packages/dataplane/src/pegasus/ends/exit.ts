@@ -1,9 +1,9 @@
 import { formatAddress } from "../../addresses/cidr.ts";
-import type { PegasusPlan, PegasusService } from "../contract.ts";
+import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
-import { bindTransparent } from "../link/socket.ts";
+import { bindTransparent, describeEndpoint } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice, type SpliceEnd } from "../splice/splice.ts";
@@ -15,7 +15,7 @@ import type { HostAddresses } from "./host-addresses.ts";
 export interface ExitOptions {
   readonly metrics: FlowMetrics;
   readonly host: HostAddresses;
-  limitOf(serviceId: string): Limiter;
+  limitOf(service: ServiceEnd): Limiter;
 }
 
 interface ExitFlow {
@@ -25,7 +25,6 @@ interface ExitFlow {
 }
 
 const CONNECT_MS = 10_000;
-const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class Exit {
   readonly #options: ExitOptions;
@@ -89,31 +88,20 @@ export class Exit {
   }
 
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {
-    const counts = this.#options.metrics.of(service);
-    counts.flowsOpen += 1;
-    counts.flowsTotal += 1;
-    const attempt = this.#options.metrics.attempt(service);
     let open: ExitFlow | undefined;
     const splice = new Splice({
       end: dialFor(request),
       flow,
-      limit: this.#options.limitOf(service.serviceId),
-      watcher: {
-        connected: attempt.connected,
-        fromSocket: (bytes) => {
-          counts.bytesOut += bytes;
-        },
-        toSocket: (bytes) => {
-          counts.bytesIn += bytes;
-        },
+      limit: this.#options.limitOf(service),
+      watcher: this.#options.metrics.countFlow(service, {
+        connected: () => {},
         finished: (reason) => {
-          counts.flowsOpen -= 1;
-          attempt.finished(reason);
           const failure = reason === undefined ? undefined : CONNECT_FAILURES.get(reason);
-          if (failure !== undefined) this.#options.metrics.refuse(service, `${describe(request)} ${failure}`);
+          if (failure !== undefined)
+            this.#options.metrics.refuse(service, `${describeEndpoint(request.destination)} ${failure}`);
           if (open !== undefined && this.#flows.delete(open)) this.#count(linkFingerprint, -1);
         },
-      },
+      }),
     });
     open = { request, linkFingerprint, splice };
     this.#flows.add(open);
@@ -133,10 +121,6 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
   ["connect_timeout", `did not answer within ${CONNECT_MS / 1000} s`],
   ["connect_failed", "could not be connected to"],
 ]);
-
-function describe({ destination }: OpenRequest): string {
-  return `${formatAddress(destination.address)} port ${destination.port}`;
-}
 
 /** A transparent flow connects from the client's own address, and from its port unless that is taken. */
 function dialFor(request: OpenRequest): SpliceEnd {

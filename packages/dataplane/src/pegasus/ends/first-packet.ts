@@ -1,6 +1,7 @@
-import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
+import { addressFromBytes } from "../../addresses/cidr.ts";
 import { lastError, libc, SOCK_CLOEXEC, SOCK_RAW, SOL_SOCKET } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import { socketAddress } from "../link/socket.ts";
 
 /** The first packet of a TCP connection (SYN), and how to give it to the kernel a second time. */
 
@@ -70,8 +71,6 @@ export function sendPacket({ bytes, destination }: FirstPacket, mark: number): v
   const option = Buffer.alloc(4);
   option.writeUInt32LE(mark);
   if (libc().setsockopt(fd, SOL_SOCKET, SO_MARK, option, 4) !== 0) throw lastError("setsockopt", "a packet's mark");
-  const to = Buffer.alloc(family === 4 ? 16 : 28);
-  to.writeUInt16LE(domain);
-  to.set(addressToBytes(destination.address), family === 4 ? 4 : 8);
+  const to = socketAddress({ address: destination.address, port: 0 });
   libc().sendto(fd, bytes, bytes.length, 0, to, to.length);
 }

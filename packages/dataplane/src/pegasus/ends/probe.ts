@@ -1,6 +1,5 @@
 import type { ProbeOutcome } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import type { Mux } from "../flows/mux.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
 
 /** Opens a flow to a service's peer, as if a client had connected, and ends it as soon as its outcome is known. */
@@ -9,7 +8,7 @@ export function probeFlow(links: PeerLinks | undefined, request: OpenRequest, li
   const elapsedMs = () => Math.round((performance.now() - startedAt) * 10) / 10;
   if (links === undefined) return Promise.resolve({ type: "no_link", reason: "the plan has no link to that peer" });
   return new Promise((resolve) => {
-    const open = (mux: Mux | undefined) => {
+    links.whenUp(limitMs, (mux) => {
       if (mux === undefined) return resolve({ type: "no_link", reason: links.lastError ?? "no answer yet" });
       const flow = mux.open(request);
       const end = (outcome: ProbeOutcome) => {
@@ -25,8 +24,6 @@ export function probeFlow(links: PeerLinks | undefined, request: OpenRequest, li
         reset: (code) => end({ type: "reset", code }),
         writable: () => {},
       });
-    };
-    if (links.mux === undefined) links.whenUp(limitMs, open);
-    else open(links.mux);
+    });
   });
 }

@@ -1,4 +1,4 @@
-import { addressFromBytes, addressToBytes, type IpAddress } from "../../addresses/cidr.ts";
+import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import { buffers, type PooledBuffer } from "./buffer-pool.ts";
 
 /**
@@ -9,6 +9,11 @@ import { buffers, type PooledBuffer } from "./buffer-pool.ts";
 export interface Endpoint {
   readonly address: IpAddress;
   readonly port: number;
+}
+
+/** `192.0.2.1:80` or `[2001:db8::1]:80`. */
+export function formatEndpoint({ address, port }: Endpoint): string {
+  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }
 
 /** The entry's request that the exit carries a flow. */

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -120,14 +121,8 @@ export class LinkServer {
     for (const link of [...this.#links]) link.close(reason);
   }
 
-  #listen(host: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#server.once("error", reject);
-      this.#server.listen({ port: this.#options.port, host, reusePort: true }, () => {
-        this.#server.off("error", reject);
-        resolve();
-      });
-    });
+  async #listen(host: string): Promise<void> {
+    await once(this.#server.listen({ port: this.#options.port, host, reusePort: true }), "listening");
   }
 
   #placeHandshake(socket: Socket): void {
@@ -208,13 +203,12 @@ export class LinkServer {
 
   /** @throws ProtocolError */
   #greet(hello: Hello, link: Link): Receiver {
-    const refuse = (type: "elsewhere" | "lost"): Receiver => {
-      link.write(encodeWelcome({ type }));
+    const session = this.#sessionOf(hello, link.fingerprint);
+    if (session === "elsewhere" || session === "lost") {
+      link.write(encodeWelcome({ type: session }));
       link.end();
       return () => {};
-    };
-    const session = this.#sessionOf(hello, link.fingerprint);
-    if (session === "elsewhere" || session === "lost") return refuse(session);
+    }
     link.write(encodeWelcome({ type: "joined", received: session.leave(hello.channel) }));
     return session.join(hello.channel, link, hello.received);
   }

@@ -307,7 +307,7 @@ function bindTo(fd: number, endpoint: Endpoint, what: Purpose): void {
  * struct sockaddr_in (16 bytes) or sockaddr_in6 (28 bytes). The family is in host byte order, and all supported hosts
  * are little-endian.
  */
-function socketAddress({ address, port }: Endpoint): Buffer {
+export function socketAddress({ address, port }: Endpoint): Buffer {
   const bytes = Buffer.alloc(address.family === 4 ? 16 : 28);
   bytes.writeUInt16LE(address.family === 4 ? AF_INET : AF_INET6, 0);
   bytes.writeUInt16BE(port, 2);
@@ -315,6 +315,7 @@ function socketAddress({ address, port }: Endpoint): Buffer {
   return bytes;
 }
 
-function describeEndpoint({ address, port }: Endpoint): string {
+/** For sentences: `192.0.2.1 port 80`. */
+export function describeEndpoint({ address, port }: Endpoint): string {
   return `${formatAddress(address)} port ${port}`;
 }

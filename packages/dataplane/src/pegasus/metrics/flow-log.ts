@@ -1,6 +1,5 @@
 import * as z from "zod";
-import { formatAddress } from "../../addresses/cidr.ts";
-import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
+import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
 import { count } from "./worker-counts.ts";
 
@@ -73,16 +72,12 @@ export class FlowLog {
     }
     this.#ended.push({
       service_id: serviceId,
-      source: textOf(source),
-      destination: textOf(destination),
+      source: formatEndpoint(source),
+      destination: formatEndpoint(destination),
       bytes_in: bytes.in,
       bytes_out: bytes.out,
       duration_ms: Math.round(durationMs),
       ...(reason === undefined ? {} : { reset: reason }),
     });
   }
-}
-
-function textOf({ address, port }: Endpoint): string {
-  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }

@@ -1,58 +1,57 @@
 import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
-import type { PegasusService } from "../contract.ts";
+import { type ServiceEnd, serviceKey } from "../contract.ts";
 import type { ResetCode } from "../flows/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
-import type { LastError, WorkerCounts } from "./worker-counts.ts";
+import { type LastError, type ServiceCounts, zeroCounts } from "./worker-counts.ts";
 
 /** Counts the flows of one worker by service, since the worker started. Only `flowsOpen` can decrease. */
-
-export type ServiceCounts = WorkerCounts["services"][number];
-
-export type ConnectAttempt = Pick<SpliceWatcher, "connected" | "finished">;
 
 export class FlowMetrics {
   readonly #countsByKey = new Map<string, ServiceCounts>();
   #unmatchedFlows = 0;
   #lastUnmatched: LastError | undefined;
-  readonly #nowMs: () => number;
 
-  constructor(nowMs: () => number) {
-    this.#nowMs = nowMs;
-  }
-
-  of(service: Pick<PegasusService, "serviceId" | "role">): ServiceCounts {
-    const key = `${service.role} ${service.serviceId}`;
-    const found = this.#countsByKey.get(key);
-    if (found !== undefined) return found;
-    const { serviceId, role } = service;
-    const fresh = {
-      ...{ serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0 },
-      connects: {},
-    };
-    this.#countsByKey.set(key, fresh);
-    return fresh;
-  }
-
-  refuse(service: Pick<PegasusService, "serviceId" | "role">, reason: string): void {
-    const counts = this.of(service);
+  refuse(service: ServiceEnd, reason: string): void {
+    const counts = this.#countsOf(service);
     counts.flowsRefused += 1;
     counts.lastRefusal = this.#errorNow(reason);
   }
 
   /** Counts the final outcome of a connection attempt. */
-  countConnect(service: Pick<PegasusService, "serviceId" | "role">, outcome: ConnectOutcome): void {
-    const { connects } = this.of(service);
+  countConnect(service: ServiceEnd, outcome: ConnectOutcome): void {
+    const { connects } = this.#countsOf(service);
     connects[outcome] = (connects[outcome] ?? 0) + 1;
   }
 
-  /** Starts to count a connection attempt. The first of the returned callbacks to be called decides its outcome. */
-  attempt(service: Pick<PegasusService, "serviceId" | "role">): ConnectAttempt {
+  /** Counts a new flow. The returned watcher counts its bytes and its outcome, and passes the events on to `next`. */
+  countFlow(service: ServiceEnd, next: Pick<SpliceWatcher, "connected" | "finished">): SpliceWatcher {
+    const counts = this.#countsOf(service);
+    counts.flowsOpen += 1;
+    counts.flowsTotal += 1;
     let isCounted = false;
     const count = (outcome: ConnectOutcome): void => {
       if (!isCounted) this.countConnect(service, outcome);
       isCounted = true;
     };
-    return { connected: () => count("connected"), finished: (reason) => count(outcomeOf(reason)) };
+    const fromClient = (bytes: number): void => {
+      counts.bytesIn += bytes;
+    };
+    const fromServer = (bytes: number): void => {
+      counts.bytesOut += bytes;
+    };
+    return {
+      connected: () => {
+        count("connected");
+        next.connected();
+      },
+      fromSocket: service.role === "entry" ? fromClient : fromServer,
+      toSocket: service.role === "entry" ? fromServer : fromClient,
+      finished: (reason) => {
+        counts.flowsOpen -= 1;
+        count(outcomeOf(reason));
+        next.finished(reason);
+      },
+    };
   }
 
   /** Counts a connection or flow that could not be assigned to a service. */
@@ -70,8 +69,17 @@ export class FlowMetrics {
     return { flows: this.#unmatchedFlows, ...(last === undefined ? {} : { last }) };
   }
 
+  #countsOf(service: ServiceEnd): ServiceCounts {
+    const key = serviceKey(service);
+    const found = this.#countsByKey.get(key);
+    if (found !== undefined) return found;
+    const fresh = zeroCounts(service);
+    this.#countsByKey.set(key, fresh);
+    return fresh;
+  }
+
   #errorNow(text: string): LastError {
-    return { at: this.#nowMs(), text: text.slice(0, 1000) };
+    return { at: Date.now(), text: text.slice(0, 1000) };
   }
 }
 

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "../../contract/connect-outcomes.ts";
+import type { ServiceEnd } from "../contract.ts";
 
 export const count = z.int().min(0);
 export const text = z.string().max(1000);
@@ -39,3 +40,8 @@ export const workerCountsSchema = z.object({
 
 export type LastError = z.infer<typeof lastSchema>;
 export type WorkerCounts = z.infer<typeof workerCountsSchema>;
+export type ServiceCounts = WorkerCounts["services"][number];
+
+export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal"> {
+  return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
+}

@@ -1,6 +1,6 @@
 import { CONNECT_OUTCOMES, type ConnectOutcome, type Connects } from "../../contract/connect-outcomes.ts";
-import type { PegasusCounters } from "../contract.ts";
-import type { LastError, WorkerCounts } from "./worker-counts.ts";
+import { type PegasusCounters, serviceKey } from "../contract.ts";
+import type { LastError, ServiceCounts, WorkerCounts } from "./worker-counts.ts";
 
 /** Sums the counts of all workers. The counts of a worker that died remain, except its open flows and links. */
 
@@ -45,7 +45,7 @@ function sumCounts(all: readonly WorkerCounts[]): WorkerCounts {
   return {
     services: sumBy(
       all.flatMap(({ services }) => services),
-      ({ role, serviceId }) => `${role} ${serviceId}`,
+      serviceKey,
       addServices,
     ),
     links: sumBy(
@@ -65,8 +65,6 @@ function sumBy<T>(values: readonly T[], keyOf: (value: T) => string, add: (a: T,
   }
   return [...sumByKey.values()];
 }
-
-type ServiceCounts = WorkerCounts["services"][number];
 
 function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
   const lastRefusal = latestOf(a.lastRefusal, b.lastRefusal);

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import * as z from "zod";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 
 /**
@@ -107,7 +107,7 @@ export class DirectPath {
     const seenByText = new Map<string, Endpoint>();
     const observers = this.#options.observers();
     for (const observer of observers)
-      this.#options.socket.ask(observer, undefined, (seen) => void seenByText.set(textOf(seen), seen));
+      this.#options.socket.ask(observer, undefined, (seen) => void seenByText.set(formatEndpoint(seen), seen));
     const finish = () => {
       const endpoints = [...seenByText.values()].map(({ address, port }) => ({
         address: formatAddress(address),
@@ -130,7 +130,7 @@ export class DirectPath {
   }
 
   #add(candidate: Endpoint): void {
-    this.#candidates.set(textOf(candidate), candidate);
+    this.#candidates.set(formatEndpoint(candidate), candidate);
   }
 
   #start(): void {
@@ -153,7 +153,7 @@ export class DirectPath {
       const answeredAt = performance.now();
       const before = this.#found;
       // Stays at the first address that answered.
-      const isOther = before !== undefined && textOf(before.endpoint) !== textOf(candidate);
+      const isOther = before !== undefined && formatEndpoint(before.endpoint) !== formatEndpoint(candidate);
       if (isOther && answeredAt - before.answeredAt < PROVEN_MS) return;
       this.#found = { endpoint: candidate, answeredAt };
       this.#offerAgainMs = OFFER_AGAIN_MS.first;
@@ -164,8 +164,6 @@ export class DirectPath {
     this.#options.tell(Buffer.from(JSON.stringify(message)));
   }
 }
-
-const textOf = ({ address, port }: Endpoint): string => `${formatAddress(address)} ${port}`;
 
 function parse(bytes: Buffer): Message | undefined {
   try {

@@ -1,5 +1,5 @@
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
-import type { PegasusCounters, PegasusPeer, PegasusPlan, PegasusService } from "../contract.ts";
+import { NO_PLAN, type PegasusCounters, type PegasusPeer, type PegasusPlan, type PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { HeldMemory } from "../flows/held-memory.ts";
@@ -29,8 +29,6 @@ export interface PeerPathsOptions {
   /** A peer asked for something that this host does not do. */
   onRefused(reason: string): void;
 }
-
-const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class PeerPaths {
   readonly #options: PeerPathsOptions;

@@ -8,6 +8,14 @@ export interface LimiterClock {
   after(delayMs: number, task: () => void): () => void;
 }
 
+const SYSTEM_CLOCK: LimiterClock = {
+  nowMs: () => performance.now(),
+  after: (delayMs, task) => {
+    const timer = setTimeout(task, Math.ceil(delayMs));
+    return () => clearTimeout(timer);
+  },
+};
+
 /** One direction of a flow. It keeps its bytes until the limiter releases them. */
 export interface Paced {
   /** Bytes that wait for the limiter. */
@@ -31,7 +39,7 @@ export class Limiter {
   #releasedBytes = 0;
   #mostWaiting = 0;
 
-  constructor(clock: LimiterClock) {
+  constructor(clock = SYSTEM_CLOCK) {
     this.#clock = clock;
   }
 
@@ -46,11 +54,6 @@ export class Limiter {
 
   get isUnlimited(): boolean {
     return this.#bucket === undefined;
-  }
-
-  /** Flows that wait for the limiter. */
-  get waitingCount(): number {
-    return this.#waiting.size;
   }
 
   /** Returns the use of the limit since the last call. */

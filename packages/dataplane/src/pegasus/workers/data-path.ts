@@ -1,7 +1,8 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { contested } from "../../contract/match.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type { PegasusPlan, ProbeOutcome } from "../contract.ts";
+import { type PegasusPlan, type ProbeOutcome, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
@@ -14,7 +15,7 @@ import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { PeerPaths } from "../paths/peer-paths.ts";
-import { Limiter, type LimiterClock } from "../splice/limiter.ts";
+import { Limiter } from "../splice/limiter.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
 /** The data path of one worker: the entry, the exit, the links to peers, and the counters. */
@@ -42,7 +43,7 @@ const RETIRED_LOOK_MS = 250;
 /** Connects the parts of one worker: the entry, the exit and the links between hosts. */
 export class DataPath {
   readonly #options: DataPathOptions;
-  readonly #metrics = new FlowMetrics(() => Date.now());
+  readonly #metrics = new FlowMetrics();
   readonly #entry: Entry;
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
@@ -67,12 +68,12 @@ export class DataPath {
       metrics: this.#metrics,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#paths?.linksTo(peerId),
-      limitOf: (serviceId) => this.#limitOf("entry", serviceId),
+      limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
       metrics: this.#metrics,
       host: createHostAddresses(() => performance.now()),
-      limitOf: (serviceId) => this.#limitOf("exit", serviceId),
+      limitOf: (service) => this.#limitOf(service),
     });
   }
 
@@ -93,7 +94,7 @@ export class DataPath {
   /** Applies a plan. Its limits must already be reduced to this worker's share. */
   async apply(plan: PegasusPlan): Promise<void> {
     this.#exit.apply(plan);
-    for (const { serviceId, role, limitBps } of plan.services) this.#limitOf(role, serviceId).setRate(limitBps);
+    for (const service of plan.services) this.#limitOf(service).setRate(service.limitBps);
     this.#paths?.apply(plan);
     this.#watchExits(plan);
     await this.#entry.apply(plan);
@@ -114,18 +115,15 @@ export class DataPath {
     this.#useTakenAt = now;
     return [...this.#limitersByKey].flatMap(([key, limiter]) => {
       if (limiter.isUnlimited) return [];
-      const [role, serviceId] = key.split(" ");
       const use = limiter.takeUse();
-      return role === "entry" || role === "exit"
-        ? [{ serviceId: serviceId ?? "", role, ...use, bitsPerSecond: (use.bytes * 8) / seconds }]
-        : [];
+      return [{ ...parseServiceKey(key), ...use, bitsPerSecond: (use.bytes * 8) / seconds }];
     });
   }
 
   /** Sets this worker's share of each limit, in bits per second, until the next plan. */
   setRates(rates: readonly ServiceRate[]): void {
-    for (const { serviceId, role, bitsPerSecond } of rates) {
-      const limiter = this.#limitersByKey.get(`${role} ${serviceId}`);
+    for (const { bitsPerSecond, ...service } of rates) {
+      const limiter = this.#limitersByKey.get(serviceKey(service));
       if (limiter !== undefined && !limiter.isUnlimited && bitsPerSecond > 0) limiter.setRate(bitsPerSecond);
     }
   }
@@ -150,7 +148,7 @@ export class DataPath {
     const until = performance.now() + limitMs;
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
-      await new Promise((resolve) => setTimeout(resolve, RETIRED_LOOK_MS));
+      await sleep(RETIRED_LOOK_MS);
       if (this.#flowCount > 0) idleSince = performance.now();
     }
     await this.stop(0);
@@ -164,12 +162,12 @@ export class DataPath {
     this.#paths?.stopListening();
     const until = performance.now() + drainMs;
     while (this.#flowCount > 0 && performance.now() < until) {
-      await new Promise((resolve) => setTimeout(resolve, DRAIN_LOOK_MS));
+      await sleep(DRAIN_LOOK_MS);
     }
     this.#entry.resetAll("cancelled");
     this.#exit.resetAll();
     // Wait, so that the resets are still sent.
-    await new Promise((resolve) => setTimeout(resolve, DRAIN_LOOK_MS));
+    await sleep(DRAIN_LOOK_MS);
     this.#paths?.close("this host is stopping");
   }
 
@@ -184,20 +182,12 @@ export class DataPath {
     this.#exitWatch.watch(new Set([...watched].map(({ peerId }) => peerId)));
   }
 
-  #limitOf(role: "entry" | "exit", serviceId: string): Limiter {
-    const key = `${role} ${serviceId}`;
+  #limitOf(service: ServiceEnd): Limiter {
+    const key = serviceKey(service);
     const found = this.#limitersByKey.get(key);
     if (found !== undefined) return found;
-    const fresh = new Limiter(CLOCK);
+    const fresh = new Limiter();
     this.#limitersByKey.set(key, fresh);
     return fresh;
   }
 }
-
-const CLOCK: LimiterClock = {
-  nowMs: () => performance.now(),
-  after: (delayMs, task) => {
-    const timer = setTimeout(task, Math.ceil(delayMs));
-    return () => clearTimeout(timer);
-  },
-};

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { PegasusPlan } from "../contract.ts";
+import type { PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
 import type { LinkIdentity } from "../link/certificate.ts";
 import { loggedFlowSchema } from "../metrics/flow-log.ts";
@@ -44,9 +44,7 @@ export type ToWorker =
   | { readonly type: "stop"; readonly drainMs: number };
 
 /** The rate at which a worker may send a service's bytes into its links. */
-export interface ServiceRate {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
+export interface ServiceRate extends ServiceEnd {
   readonly bitsPerSecond: number;
 }
 

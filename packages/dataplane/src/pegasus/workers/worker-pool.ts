@@ -1,15 +1,18 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type {
-  LimitedUse,
-  PegasusCounters,
-  PegasusLog,
-  PegasusPlan,
-  PegasusService,
-  PegasusServiceCounters,
-  ProbeOutcome,
+import {
+  type LimitedUse,
+  NO_PLAN,
+  type PegasusCounters,
+  type PegasusLog,
+  type PegasusPlan,
+  type PegasusService,
+  type ProbeOutcome,
+  type ServiceEnd,
+  serviceKey,
 } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
+import { zeroCounts } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
 import { rightsToTry, type WorkerRights, workerCommand } from "./worker-command.ts";
@@ -47,7 +50,6 @@ const FIRST_RESTART_MS = 100;
 const LONGEST_RESTART_MS = 5000;
 const STEADY_MS = 10_000;
 const STOP_GRACE_MS = 2000;
-const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
@@ -105,7 +107,7 @@ export class WorkerPool {
     return this.#limits.takeUse();
   }
 
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void {
+  setRate(service: ServiceEnd, bitsPerSecond: number): void {
     this.#limits.setRate(service, bitsPerSecond);
   }
 
@@ -115,8 +117,8 @@ export class WorkerPool {
       throw new Error(`none of its workers runs: ${this.#slots[0]?.fault}`);
     await this.#count();
     const total = totalOf([...this.#slots.map(({ totals }) => totals), ...this.#options.former.totals]);
-    const countsByKey = new Map(total.services.map((counts) => [keyOf(counts), counts]));
-    const services = this.#plan.services.map((service) => countsByKey.get(keyOf(service)) ?? noCountsOf(service));
+    const countsByKey = new Map(total.services.map((counts) => [serviceKey(counts), counts]));
+    const services = this.#plan.services.map((service) => countsByKey.get(serviceKey(service)) ?? zeroCounts(service));
     return { ...total, services };
   }
 
@@ -265,16 +267,6 @@ async function firstWorker(options: WorkerPoolOptions): Promise<{ rights: Worker
     }
   }
   throw new Error(`Pegasus cannot start a worker: ${lastReason}. It needs CAP_NET_RAW; run it as root`);
-}
-
-type ServiceKey = Pick<PegasusServiceCounters, "serviceId" | "role">;
-
-function keyOf({ serviceId, role }: ServiceKey): string {
-  return `${role} ${serviceId}`;
-}
-
-function noCountsOf({ serviceId, role }: PegasusService): PegasusServiceCounters {
-  return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
 }
 
 function messageOf(error: unknown): string {

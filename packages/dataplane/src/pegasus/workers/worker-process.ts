@@ -6,7 +6,7 @@ import type { ExitReport } from "../../contract/exit-report.ts";
 import { libc } from "../../linux/libc.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
-import type { PegasusPlan, ProbeOutcome } from "../contract.ts";
+import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { LoggedFlow } from "../metrics/flow-log.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
@@ -212,7 +212,7 @@ export class WorkerProcess {
         this.onFlows(message.flows, message.missed);
         return;
       case "use":
-        this.#useByKey = new Map(message.use.map((use) => [`${use.role} ${use.serviceId}`, use]));
+        this.#useByKey = new Map(message.use.map((use) => [serviceKey(use), use]));
         for (const [key, { bytes }] of this.#useByKey) {
           this.#bytesByKey.set(key, (this.#bytesByKey.get(key) ?? 0) + bytes);
         }

@@ -1,4 +1,4 @@
-import type { LimitedUse, PegasusService } from "../contract.ts";
+import { type LimitedUse, type PegasusService, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
 const EVERY_MS = 100;
@@ -24,7 +24,7 @@ export class WorkerRates {
   /** Applies the limits of a plan. Each worker starts with an equal share. */
   setPlan(services: readonly PegasusService[]): void {
     const limited = services.filter(({ limitBps }) => limitBps > 0);
-    this.#limitByKey = new Map(limited.map((service) => [keyOf(service), service.limitBps]));
+    this.#limitByKey = new Map(limited.map((service) => [serviceKey(service), service.limitBps]));
     for (const worker of this.#workers()) this.#sharesByWorker.delete(worker);
     for (const key of this.#bytesByKey.keys()) if (!this.#limitByKey.has(key)) this.#bytesByKey.delete(key);
     if (limited.length === 0) this.stop();
@@ -32,8 +32,8 @@ export class WorkerRates {
   }
 
   /** Sets the limit of a service for all workers together, in bits per second, until the next plan. */
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void {
-    if (this.#limitByKey.has(keyOf(service))) this.#limitByKey.set(keyOf(service), bitsPerSecond);
+  setRate(service: ServiceEnd, bitsPerSecond: number): void {
+    if (this.#limitByKey.has(serviceKey(service))) this.#limitByKey.set(serviceKey(service), bitsPerSecond);
   }
 
   /** Returns the use of each service with a limit since the last call. */
@@ -41,7 +41,7 @@ export class WorkerRates {
     return [...this.#limitByKey.keys()].map((key) => {
       const bytes = this.#bytesByKey.get(key) ?? 0;
       this.#bytesByKey.delete(key);
-      return { ...serviceOf(key), bytes };
+      return { ...parseServiceKey(key), bytes };
     });
   }
 
@@ -72,17 +72,10 @@ export class WorkerRates {
       const before = told.get(key) ?? 0;
       if (Math.abs(bitsPerSecond - before) <= before * SLACK) return [];
       told.set(key, bitsPerSecond);
-      return [{ ...serviceOf(key), bitsPerSecond }];
+      return [{ ...parseServiceKey(key), bitsPerSecond }];
     });
     if (rates.length > 0) worker.setRates(rates);
   }
-}
-
-const keyOf = ({ role, serviceId }: Pick<PegasusService, "serviceId" | "role">): string => `${role} ${serviceId}`;
-
-function serviceOf(key: string): Pick<PegasusService, "serviceId" | "role"> {
-  const [role, serviceId = ""] = key.split(" ");
-  return { serviceId, role: role === "exit" ? "exit" : "entry" };
 }
 
 interface WorkerUse {

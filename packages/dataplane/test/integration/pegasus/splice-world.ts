@@ -7,7 +7,7 @@ import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { createLinkIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
-import { Limiter, type LimiterClock } from "../../../src/pegasus/splice/limiter.ts";
+import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
 import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
 
 /**
@@ -39,20 +39,12 @@ export interface SpliceWorld {
   close(): Promise<void>;
 }
 
-export const CLOCK: LimiterClock = {
-  nowMs: () => performance.now(),
-  after: (delayMs, task) => {
-    const timer = setTimeout(task, Math.ceil(delayMs));
-    return () => clearTimeout(timer);
-  },
-};
-
 export async function createSpliceWorld(): Promise<SpliceWorld> {
   const identities = { entry: createLinkIdentity(new Date()), exit: createLinkIdentity(new Date()) };
   const linkPort = await freePort();
   const entry: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
   const exit: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
-  const limits = { entry: new Limiter(CLOCK), exit: new Limiter(CLOCK) };
+  const limits = { entry: new Limiter(), exit: new Limiter() };
   const server = await LinkServer.listen({
     identity: identities.exit,
     port: linkPort,

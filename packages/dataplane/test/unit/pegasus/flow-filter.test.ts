@@ -263,7 +263,7 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   onTestFinished(() => spy.mockRestore());
   const { plan, host } = context([exit(), exit({ peerId: OTHER_PEER, serviceId: OTHER })]);
   const own = new Exit({
-    metrics: new FlowMetrics(() => 0),
+    metrics: new FlowMetrics(),
     host,
     limitOf: () => undefined as unknown as Limiter,
   });
