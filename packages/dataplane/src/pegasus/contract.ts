@@ -94,8 +94,7 @@ export interface PegasusOptions {
   readonly flowLog?: boolean;
   /** The log of connections' first packets. Without it, clients are accepted before the exit has connected. */
   readonly packetLog?: PacketLog;
-  /** Default: JSON lines on standard error. */
-  readonly log?: PegasusLog;
+  readonly log: PegasusLog;
   /** Called when the state of exits has changed, with all exits that share networks with others. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;
 }

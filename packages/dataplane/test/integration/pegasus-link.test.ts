@@ -56,7 +56,7 @@ function dial(
 ): PeerLinks {
   const links = new PeerLinks(
     { peerId: PEER_ID, addresses, port, tlsFingerprint },
-    { identity, worker, memory: new HeldMemory(), random: Math.random },
+    { identity, worker, memory: new HeldMemory() },
   );
   cleanUps.push(() => links.close("the test is over"));
   return links;

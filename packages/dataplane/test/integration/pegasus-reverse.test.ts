@@ -39,7 +39,7 @@ async function serve(identity: LinkIdentity, { onReverse = (socket) => socket.de
 }
 
 test("an exit that cannot be dialled opens the links itself, and again after it has lost them", async () => {
-  const common = { random: Math.random, memory: new HeldMemory(), worker: 0 };
+  const common = { memory: new HeldMemory(), worker: 0 };
   // The entry knows no address of the exit.
   const links = new PeerLinks(peerOf(exit, 1, []), { ...common, identity: entry });
   cleanUps.push(() => links.close("the test is over"));

@@ -51,9 +51,9 @@ export interface FlowMux {
   held(bytes: number): void;
   heldBytes(): number;
   /** Whether the mux has too much queued. Each flow may then queue less. */
-  readonly isBehind: boolean;
+  isBehind(): boolean;
   /** Round-trip time of the path, or 0 if memory is short and receive windows must not grow. */
-  readonly roundTripMs: number;
+  roundTripMs(): number;
   nowMs(): number;
 }
 
@@ -167,7 +167,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.#queuedBytes += bytes.length;
     this.#mux.queued(bytes.length);
     this.#mux.wake(this);
-    this.#isWriterWaiting = this.#queuedBytes >= (this.#mux.isBehind ? 1 : QUEUE_HIGH_BYTES);
+    this.#isWriterWaiting = this.#queuedBytes >= (this.#mux.isBehind() ? 1 : QUEUE_HIGH_BYTES);
     return !this.#isWriterWaiting;
   }
 
@@ -195,7 +195,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   #sendCredit(): void {
     const earlyBytes = this.#mux.heldBytes() < EARLY_GROWTH_BYTES ? this.#earlyBytes : 0;
-    const credit = this.#receiveWindow.credit(earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs);
+    const credit = this.#receiveWindow.credit(earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs());
     if (credit > 0 && this.#receiving === "open") this.#mux.credit(this, credit);
   }
 
@@ -231,7 +231,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   /** Calls `writable` if a writer waits and the queue is short again. The mux calls this after each write. */
   tellWritable(): void {
-    if (!this.#isWriterWaiting || this.#queuedBytes > (this.#mux.isBehind ? 0 : QUEUE_LOW_BYTES)) return;
+    if (!this.#isWriterWaiting || this.#queuedBytes > (this.#mux.isBehind() ? 0 : QUEUE_LOW_BYTES)) return;
     this.#isWriterWaiting = false;
     this.#handler?.writable();
   }

@@ -1,4 +1,3 @@
-import { ControlQueue, type Need } from "./control-queue.ts";
 import { type Flow, type FlowMux, LinkFlow } from "./flow.ts";
 import {
   encodeAccept,
@@ -97,7 +96,9 @@ export class Mux {
   readonly #bulkFlows = new Set<LinkFlow>();
   /** Channels with a scheduled write. */
   readonly #deferred = new Set<MuxChannel>();
-  readonly #control = new ControlQueue();
+  /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
+  #control: Buffer[] = [];
+  #isControlUrgent = false;
   #isMomentDue = false;
   #highestId = 0;
   #queuedBytes = 0;
@@ -161,7 +162,7 @@ export class Mux {
   /** Sends what waits for a channel that has become ready again. */
   resume(channel: MuxChannel): void {
     const hasData = this.#queueOf(channel).size > 0;
-    if (hasData || (channel === this.#first && this.#control.isUrgent)) this.#pump(channel);
+    if (hasData || (channel === this.#first && this.#isControlUrgent)) this.#pump(channel);
     else if (channel === this.#first && this.#control.length > 0) this.#scheduleMoment();
   }
 
@@ -228,11 +229,6 @@ export class Mux {
   }
 
   #ofFlows(): FlowMux {
-    const isBehind = () => this.#queuedBytes > QUEUED_HIGH_BYTES;
-    const roundTripMs = () => {
-      const hasMemory = this.#heldBytes < HELD_HIGH_BYTES && !this.#options.memory.isReceivingShort;
-      return hasMemory ? Math.max(LEAST_ROUND_TRIP_MS, this.#options.roundTripMs()) : 0;
-    };
     return {
       wake: (flow) => this.#wake(flow),
       accept: (flow) => this.#sendSometime(encodeAccept(flow.id)),
@@ -254,11 +250,10 @@ export class Mux {
       },
       heldBytes: () => this.#heldBytes,
       nowMs: () => this.#options.nowMs(),
-      get isBehind() {
-        return isBehind();
-      },
-      get roundTripMs() {
-        return roundTripMs();
+      isBehind: () => this.#queuedBytes > QUEUED_HIGH_BYTES,
+      roundTripMs: () => {
+        const hasMemory = this.#heldBytes < HELD_HIGH_BYTES && !this.#options.memory.isReceivingShort;
+        return hasMemory ? Math.max(LEAST_ROUND_TRIP_MS, this.#options.roundTripMs()) : 0;
       },
     };
   }
@@ -268,14 +263,10 @@ export class Mux {
     for (const flow of this.#flowsById.values()) {
       if (!flow.isReset && weightOf(flow) > (heaviest === undefined ? 0 : weightOf(heaviest))) heaviest = flow;
     }
-    if (heaviest !== undefined) this.#abort(heaviest);
-  }
-
-  /** Ends a flow toward both sides. */
-  #abort(flow: LinkFlow): void {
-    flow.receiveReset("overloaded");
-    this.#dequeue(flow);
-    this.#sendControl(encodeReset(flow.id, "overloaded"));
+    if (heaviest === undefined) return;
+    heaviest.receiveReset("overloaded");
+    this.#dequeue(heaviest);
+    this.#sendControl(encodeReset(heaviest.id, "overloaded"));
   }
 
   #wake(flow: LinkFlow): void {
@@ -311,15 +302,23 @@ export class Mux {
 
   /** Sends a frame that the receiver does not wait for: with the next write, or alone a few milliseconds later. */
   #sendSometime(frame: Buffer): void {
-    if (this.#queueControl(frame, "sometime")) this.#scheduleMoment();
+    if (this.#queueControl(frame, "delayed")) this.#scheduleMoment();
   }
 
-  #queueControl(frame: Buffer, need: Need): boolean {
+  #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
     if (this.#isClosed) return false;
-    this.#control.push(frame, need);
+    this.#control.push(frame);
+    if (priority === "urgent") this.#isControlUrgent = true;
     if (this.#control.length <= MAX_CONTROL_FRAMES) return true;
     this.#options.onStuck();
     return false;
+  }
+
+  #takeControl(): Buffer[] {
+    const frames = this.#control;
+    this.#control = [];
+    this.#isControlUrgent = false;
+    return frames;
   }
 
   #schedule(channel: MuxChannel | undefined, until: Deferral = "turn"): void {
@@ -347,7 +346,7 @@ export class Mux {
    */
   #pump(channel: MuxChannel): void {
     if (this.#isClosed || !channel.isReady) return;
-    const pieces = channel === this.#first ? this.#control.take() : [];
+    const pieces = channel === this.#first ? this.#takeControl() : [];
     let bytes = 0;
     for (const piece of pieces) bytes += piece.length;
     const served = new Set<LinkFlow>();

@@ -22,7 +22,7 @@ export interface LinkDial {
   readonly identity: LinkIdentity;
   readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
   /** Other ways to the peer, for the case that no address answers soon. */
-  readonly detours?: readonly Attempt<Dialled>[];
+  readonly detours?: readonly Attempt[];
   /** Whether to try them before the addresses. */
   readonly isDetourFirst?: boolean;
 }
@@ -37,7 +37,7 @@ export function dialPeer(
   done: (result: Dialled | DialError) => void,
 ): () => void {
   const direct = peer.addresses.map(
-    (address): Attempt<Dialled> => ({
+    (address): Attempt => ({
       afterMs: NEXT_ADDRESS_MS,
       begin: (dialled) => {
         const socket = connect({ ...tlsOptions(identity, protocol), host: address, port: peer.port });
@@ -92,10 +92,10 @@ export function awaitHandshake(
 }
 
 /** One of several ways to open the same connection. Returns a function that cancels it; `done` is not called after that. */
-export interface Attempt<T> {
+export interface Attempt {
   /** How long to wait for the attempts before this one, unless they all fail sooner. */
   readonly afterMs: number;
-  readonly begin: (done: (result: T | DialError) => void) => () => void;
+  readonly begin: (done: (result: Dialled | DialError) => void) => () => void;
 }
 
 export interface DialError {
@@ -110,10 +110,7 @@ export function isDialError(result: object): result is DialError {
  * Begins one attempt after the other, without waiting for answers, as RFC 8305 describes. Calls `done` once: with the
  * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
  */
-function dialFirst<T extends object>(
-  attempts: readonly Attempt<T>[],
-  done: (result: T | DialError) => void,
-): () => void {
+function dialFirst(attempts: readonly Attempt[], done: (result: Dialled | DialError) => void): () => void {
   const errors: string[] = [];
   const cancels = new Set<() => void>();
   let next = 0;

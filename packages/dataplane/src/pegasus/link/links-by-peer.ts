@@ -26,7 +26,7 @@ export class LinksByPeer {
   linksTo(peerId: string): PeerLinks | undefined {
     const current = this.#currentByPeer.get(peerId);
     if (current?.mux !== undefined) return current;
-    return [...this.#leaving].find((links) => links.peerId === peerId && links.mux !== undefined) ?? current;
+    return [...this.#leaving].find((links) => links.peer.peerId === peerId && links.mux !== undefined) ?? current;
   }
 
   get counts(): PegasusCounters["links"] {
@@ -42,8 +42,8 @@ export class LinksByPeer {
   /** Keeps links to these peers, and closes the others. */
   apply(peersById: ReadonlyMap<string, PegasusPeer>): void {
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) {
-      const peer = peersById.get(links.peerId);
-      if (peer?.tlsFingerprint === links.fingerprint) links.update(peer);
+      const peer = peersById.get(links.peer.peerId);
+      if (peer?.tlsFingerprint === links.peer.tlsFingerprint) links.update(peer);
       else this.#close(links, "its peer left the plan");
     }
     if (this.#isRetired) return;
@@ -52,7 +52,9 @@ export class LinksByPeer {
 
   /** Takes a reverse link. A session that has lost all its links needs it most. */
   offer(dialled: Dialled, fingerprint: string): void {
-    const links = [...this.#leaving, ...this.#currentByPeer.values()].filter((one) => one.fingerprint === fingerprint);
+    const links = [...this.#leaving, ...this.#currentByPeer.values()].filter(
+      ({ peer }) => peer.tlsFingerprint === fingerprint,
+    );
     const chosen = links.find(({ openCount }) => openCount === 0) ?? links.at(-1);
     if (chosen === undefined) dialled.socket.destroy();
     else chosen.offer(dialled);
@@ -83,13 +85,13 @@ export class LinksByPeer {
   }
 
   #leave(links: PeerLinks): void {
-    this.#currentByPeer.delete(links.peerId);
+    this.#currentByPeer.delete(links.peer.peerId);
     this.#leaving.add(links);
     links.closeWhenIdle(() => this.#leaving.delete(links));
   }
 
   #close(links: PeerLinks, reason: string): void {
-    if (!this.#leaving.delete(links)) this.#currentByPeer.delete(links.peerId);
+    if (!this.#leaving.delete(links)) this.#currentByPeer.delete(links.peer.peerId);
     links.close(reason);
   }
 }

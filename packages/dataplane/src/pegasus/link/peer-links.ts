@@ -8,7 +8,6 @@ import { decodeWelcome, encodeHello, MAX_CHANNELS, SESSION_ID_BYTES, WELCOME_BYT
 import { Link, type Receiver } from "./link.ts";
 import { type Attempt, type Dialled, dialPeer, isDialError } from "./link-dial.ts";
 import { Session } from "./session.ts";
-import { WaitingCallers } from "./waiting-callers.ts";
 
 /**
  * The session with one peer, and its links: one for each channel. The first link is dialled alone, some others after the
@@ -21,12 +20,10 @@ export interface PeerLinksOptions {
   /** The number of this worker. */
   readonly worker: number;
   readonly memory: HeldMemory;
-  /** Returns a number from 0 up to 1, for the jitter of the delays. */
-  readonly random: () => number;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
   /** Other ways to the peer than its addresses: one over each relay. */
-  readonly detours?: (peer: PegasusPeer) => readonly Attempt<Dialled>[];
+  readonly detours?: (peer: PegasusPeer) => readonly Attempt[];
   /** Called when the last link is lost. */
   readonly onDown?: () => void;
 }
@@ -66,7 +63,8 @@ export class PeerLinks {
   /** One for each channel. */
   readonly #slots: Slot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
   readonly #failuresBySlot: number[] = [];
-  readonly #waiting = new WaitingCallers<Mux>();
+  /** The callers of {@link whenUp}. Each function removes itself when it is called. */
+  readonly #waiting = new Set<(mux: Mux | undefined) => void>();
   /** A reverse link that no channel needs yet. */
   #reserve: Dialled | undefined;
   /** The address that answered last. */
@@ -88,14 +86,6 @@ export class PeerLinks {
 
   get peer(): PegasusPeer {
     return this.#peer;
-  }
-
-  get peerId(): string {
-    return this.#peer.peerId;
-  }
-
-  get fingerprint(): string {
-    return this.#peer.tlsFingerprint;
   }
 
   get openCount(): number {
@@ -174,14 +164,19 @@ export class PeerLinks {
       take(mux);
       return;
     }
-    this.#waiting.add(waitMs, take);
+    const answer = (result: Mux | undefined): void => {
+      clearTimeout(timer);
+      if (this.#waiting.delete(answer)) take(result);
+    };
+    const timer = setTimeout(() => answer(undefined), waitMs);
+    this.#waiting.add(answer);
     this.#wake(0, FIRST_DELAY_MS / 2);
   }
 
   /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
   closeWhenIdle(closed: () => void): void {
     this.#idleTimer = setInterval(() => {
-      if (this.#session.mux.flowCount + this.#waiting.count > 0) return;
+      if (this.#session.mux.flowCount + this.#waiting.size > 0) return;
       this.close("its flows have ended");
       closed();
     }, IDLE_LOOK_MS).unref();
@@ -192,7 +187,7 @@ export class PeerLinks {
     this.#isClosed = true;
     this.#renewal?.cancel();
     this.#reserve?.socket.destroy();
-    this.#waiting.answer(undefined);
+    for (const answer of [...this.#waiting]) answer(undefined);
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
     this.#session.close(reason);
   }
@@ -356,7 +351,7 @@ export class PeerLinks {
     this.#dialUpTo(LINKS_AT_REST);
     this.#renew();
     const { mux } = this;
-    if (mux !== undefined) this.#waiting.answer(mux);
+    if (mux !== undefined) for (const answer of [...this.#waiting]) answer(mux);
   }
 
   #dialUpTo(count: number): void {
@@ -374,10 +369,10 @@ export class PeerLinks {
     if (this.#slots[at]?.state === "up" && this.openCount === 1) this.#options.onDown?.();
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
-    const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.count > 0;
+    const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
     const longestMs = isAwaited ? HURRIED_DELAY_MS : LONGEST_DELAY_MS;
     const fullMs = Math.min(longestMs, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
-    this.#sleepFor(at, fullMs * (0.5 + this.#options.random() / 2));
+    this.#sleepFor(at, fullMs * (0.5 + Math.random() / 2));
   }
 
   #sleepFor(at: number, delayMs: number): void {

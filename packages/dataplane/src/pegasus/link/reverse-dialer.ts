@@ -11,8 +11,6 @@ import { dialPeer, isDialError } from "./link-dial.ts";
 
 export interface ReverseDialerOptions {
   readonly identity: LinkIdentity;
-  /** Returns a number from 0 up to 1, for the jitter of the delays. */
-  readonly random: () => number;
   /** Whether the peer has a direct link that it dialled itself. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
@@ -69,7 +67,7 @@ export class ReverseDialer {
   #dialAgain(): void {
     const fullMs = Math.min(LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 10);
-    this.#dialIn(fullMs * (0.5 + this.#options.random() / 2));
+    this.#dialIn(fullMs * (0.5 + Math.random() / 2));
   }
 
   #dial(): void {

@@ -1,7 +1,5 @@
-import type { Flow } from "../flows/flow.ts";
 import { ProtocolError } from "../flows/frame.ts";
-import type { HeldMemory } from "../flows/held-memory.ts";
-import { type Deferral, Mux } from "../flows/mux.ts";
+import { type Deferral, Mux, type MuxOptions } from "../flows/mux.ts";
 import { Channel } from "./channel.ts";
 import { MAX_CHANNELS } from "./greeting.ts";
 import type { Link, Receiver } from "./link.ts";
@@ -11,16 +9,9 @@ import type { Link, Receiver } from "./link.ts";
  * its links, so an outage pauses the flows and does not end them.
  */
 
-export interface SessionOptions {
+export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "lostServiceIds"> {
   /** Random id that the side that dials has chosen. */
   readonly id: string;
-  readonly memory: HeldMemory;
-  /** Set on the side that was dialled. */
-  readonly onOpen?: (flow: Flow) => void;
-  /** Called when the other side is being replaced and asks for a new session. */
-  readonly onGoaway?: () => void;
-  /** Set on the side that was dialled: the services whose networks this host cannot reach. */
-  readonly lostServiceIds?: () => readonly string[];
   readonly onClosed: (reason: string) => void;
 }
 
@@ -44,16 +35,12 @@ export class Session {
   constructor(options: SessionOptions) {
     this.id = options.id;
     this.#options = options;
-    const { memory, onOpen, onGoaway, lostServiceIds } = options;
     this.mux = new Mux({
-      memory,
+      ...options,
       defer: deferUntil,
       nowMs: () => performance.now(),
       roundTripMs: () => this.roundTripMs,
       onStuck: () => this.close("the other side does not read its control frames"),
-      ...(onOpen === undefined ? {} : { onOpen }),
-      ...(onGoaway === undefined ? {} : { onGoaway }),
-      ...(lostServiceIds === undefined ? {} : { lostServiceIds }),
       onPong: (serviceIds) => {
         this.#lostServiceIds = serviceIds;
       },

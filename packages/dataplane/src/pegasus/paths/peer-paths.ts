@@ -52,14 +52,14 @@ export class PeerPaths {
     this.#options = options;
     const { identity, worker, memory } = options;
     this.#links = new LinksByPeer({
-      ...{ identity, worker, memory, random: Math.random },
+      ...{ identity, worker, memory },
       detours: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
           .filter(([relayId]) => relayId !== peerId)
           .map(([, client]) => client.attemptTo(tlsFingerprint)),
     });
     this.#relayLinks = new LinksByPeer({
-      ...{ identity, worker: RELAY_USER, memory, random: Math.random },
+      ...{ identity, worker: RELAY_USER, memory },
       onDown: (peerId) => this.#relayClients.get(peerId)?.lost(),
     });
     this.#packetCarriers = worker === 0 ? new PacketCarriers((peerId) => this.#links.linksTo(peerId)) : undefined;
@@ -158,7 +158,6 @@ export class PeerPaths {
     }
     const fresh = new ReverseDialer(peer, {
       identity: this.#options.identity,
-      random: Math.random,
       isDialledBy: ({ tlsFingerprint }) => this.#server?.isDialledBy(tlsFingerprint) === true,
       serve: (socket, fingerprint, used) => void this.#server?.serve(socket, fingerprint, used),
     });

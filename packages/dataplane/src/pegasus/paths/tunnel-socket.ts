@@ -10,7 +10,6 @@ import { UdpPort } from "./udp-port.ts";
  * tunnel's port into the packets of this socket, and gives STUN that arrives at that port to this socket.
  */
 export class TunnelSocket {
-  readonly port: number;
   readonly #ports: Readonly<Record<4 | 6, UdpPort>>;
   readonly #isRelay: () => boolean;
   readonly #waitingById = new Map<string, (seen: Endpoint) => void>();
@@ -18,7 +17,6 @@ export class TunnelSocket {
 
   /** @param isRelay whether to tell all hosts that ask what address they have. */
   constructor(port: number, isRelay: () => boolean) {
-    this.port = port;
     this.#isRelay = isRelay;
     const open = (address: string) =>
       new UdpPort(address, port, (packet, from) => {

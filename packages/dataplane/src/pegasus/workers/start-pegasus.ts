@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import net from "node:net";
-import { pino } from "pino";
 import { hasBbr } from "../../linux/bbr.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { FormerWorkers } from "./former-workers.ts";
@@ -16,7 +15,7 @@ const FEW_FLOWS = 4_000;
  * @throws Error that says what is wrong with the state folder, which port is taken, or which capability is missing.
  */
 export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
-  const log = options.log ?? pino({ name: "pegasus" }, pino.destination(2));
+  const { log } = options;
   const identity = await openLinkIdentity(options.stateDir, new Date());
   const former = await FormerWorkers.find(options.stateDir, log);
   if (!former.isServing) {

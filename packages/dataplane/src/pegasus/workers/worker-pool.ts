@@ -54,7 +54,7 @@ const STOP_GRACE_MS = 2000;
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
   readonly #slots: readonly WorkerSlot[];
-  readonly #rights: WorkerRights;
+  readonly rights: WorkerRights;
   readonly #limits = new WorkerRates(() => this.#running());
   #plan = NO_PLAN;
   #countTimer: NodeJS.Timeout | undefined;
@@ -62,7 +62,7 @@ export class WorkerPool {
 
   private constructor(options: WorkerPoolOptions, rights: WorkerRights) {
     this.#options = options;
-    this.#rights = rights;
+    this.rights = rights;
     this.#slots = Array.from({ length: options.workers }, () => ({
       worker: undefined,
       totals: NO_TOTALS,
@@ -89,10 +89,6 @@ export class WorkerPool {
     };
     pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
     return pool;
-  }
-
-  get rights(): WorkerRights {
-    return this.#rights;
   }
 
   /** Resolves when every running worker has applied the plan. Workers that start later start with it. */
@@ -170,7 +166,7 @@ export class WorkerPool {
 
   async #startWorker(slot: WorkerSlot): Promise<void> {
     const { workerPath, folder } = this.#options;
-    const command = workerCommand(this.#rights, process.execPath, workerPath);
+    const command = workerCommand(this.rights, process.execPath, workerPath);
     const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
     const worker = await WorkerProcess.start(command, newSocketPath(folder), packetLogFd);
     if (this.#state === "stopping") worker.kill();
@@ -185,7 +181,7 @@ export class WorkerPool {
     };
     worker.onExits = this.#options.onExits;
     const startedAt = performance.now();
-    void worker.exited.then(({ reason }) => this.#handleExit(slot, reason, performance.now() - startedAt));
+    void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));
     const plan = this.#plan;
     const { settings, workers, former, packetLog } = this.#options;
     const number = this.#slots.indexOf(slot);

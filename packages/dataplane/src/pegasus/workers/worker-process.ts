@@ -23,11 +23,6 @@ import {
 
 export type StartMessage = Extract<ToWorker, { type: "start" }>;
 
-export interface WorkerExit {
-  /** The exit code or signal, and the end of the worker's standard error. */
-  readonly reason: string;
-}
-
 /** Generous, because a worker that is only slow to start would be replaced by one with more rights. */
 const START_MS = 60_000;
 const ANSWER_MS = 10_000;
@@ -46,8 +41,8 @@ export class WorkerProcess {
   readonly #bytesByKey = new Map<string, number>();
   /** Gets the connections that have ended, if they are logged. */
   onFlows: (flows: readonly LoggedFlow[], missed: number) => void = () => {};
-  /** Resolves when the process has exited or could not be started. */
-  readonly exited: Promise<WorkerExit>;
+  /** Resolves when the process has exited or could not be started, with the reason and the end of its standard error. */
+  readonly exited: Promise<string>;
   /** Called when the state of an exit has changed. */
   onExits: (reports: readonly ExitReport[]) => void = () => {};
 
@@ -61,14 +56,14 @@ export class WorkerProcess {
     });
     libc().close(successorFd);
     this.exited = new Promise((resolve) => {
-      this.#child.on("error", (error) => resolve({ reason: error.message }));
-      this.#child.on("exit", (code, signal) => resolve({ reason: this.#exitReason(code, signal) }));
+      this.#child.on("error", (error) => resolve(error.message));
+      this.#child.on("exit", (code, signal) => resolve(this.#exitReason(code, signal)));
     });
     this.#child.stderr?.on("data", (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString("utf8")).slice(-STDERR_KEPT);
     });
     this.#child.on("message", (raw) => this.#receive(raw));
-    void this.exited.then(({ reason }) => {
+    void this.exited.then((reason) => {
       void rm(socketPath, { force: true });
       for (const answer of [...this.#answersByRequest.values()]) answer({ error: reason });
     });
@@ -86,7 +81,7 @@ export class WorkerProcess {
     if (said?.type === "hello") return worker;
     worker.kill();
     if (said?.type === "unable") throw new Error(said.reason);
-    throw new Error(said === undefined ? (await worker.exited).reason : "its first message was not a hello");
+    throw new Error(said === undefined ? await worker.exited : "its first message was not a hello");
   }
 
   get pid(): number | undefined {
@@ -99,7 +94,7 @@ export class WorkerProcess {
     const said = await this.#next(START_MS);
     if (said?.type === "ready") return;
     this.kill();
-    throw new Error(said?.type === "failed" ? said.reason : (await this.exited).reason);
+    throw new Error(said?.type === "failed" ? said.reason : await this.exited);
   }
 
   /** Resolves when the worker has applied the plan. @throws Error if it failed. */

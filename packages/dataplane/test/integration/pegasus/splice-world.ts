@@ -72,7 +72,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
   };
   const links = new PeerLinks(peer, {
     identity: identities.entry,
-    ...{ worker: 0, memory: new HeldMemory(), random: Math.random },
+    ...{ worker: 0, memory: new HeldMemory() },
   });
   await new Promise<void>((resolve, reject) =>
     links.whenUp(5000, (mux) => (mux === undefined ? reject(new Error(links.lastError)) : resolve())),

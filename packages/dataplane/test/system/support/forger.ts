@@ -28,7 +28,7 @@ const peer = {
   tlsFingerprint: fingerprint,
 };
 // Worker 0 is the data plane that the keys belong to.
-const links = new PeerLinks(peer, { identity, worker: 1, memory: new HeldMemory(), random: Math.random });
+const links = new PeerLinks(peer, { identity, worker: 1, memory: new HeldMemory() });
 links.whenUp(10_000, (mux) => {
   if (mux === undefined) throw new Error(links.lastError);
   process.stdout.write("linked\n");
