@@ -8,8 +8,10 @@ import type { OpenRequest } from "../../src/pegasus/flows/frame.ts";
 import { HeldMemory } from "../../src/pegasus/flows/held-memory.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { dialPeer } from "../../src/pegasus/link/link-dial.ts";
 import { Session } from "../../src/pegasus/link/session.ts";
 import { PeerPaths } from "../../src/pegasus/paths/peer-paths.ts";
+import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const cleanUps: (() => void)[] = [];
@@ -243,4 +245,18 @@ test("the tunnel's packets travel over the links where UDP does not pass", async
   expect([String(asked), from.port]).toEqual(["a handshake", exitPort]);
   atExit.send("its answer", from.port, "127.0.0.1");
   expect(String((await once(atEntry, "message"))[0])).toBe("its answer");
+});
+
+test("a dial fails normally if the links to its relay are gone, as in a retired worker", async () => {
+  const { identity, peer } = await startHost("a");
+  const client = new RelayClient({
+    identity,
+    relay: peer,
+    links: () => undefined,
+    isListening: () => false,
+    accept: () => {},
+  });
+  const detours = [client.attemptTo(peer.tlsFingerprint)];
+  const result = await new Promise((resolve) => dialPeer(hidden(peer), { identity, detours }, resolve));
+  expect(result).toEqual({ error: "the relay peer_a: no link to it" });
 });

@@ -91,10 +91,11 @@ export function awaitHandshake(
   };
 }
 
-/** One of several ways to open the same connection. Returns a function that cancels it; `done` is not called after that. */
+/** One of several ways to open the same connection. */
 export interface Attempt {
   /** How long to wait for the attempts before this one, unless they all fail sooner. */
   readonly afterMs: number;
+  /** Calls `done` once, and not synchronously. Returns a function that cancels the attempt; `done` is then not called. */
   readonly begin: (done: (result: Dialled | DialError) => void) => () => void;
 }
 

@@ -133,6 +133,7 @@ export class RelayClient {
 }
 
 function whenUp(links: PeerLinks | undefined, take: (mux: Mux | undefined) => void): void {
-  if (links === undefined) take(undefined);
+  // An attempt must not fail before `begin` has returned.
+  if (links === undefined) setImmediate(take, undefined);
   else links.whenUp(CONNECT_MS, take);
 }
