@@ -51,7 +51,8 @@ export class DirectPath {
   #found: { readonly endpoint: Endpoint; readonly answeredAt: number } | undefined;
   #askedAt = 0;
   #startedAt = Number.NEGATIVE_INFINITY;
-  #offeredAt = 0;
+  /** When the unanswered offer was sent. Only one answer counts, because each one starts a burst of requests. */
+  #offeredAt: number | undefined;
   #offerAgainAt = 0;
   #offerAgainMs: number = OFFER_AGAIN_MS.first;
   #timer: NodeJS.Timeout | undefined;
@@ -90,9 +91,10 @@ export class DirectPath {
       this.#meet(message);
       const askedAt = performance.now();
       this.#locate((own) => this.#tell({ type: "answer", ...own, after_ms: performance.now() - askedAt }));
-    } else if (message?.type === "answer") {
+    } else if (message?.type === "answer" && this.#offeredAt !== undefined) {
       this.#meet(message);
       const roundTripMs = performance.now() - this.#offeredAt - message.after_ms;
+      this.#offeredAt = undefined;
       this.#tell({ type: "start" });
       this.#timer = setTimeout(() => this.#start(), Math.min(1000, Math.max(0, roundTripMs / 2)));
     } else if (message?.type === "start" && performance.now() - this.#startedAt > START_EVERY_MS) this.#start();
