@@ -10,7 +10,7 @@ export function crossedFlows(request: OpenRequest): readonly [Flow, Flow] {
   return [one, other];
 }
 
-const MOST_BYTES = 1024 * 1024;
+const MAX_BYTES = 1024 * 1024;
 
 class CrossedFlow implements Flow {
   readonly request: OpenRequest;
@@ -37,7 +37,7 @@ class CrossedFlow implements Flow {
     this.#onTheWay += bytes.length;
     this.#pooled.push({ left: bytes.length, giveBack });
     this.other?.handler?.data(bytes);
-    this.#isWaiting = this.#onTheWay >= MOST_BYTES;
+    this.#isWaiting = this.#onTheWay >= MAX_BYTES;
     return !this.#isWaiting;
   }
 
@@ -64,7 +64,7 @@ class CrossedFlow implements Flow {
       first.giveBack();
       this.#pooled.shift();
     }
-    if (!this.#isWaiting || this.#onTheWay >= MOST_BYTES / 2) return;
+    if (!this.#isWaiting || this.#onTheWay >= MAX_BYTES / 2) return;
     this.#isWaiting = false;
     this.handler?.writable();
   }

@@ -5,12 +5,12 @@ import tls from "node:tls";
 import { afterEach, describe, expect, test } from "vitest";
 import { formatAddress } from "../../src/addresses/cidr.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
-import { decodeWelcome, encodeHello, type Hello, WELCOME_BYTES } from "../../src/pegasus/link/greeting.ts";
 import { LINK_PROTOCOL } from "../../src/pegasus/link/link.ts";
 import { LinkServer } from "../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
+import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/link/preface.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const PEER_ID = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
@@ -29,7 +29,7 @@ async function serve(
   peerAddresses: readonly string[] = [],
   { port, worker, workers } = { port: 0, worker: 0, workers: 1 },
 ) {
-  const options = { port: port === 0 ? await freePort() : port, worker, workers, memory: new HeldMemory() };
+  const options = { port: port === 0 ? await freePort() : port, worker, workers, memory: new MemoryBudget() };
   const server = await LinkServer.listen({
     ...options,
     identity: identities.dialled,
@@ -56,7 +56,7 @@ function dial(
 ): PeerLinks {
   const links = new PeerLinks(
     { peerId: PEER_ID, addresses, port, tlsFingerprint },
-    { identity, worker, memory: new HeldMemory() },
+    { identity, worker, memory: new MemoryBudget() },
   );
   cleanUps.push(() => links.close("the test is over"));
   return links;
@@ -65,15 +65,15 @@ function dial(
 const isUpWithin = (links: PeerLinks, waitMs: number) =>
   new Promise<boolean>((resolve) => links.whenUp(waitMs, (link) => resolve(link !== undefined)));
 
-/** Sends a HELLO with a plain TLS client, and returns the WELCOME and the open socket. */
-async function welcomeOf(port: number, { privateKey: key, certificate: cert }: LinkIdentity, hello: Hello) {
+/** Sends a preface with a plain TLS client, and returns the reply and the open socket. */
+async function welcomeOf(port: number, { privateKey: key, certificate: cert }: LinkIdentity, preface: Preface) {
   const options = { key, cert, ALPNProtocols: [LINK_PROTOCOL], rejectUnauthorized: false };
   const socket = tls.connect({ port, host: "127.0.0.1", ...options });
   cleanUps.push(() => socket.destroy());
   socket.on("error", () => {});
-  socket.once("secureConnect", () => socket.write(encodeHello(hello)));
+  socket.once("secureConnect", () => socket.write(encodePreface(preface)));
   const [answer] = (await once(socket, "data")) as [Buffer];
-  return { socket, welcome: decodeWelcome(answer.subarray(0, WELCOME_BYTES)) };
+  return { socket, reply: decodeReply(answer.subarray(0, REPLY_BYTES)) };
 }
 
 /** Connects with a plain TLS client. Resolves when the server disconnects it, with the number of bytes received. */
@@ -162,8 +162,8 @@ describe("links", () => {
   test("close after a frame that breaks the protocol", async () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint]);
     const { privateKey: key, certificate: cert } = identities.dialler;
-    const hello = encodeHello({ sessionId: "00".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 });
-    const says = Buffer.concat([hello, encodeFin(5, 0)]);
+    const preface = encodePreface({ sessionId: "00".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 });
+    const says = Buffer.concat([preface, encodeFin(5, 0)]);
     const { isTls } = await bareClient(port, { key, cert, ALPNProtocols: [LINK_PROTOCOL] }, says);
     expect(isTls).toBe(true);
     expect(server.links.size).toBe(0);
@@ -184,37 +184,37 @@ describe("links", () => {
 
   test("resume only sessions of the same peer", async () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint, identities.stranger.tlsFingerprint]);
-    const hello = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
+    const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
     const joined = { type: "joined", received: 0 };
-    const own = await welcomeOf(port, identities.dialler, hello);
-    expect(own.welcome).toEqual(joined);
-    const others = await welcomeOf(port, identities.stranger, { ...hello, isResumed: true });
-    expect(others.welcome).toEqual({ type: "lost" });
-    expect((await welcomeOf(port, identities.stranger, hello)).welcome).toEqual(joined);
+    const own = await welcomeOf(port, identities.dialler, preface);
+    expect(own.reply).toEqual(joined);
+    const others = await welcomeOf(port, identities.stranger, { ...preface, isResumed: true });
+    expect(others.reply).toEqual({ type: "lost" });
+    expect((await welcomeOf(port, identities.stranger, preface)).reply).toEqual(joined);
     expect([own.socket.closed, server.links.size]).toEqual([false, 2]);
-    expect((await welcomeOf(port, identities.dialler, { ...hello, isResumed: true })).welcome).toEqual(joined);
+    expect((await welcomeOf(port, identities.dialler, { ...preface, isResumed: true })).reply).toEqual(joined);
     await once(own.socket, "close");
   });
 
   test("resume a session although the peer's next worker has come back before its old one", async () => {
     const { port } = await serve(() => [identities.dialler.tlsFingerprint]);
-    const hello = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
-    const old = await welcomeOf(port, identities.dialler, hello);
+    const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
+    const old = await welcomeOf(port, identities.dialler, preface);
     old.socket.destroy();
     await sleep(100);
-    await welcomeOf(port, identities.dialler, { ...hello, sessionId: "0b".repeat(16) });
-    const resumed = await welcomeOf(port, identities.dialler, { ...hello, isResumed: true });
-    expect(resumed.welcome).toEqual({ type: "joined", received: 0 });
+    await welcomeOf(port, identities.dialler, { ...preface, sessionId: "0b".repeat(16) });
+    const resumed = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true });
+    expect(resumed.reply).toEqual({ type: "joined", received: 0 });
   });
 
   test("end a session if the peer claims to have received bytes that were not sent", async () => {
     const { port } = await serve(() => [identities.dialler.tlsFingerprint]);
-    const hello = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
-    await welcomeOf(port, identities.dialler, hello);
-    const claim = await welcomeOf(port, identities.dialler, { ...hello, isResumed: true, received: 1000 });
+    const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
+    await welcomeOf(port, identities.dialler, preface);
+    const claim = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true, received: 1000 });
     await once(claim.socket, "close");
-    const next = await welcomeOf(port, identities.dialler, { ...hello, isResumed: true });
-    expect(next.welcome).toEqual({ type: "lost" });
+    const next = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true });
+    expect(next.reply).toEqual({ type: "lost" });
   });
 
   test("close when the peer leaves the plan, and open again when it returns", async () => {
@@ -223,7 +223,7 @@ describe("links", () => {
     const links = dial(port, identities.dialler, identities.dialled.tlsFingerprint);
     expect(await isUpWithin(links, 60_000)).toBe(true);
     known = [];
-    server.review();
+    server.dropRemovedPeers();
     await sleep(300);
     expect([links.openCount, server.links.size]).toEqual([0, 0]);
     known = [identities.dialler.tlsFingerprint];

@@ -5,10 +5,10 @@ import { parseAddress } from "../../src/addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
-import { dialPeer } from "../../src/pegasus/link/link-dial.ts";
+import { dialPeer } from "../../src/pegasus/link/dial.ts";
 import { Session } from "../../src/pegasus/link/session.ts";
 import { PeerPaths } from "../../src/pegasus/paths/peer-paths.ts";
 import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
@@ -48,7 +48,7 @@ async function startHost(letter: string, count = 1, predecessor?: Host): Promise
   const workers: PeerPaths[] = [];
   for (let worker = 0; worker < count; worker += 1) {
     const paths = await PeerPaths.listen({
-      ...{ identity, linkPort, worker, workers: count, memory: new HeldMemory() },
+      ...{ identity, linkPort, worker, workers: count, memory: new MemoryBudget() },
       hasFormerWorkers: () => false,
       onConnection: echo,
       onRefused: (reason) => void refusals.push(reason),
@@ -256,7 +256,7 @@ test("a dial fails normally if the links to its relay are gone, as in a retired 
     isListening: () => false,
     accept: () => {},
   });
-  const detours = [client.attemptTo(peer.tlsFingerprint)];
-  const result = await new Promise((resolve) => dialPeer(hidden(peer), { identity, detours }, resolve));
+  const viaRelays = [client.attemptTo(peer.tlsFingerprint)];
+  const result = await new Promise((resolve) => dialPeer(hidden(peer), { identity, viaRelays }, resolve));
   expect(result).toEqual({ error: "the relay peer_a: no link to it" });
 });

@@ -1,7 +1,7 @@
 import type { TLSSocket } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { PegasusPeer } from "../../src/pegasus/contract.ts";
-import { HeldMemory } from "../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
@@ -27,7 +27,7 @@ interface Events {
 async function serve(identity: LinkIdentity, { onReverse = (socket) => socket.destroy(), onLost = () => {} }: Events) {
   const port = await freePort();
   const server = await LinkServer.listen({
-    ...{ identity, port, worker: 0, workers: 1, memory: new HeldMemory() },
+    ...{ identity, port, worker: 0, workers: 1, memory: new MemoryBudget() },
     ...{ isKnown: () => true, isPeerAddress: () => true, hasFormerWorkers: () => false, onReverse, onLost },
     onOpen: (flow) => flow.reset("not_admitted"),
   });
@@ -39,7 +39,7 @@ async function serve(identity: LinkIdentity, { onReverse = (socket) => socket.de
 }
 
 test("an exit that cannot be dialled opens the links itself, and again after it has lost them", async () => {
-  const common = { memory: new HeldMemory(), worker: 0 };
+  const common = { memory: new MemoryBudget(), worker: 0 };
   // The entry knows no address of the exit.
   const links = new PeerLinks(peerOf(exit, 1, []), { ...common, identity: entry });
   cleanUps.push(() => links.close("the test is over"));

@@ -22,14 +22,14 @@ export interface ConnectFirstOptions {
   /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
-  splice(socket: net.Socket, service: PegasusService, held: PendingFlow): void;
+  splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
   /** Counts an attempt that has failed after this time. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
 }
 
-const MOST_PENDING = 4096;
+const MAX_PENDING = 4096;
 /** A client that scans a network must not take the places of all others. */
-const MOST_PENDING_OF_CLIENT = MOST_PENDING / 4;
+const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
 /** How long the client may take to answer once the exit has connected. */
 const ANSWER_MS = 5000;
 
@@ -43,9 +43,9 @@ export class ConnectFirst {
   }
 
   /** Connects by other exits what this service's exit has not connected yet. */
-  leaveExitOf(serviceId: string): void {
+  failOver(serviceId: string): void {
     for (const pending of [...this.#pendingByClient.values()])
-      if (pending.service?.serviceId === serviceId) pending.moveOn();
+      if (pending.service?.serviceId === serviceId) pending.failOver();
   }
 
   /** Takes a client's first packet. The rule's prefix is the port that captures the connection. */
@@ -53,10 +53,10 @@ export class ConnectFirst {
     const packet = readFirstPacket(bytes);
     const key = packet === undefined ? "" : keyOf(packet);
     // The client repeats its packet until it gets an answer.
-    if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MOST_PENDING) return;
+    if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MAX_PENDING) return;
     const source = formatAddress(packet.source.address);
     const count = this.#countBySource.get(source) ?? 0;
-    if (count >= MOST_PENDING_OF_CLIENT) return;
+    if (count >= MAX_PENDING_PER_CLIENT) return;
     const [service, ...others] = this.#options.servicesFor(packet, Number(prefix));
     if (service === undefined) {
       sendPacket(packet, REFUSED_MARK);
@@ -71,7 +71,7 @@ export class ConnectFirst {
     const pending = new PendingConnection({ packet, mark, capturePort: Number(prefix), onOver }, this.#options);
     this.#pendingByClient.set(key, pending);
     this.#countBySource.set(source, count + 1);
-    pending.connectBy(service, others);
+    pending.connectVia(service, others);
   }
 
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
@@ -90,19 +90,19 @@ interface Client {
   readonly onOver: () => void;
 }
 
-interface Exit {
+interface ExitAttempt {
   readonly service: PegasusService;
   readonly request: OpenRequest;
   readonly others: readonly PegasusService[];
   readonly startedAt: number;
-  held?: PendingFlow;
+  pending?: PendingFlow;
 }
 
 /** A connection that the client has begun and that nobody has accepted yet. */
 class PendingConnection {
   readonly #client: Client;
   readonly #options: ConnectFirstOptions;
-  #exit: Exit | undefined;
+  #exit: ExitAttempt | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
 
   constructor(client: Client, options: ConnectFirstOptions) {
@@ -116,9 +116,9 @@ class PendingConnection {
   }
 
   /** @param others to try if this exit cannot connect. */
-  connectBy(service: PegasusService, others: readonly PegasusService[]): void {
+  connectVia(service: PegasusService, others: readonly PegasusService[]): void {
     const request = this.#options.requestFor(service, this.#client.packet, this.#client.capturePort);
-    const exit: Exit = { service, request, others, startedAt: performance.now() };
+    const exit: ExitAttempt = { service, request, others, startedAt: performance.now() };
     this.#exit = exit;
     const ifCurrent = (act: () => void) => {
       if (this.#exit === exit) act();
@@ -129,7 +129,7 @@ class PendingConnection {
           this.#fail("link_lost");
           return;
         }
-        exit.held = new PendingFlow(
+        exit.pending = new PendingFlow(
           mux.open(request),
           () => ifCurrent(() => this.#answer()),
           (code) => ifCurrent(() => this.#fail(code)),
@@ -139,24 +139,24 @@ class PendingConnection {
   }
 
   /** Leaves the present exit and tries the next one, if there is one. */
-  moveOn(): void {
+  failOver(): void {
     if (this.#exit === undefined || this.#exit.others.length === 0 || this.#answerTimer !== undefined) return;
-    this.#exit.held?.flow.reset("cancelled");
+    this.#exit.pending?.flow.reset("cancelled");
     this.#fail("link_lost");
   }
 
   take(socket: net.Socket): void {
     const exit = this.#exit;
     this.#end();
-    if (exit?.held === undefined) socket.resetAndDestroy();
-    else this.#options.splice(socket, exit.service, exit.held);
+    if (exit?.pending === undefined) socket.resetAndDestroy();
+    else this.#options.splice(socket, exit.service, exit.pending);
   }
 
   #answer(): void {
     const { packet, mark } = this.#client;
     sendPacket(packet, mark);
     this.#answerTimer = setTimeout(() => {
-      this.#exit?.held?.flow.reset("cancelled");
+      this.#exit?.pending?.flow.reset("cancelled");
       this.#end();
     }, ANSWER_MS);
   }
@@ -168,7 +168,7 @@ class PendingConnection {
     const [next, ...others] = exit.others;
     // The destination itself has refused, so another exit would change nothing.
     if (code !== "connect_refused" && this.#answerTimer === undefined && next !== undefined) {
-      this.connectBy(next, others);
+      this.connectVia(next, others);
       return;
     }
     this.#end();
@@ -223,7 +223,7 @@ class PendingFlow implements FlowHandler {
   writable(): void {}
 
   /** Repeats the events for the handler of the splice, which the flow has already got. */
-  giveTo(handler: FlowHandler): void {
+  replayTo(handler: FlowHandler): void {
     handler.accepted();
     for (const piece of this.#pieces) handler.data(piece);
     if (this.#end !== undefined) handler.ended(this.#end.isBroken);

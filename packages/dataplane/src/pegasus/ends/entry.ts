@@ -47,7 +47,7 @@ interface EntryFlow {
 /** If no link is up after this time, the client is reset. */
 const LINK_WAIT_MS = 5000;
 /** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
-const OUT_MOST_MS = 10_000;
+const EXIT_DOWN_GRACE_MS = 10_000;
 /** How long an exit may take to answer that it is back. */
 const ANSWER_MS = 1000;
 const BACKLOG = 1024;
@@ -66,7 +66,7 @@ export class Entry {
   #exits: readonly PegasusService[] = [];
   #match: (packet: Packet) => readonly RouteMatch<PegasusService>[] = () => [];
   /** The timers of services whose exits are out. */
-  readonly #outTimers = new Map<string, NodeJS.Timeout>();
+  readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
   readonly #connectFirst: ConnectFirst;
 
@@ -80,7 +80,7 @@ export class Entry {
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
-      splice: (socket, service, held) => held.giveTo(this.#splice(socket, service, held.flow).handler),
+      splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow).handler),
       failed: (service, request, code, afterMs) => {
         metrics.countConnect(service, outcomeOf(code));
         if (code !== "cancelled") metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[code]}`);
@@ -118,7 +118,7 @@ export class Entry {
       }),
     );
     this.#resetStale(services);
-    this.#followOut(services);
+    this.#failOver(services);
     // Without a service, a connection belongs to another process on this port.
     const ports = services.length === 0 ? [] : [this.#options.capturePort, ...this.#servicesByPort.keys()];
     if (!this.#isStopped) await this.#listenOn(new Set(ports));
@@ -131,40 +131,44 @@ export class Entry {
   }
 
   resetAll(code: ResetCode): void {
-    for (const timer of this.#outTimers.values()) clearInterval(timer);
+    for (const timer of this.#downTimers.values()) clearInterval(timer);
     for (const flow of [...this.#flows]) flow.reset(code);
   }
 
   /** If new flows use another exit, those of an exit that is out end: the unconnected ones at once, the others later. */
-  #followOut(services: readonly PegasusService[]): void {
+  #failOver(services: readonly PegasusService[]): void {
     const out = services.filter(({ isOut }) => isOut === true);
-    const outIds = new Set(out.map(({ serviceId }) => serviceId));
-    for (const [serviceId, timer] of this.#outTimers) {
-      if (outIds.has(serviceId)) continue;
+    const downIds = new Set(out.map(({ serviceId }) => serviceId));
+    for (const [serviceId, timer] of this.#downTimers) {
+      if (downIds.has(serviceId)) continue;
       clearInterval(timer);
-      this.#outTimers.delete(serviceId);
+      this.#downTimers.delete(serviceId);
     }
     for (const service of out) {
       const { serviceId } = service;
-      if (this.#outTimers.has(serviceId)) continue;
-      this.#connectFirst.leaveExitOf(serviceId);
-      this.#resetMoved(serviceId, ({ isConnected }) => !isConnected);
-      this.#outTimers.set(serviceId, setInterval(() => this.#endUnlessBack(service), OUT_MOST_MS - ANSWER_MS).unref());
+      if (this.#downTimers.has(serviceId)) continue;
+      this.#connectFirst.failOver(serviceId);
+      this.#resetIfRerouted(serviceId, ({ isConnected }) => !isConnected);
+      this.#downTimers.set(
+        serviceId,
+        setInterval(() => this.#resetUnlessRecovered(service), EXIT_DOWN_GRACE_MS - ANSWER_MS).unref(),
+      );
     }
   }
 
   /** An exit that is back stays out until it has answered for a while. Its flows go on. Those of any other exit end. */
-  #endUnlessBack({ serviceId, peerId }: PegasusService): void {
+  #resetUnlessRecovered({ serviceId, peerId }: PegasusService): void {
     const askedAt = performance.now();
     this.#options.linksOf(peerId)?.session?.mux.ping();
     setTimeout(() => {
       const session = this.#options.linksOf(peerId)?.session;
-      const isBack = session !== undefined && session.heardAt > askedAt && !session.lostServiceIds.includes(serviceId);
-      if (!isBack && this.#outTimers.has(serviceId)) this.#resetMoved(serviceId, () => true);
+      const isBack =
+        session !== undefined && session.receivedAt > askedAt && !session.lostServiceIds.includes(serviceId);
+      if (!isBack && this.#downTimers.has(serviceId)) this.#resetIfRerouted(serviceId, () => true);
     }, ANSWER_MS).unref();
   }
 
-  #resetMoved(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
+  #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
     for (const flow of [...this.#flows]) {
       if (flow.service.serviceId !== serviceId || flow.request.byInterface || !isDue(flow)) continue;
       const { source, destination } = flow.request;
@@ -177,11 +181,11 @@ export class Entry {
     const servicesById = new Map(services.map((service) => [service.serviceId, service]));
     for (const flow of [...this.#flows]) {
       const now = servicesById.get(flow.service.serviceId);
-      const goesOn =
+      const isUnchanged =
         now?.peerId === flow.service.peerId &&
         now.refuse === undefined &&
         now.fullyTransparent === flow.service.fullyTransparent;
-      if (!goesOn) flow.reset("cancelled");
+      if (!isUnchanged) flow.reset("cancelled");
     }
   }
 
@@ -311,7 +315,7 @@ export class Entry {
     });
     const splice = new Splice({
       end: { type: "accepted", socket },
-      flow: this.#isWithoutWayBack(request) ? refusingActiveFtp(open) : open,
+      flow: this.#isFtpWithoutReturnRoute(request) ? refusingActiveFtp(open) : open,
       limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
@@ -321,7 +325,7 @@ export class Entry {
   }
 
   /** Whether this is a connection to an FTP server that no service lets connect to the client. */
-  #isWithoutWayBack({ source, destination }: OpenRequest): boolean {
+  #isFtpWithoutReturnRoute({ source, destination }: OpenRequest): boolean {
     const answer = { source: destination.address, destination: source.address };
     return destination.port === FTP_PORT && matchRoute(this.#exits, answer) === undefined;
   }

@@ -51,7 +51,7 @@ export class Exit {
     }
   }
 
-  stopTaking(): void {
+  stopAccepting(): void {
     this.#isStopping = true;
   }
 

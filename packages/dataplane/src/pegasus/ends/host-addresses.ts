@@ -10,7 +10,7 @@ import {
 import { isBindable } from "../link/socket.ts";
 
 const READ_AGAIN_MS = 1000;
-const REMEMBERED_MOST = 10_000;
+const MAX_CACHED = 10_000;
 
 /** The addresses and networks of this host, at most about a second old. */
 export interface HostAddresses {
@@ -28,7 +28,7 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
   let networks: readonly Cidr[] = [];
   let readAt = Number.NEGATIVE_INFINITY;
   const refresh = (): void => {
-    if (nowMs() - readAt <= READ_AGAIN_MS && isOwnByAddress.size <= REMEMBERED_MOST) return;
+    if (nowMs() - readAt <= READ_AGAIN_MS && isOwnByAddress.size <= MAX_CACHED) return;
     const found = readInterfaces();
     isOwnByAddress = new Map([...found.own].map((own) => [own, true]));
     networks = found.networks;

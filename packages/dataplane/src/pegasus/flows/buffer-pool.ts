@@ -14,10 +14,10 @@ export interface PooledBuffer {
 }
 
 /** Smaller copies come from Node's own pool. */
-const LEAST_BYTES = 4 * 1024;
-const MOST_BYTES = 512 * 1024;
+const MIN_BYTES = 4 * 1024;
+const MAX_BYTES = 512 * 1024;
 /** The free buffers of one size keep at most this much memory. */
-const FREE_MOST_BYTES = 2 * 1024 * 1024;
+const MAX_FREE_BYTES = 2 * 1024 * 1024;
 
 export class BufferPool {
   /** Free buffers by their size, a power of two. In each stack, the last one is the most likely to be in the processor's caches. */
@@ -30,7 +30,7 @@ export class BufferPool {
 
   /** Copies the pieces into one buffer, in order. `length` is their total size in bytes. */
   join(pieces: readonly Uint8Array[], length: number): PooledBuffer {
-    const isPooled = length >= LEAST_BYTES && length <= MOST_BYTES;
+    const isPooled = length >= MIN_BYTES && length <= MAX_BYTES;
     const memory = isPooled ? this.#take(powerOfTwoFrom(length)) : Buffer.allocUnsafe(length);
     let at = 0;
     for (const piece of pieces) {
@@ -47,7 +47,7 @@ export class BufferPool {
 
   #giveBack(memory: Buffer): void {
     const free = this.#freeBySize.get(memory.length) ?? [];
-    if ((free.length + 1) * memory.length > FREE_MOST_BYTES) return;
+    if ((free.length + 1) * memory.length > MAX_FREE_BYTES) return;
     free.push(memory);
     this.#freeBySize.set(memory.length, free);
   }

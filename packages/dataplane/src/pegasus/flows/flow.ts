@@ -41,34 +41,34 @@ export interface FlowHandler {
 /** What a flow calls on its mux. */
 export interface FlowMux {
   /** The flow may have something to send. */
-  wake(flow: LinkFlow): void;
-  accept(flow: LinkFlow): void;
-  credit(flow: LinkFlow, bytes: number): void;
-  reset(flow: LinkFlow, code: ResetCode): void;
+  wake(flow: MuxFlow): void;
+  accept(flow: MuxFlow): void;
+  credit(flow: MuxFlow, bytes: number): void;
+  reset(flow: MuxFlow, code: ResetCode): void;
   /** Adds to the mux's count of queued bytes. Negative if bytes left the queue. */
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
-  held(bytes: number): void;
-  heldBytes(): number;
+  buffered(bytes: number): void;
+  bufferedBytes(): number;
   /** Whether the mux has too much queued. Each flow may then queue less. */
-  isBehind(): boolean;
+  isBacklogged(): boolean;
   /** Round-trip time of the path, or 0 if memory is short and receive windows must not grow. */
   roundTripMs(): number;
   nowMs(): number;
 }
 
 /** Early data enlarges windows only while the mux holds less. A stalled link would otherwise inflate them all. */
-const EARLY_GROWTH_BYTES = 16 * 1024 * 1024;
+const OUT_OF_ORDER_GROWTH_BYTES = 16 * 1024 * 1024;
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
 /**
- * A flow becomes bulk if a burst exceeds this. The size of a burst shrinks by {@link BULK_BYTES_A_MS} per millisecond.
+ * A flow becomes bulk if a burst exceeds this. The size of a burst shrinks by {@link BULK_BYTES_PER_MS} per millisecond.
  */
 const BULK_BYTES = 64 * 1024;
-const BULK_BYTES_A_MS = 100;
+const BULK_BYTES_PER_MS = 100;
 
 /** A flow on a mux. The mux calls the methods that are not in {@link Flow}. */
-export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
+export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   readonly id: number;
   readonly request: R;
   readonly sendWindow = new SendWindow();
@@ -81,11 +81,11 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #sending: "open" | "ending" | "ended" = "open";
   /** Whether the TCP connection on this side, or on the other one, was reset. */
   #isBroken = false;
-  #isBrokenThere = false;
+  #isBrokenAtPeer = false;
   #receiving: "open" | "ended" = "open";
   /** Whether either side has reset the flow. */
   #isReset = false;
-  #isKnownThere: boolean;
+  #isKnownToPeer: boolean;
   #sentBytes = 0;
   /** Size of the current burst. */
   #burstBytes = 0;
@@ -95,15 +95,15 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Offset at which the other side ended its direction. */
   #endsAt: number | undefined;
   /** Data that arrived too early, by offset. A flow can change channels, and one channel may be ahead of another. */
-  #early: Map<number, PooledBuffer> | undefined;
-  #earlyBytes = 0;
+  #outOfOrder: Map<number, PooledBuffer> | undefined;
+  #outOfOrderBytes = 0;
 
-  /** @param isKnownThere whether the other side already knows the flow, because it opened it. */
-  constructor(id: number, request: R, mux: FlowMux, isKnownThere: boolean) {
+  /** @param isKnownToPeer whether the other side already knows the flow, because it opened it. */
+  constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean) {
     this.id = id;
     this.request = request;
     this.#mux = mux;
-    this.#isKnownThere = isKnownThere;
+    this.#isKnownToPeer = isKnownToPeer;
   }
 
   /** Whether both directions have ended. */
@@ -115,13 +115,13 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#isReset;
   }
 
-  get heldBytes(): number {
-    return this.#receiveWindow.held;
+  get bufferedBytes(): number {
+    return this.#receiveWindow.buffered;
   }
 
   /** Bytes that wait, for the reader or to be sent. */
   get waitingBytes(): number {
-    return this.heldBytes + this.#queuedBytes;
+    return this.bufferedBytes + this.#queuedBytes;
   }
 
   /** Queued bytes that the send window allows. */
@@ -134,7 +134,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
    * can overtake the OPEN.
    */
   get isBulk(): boolean {
-    return this.#isKnownThere && this.#burstBytes > BULK_BYTES;
+    return this.#isKnownToPeer && this.#burstBytes > BULK_BYTES;
   }
 
   get sentBytes(): number {
@@ -167,7 +167,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.#queuedBytes += bytes.length;
     this.#mux.queued(bytes.length);
     this.#mux.wake(this);
-    this.#isWriterWaiting = this.#queuedBytes >= (this.#mux.isBehind() ? 1 : QUEUE_HIGH_BYTES);
+    this.#isWriterWaiting = this.#queuedBytes >= (this.#mux.isBacklogged() ? 1 : QUEUE_HIGH_BYTES);
     return !this.#isWriterWaiting;
   }
 
@@ -180,22 +180,22 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   reset(code: ResetCode): void {
     if (this.#isReset) return;
-    const isToldAlready = this.isOver;
+    const wasOver = this.isOver;
     this.#isReset = true;
     this.#drop();
-    if (!isToldAlready) this.#mux.reset(this, code);
+    if (!wasOver) this.#mux.reset(this, code);
   }
 
   consume(bytes: number): void {
     if (this.#isReset) return;
-    this.#mux.held(-bytes);
+    this.#mux.buffered(-bytes);
     this.#receiveWindow.consume(bytes);
     this.#sendCredit();
   }
 
   #sendCredit(): void {
-    const earlyBytes = this.#mux.heldBytes() < EARLY_GROWTH_BYTES ? this.#earlyBytes : 0;
-    const credit = this.#receiveWindow.credit(earlyBytes, this.#mux.nowMs(), this.#mux.roundTripMs());
+    const outOfOrderBytes = this.#mux.bufferedBytes() < OUT_OF_ORDER_GROWTH_BYTES ? this.#outOfOrderBytes : 0;
+    const credit = this.#receiveWindow.credit(outOfOrderBytes, this.#mux.nowMs(), this.#mux.roundTripMs());
     if (credit > 0 && this.#receiving === "open") this.#mux.credit(this, credit);
   }
 
@@ -221,7 +221,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.sendWindow.spend(most);
     this.#sentBytes += most;
     const now = this.#mux.nowMs();
-    this.#burstBytes = Math.max(0, this.#burstBytes - (now - this.#burstAt) * BULK_BYTES_A_MS) + most;
+    this.#burstBytes = Math.max(0, this.#burstBytes - (now - this.#burstAt) * BULK_BYTES_PER_MS) + most;
     this.#burstAt = now;
   }
 
@@ -230,31 +230,31 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   }
 
   /** Calls `writable` if a writer waits and the queue is short again. The mux calls this after each write. */
-  tellWritable(): void {
-    if (!this.#isWriterWaiting || this.#queuedBytes > (this.#mux.isBehind() ? 0 : QUEUE_LOW_BYTES)) return;
+  notifyWritable(): void {
+    if (!this.#isWriterWaiting || this.#queuedBytes > (this.#mux.isBacklogged() ? 0 : QUEUE_LOW_BYTES)) return;
     this.#isWriterWaiting = false;
     this.#handler?.writable();
   }
 
   receiveAccept(): void {
-    this.#isKnownThere = true;
+    this.#isKnownToPeer = true;
     if (!this.#isReset) this.#handler?.accepted();
   }
 
   /** @throws ProtocolError */
   receiveData(offset: number, piece: PooledBuffer): void {
     const { bytes } = piece;
-    const isNew = offset >= this.#receivedBytes && this.#early?.has(offset) !== true;
+    const isNew = offset >= this.#receivedBytes && this.#outOfOrder?.has(offset) !== true;
     if (!isNew || offset + bytes.length > (this.#endsAt ?? Number.POSITIVE_INFINITY))
       throw new ProtocolError("DATA comes twice, or after the end");
     this.#receiveWindow.receive(bytes.length);
     if (this.#isReset) return;
-    this.#mux.held(bytes.length);
+    this.#mux.buffered(bytes.length);
     if (offset === this.#receivedBytes) this.#passOn(piece);
     else {
-      this.#early ??= new Map();
-      this.#early.set(offset, piece);
-      this.#earlyBytes += bytes.length;
+      this.#outOfOrder ??= new Map();
+      this.#outOfOrder.set(offset, piece);
+      this.#outOfOrderBytes += bytes.length;
       this.#sendCredit();
     }
   }
@@ -264,7 +264,7 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     if (this.#endsAt !== undefined || offset < this.#receivedBytes)
       throw new ProtocolError("FIN comes twice, or too early");
     this.#endsAt = offset;
-    this.#isBrokenThere = isBroken;
+    this.#isBrokenAtPeer = isBroken;
     // A flow that was reset no longer counts the received bytes.
     if (this.#isReset) this.#receiving = "ended";
     else this.#endIfComplete();
@@ -272,25 +272,25 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   /** Passes on a piece and the early pieces that follow it. The handler may reset the flow meanwhile. */
   #passOn(first: PooledBuffer): void {
-    for (let next: PooledBuffer | undefined = first; next !== undefined; next = this.#takeEarly()) {
+    for (let next: PooledBuffer | undefined = first; next !== undefined; next = this.#takeOutOfOrder()) {
       this.#receivedBytes += next.bytes.length;
       if (!this.#isReset) this.#handler?.data(next.bytes, next.giveBack);
     }
     this.#endIfComplete();
   }
 
-  #takeEarly(): PooledBuffer | undefined {
-    const piece = this.#early?.get(this.#receivedBytes);
-    this.#early?.delete(this.#receivedBytes);
-    this.#earlyBytes -= piece?.bytes.length ?? 0;
+  #takeOutOfOrder(): PooledBuffer | undefined {
+    const piece = this.#outOfOrder?.get(this.#receivedBytes);
+    this.#outOfOrder?.delete(this.#receivedBytes);
+    this.#outOfOrderBytes -= piece?.bytes.length ?? 0;
     return piece;
   }
 
   #endIfComplete(): void {
     if (this.#receiving === "ended" || this.#receivedBytes !== this.#endsAt) return;
-    if (this.#early !== undefined && this.#early.size > 0) throw new ProtocolError("DATA overlaps");
+    if (this.#outOfOrder !== undefined && this.#outOfOrder.size > 0) throw new ProtocolError("DATA overlaps");
     this.#receiving = "ended";
-    if (!this.#isReset) this.#handler?.ended(this.#isBrokenThere);
+    if (!this.#isReset) this.#handler?.ended(this.#isBrokenAtPeer);
   }
 
   receiveReset(code: ResetCode): void {
@@ -303,10 +303,10 @@ export class LinkFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Drops the queued and the early data, and subtracts it from the mux's counts. */
   #drop(): void {
     this.#mux.queued(-this.#queuedBytes);
-    this.#mux.held(-this.#receiveWindow.held);
+    this.#mux.buffered(-this.#receiveWindow.buffered);
     for (const { giveBack } of this.#queue) giveBack();
     this.#queue = [];
     this.#queuedBytes = 0;
-    this.#early = undefined;
+    this.#outOfOrder = undefined;
   }
 }

@@ -100,7 +100,7 @@ const TYPES = {
   ...{ ping: 9, pong: 10 },
 } as const;
 /** The types of frames that name no flow. */
-const OF_SESSION: ReadonlySet<number> = new Set([TYPES.ack, TYPES.goaway, TYPES.ping, TYPES.pong]);
+const SESSION_TYPES: ReadonlySet<number> = new Set([TYPES.ack, TYPES.goaway, TYPES.ping, TYPES.pong]);
 const FLAG_TRANSPARENT = 1;
 const FLAG_BY_INTERFACE = 2;
 const SERVICE_ID = /^svc_[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
@@ -261,7 +261,8 @@ const decodeOffset = (payload: Buffer): number => payload.readUIntBE(0, OFFSET_B
 
 /** Checks the header before the payload arrives, so that the decoder does not buffer a frame that it will refuse. */
 function checkHeader(type: number, length: number, flowId: number): void {
-  if ((flowId === 0) !== OF_SESSION.has(type)) throw new ProtocolError(`a frame of type ${type} names flow ${flowId}`);
+  if ((flowId === 0) !== SESSION_TYPES.has(type))
+    throw new ProtocolError(`a frame of type ${type} names flow ${flowId}`);
   const [least, most] = payloadBounds(type);
   if (length < least || length > most) throw new ProtocolError(`a frame of type ${type} is ${length} bytes long`);
 }

@@ -1,4 +1,4 @@
-import { type Flow, type FlowMux, LinkFlow } from "./flow.ts";
+import { type Flow, type FlowMux, MuxFlow } from "./flow.ts";
 import {
   encodeAccept,
   encodeCredit,
@@ -14,7 +14,7 @@ import {
   ProtocolError,
   SENT_DATA_BYTES,
 } from "./frame.ts";
-import type { HeldMemory } from "./held-memory.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
 
 /**
  * Multiplexes flows over the channels of a session. Only the side that dialled opens flows, with increasing ids. The
@@ -41,7 +41,7 @@ export interface MuxChannel {
  * When a deferred write runs: after all socket events of this turn of the event loop (so that their data leaves
  * together), after those of the next turn, or a few milliseconds later.
  */
-export type Deferral = "turn" | "next_turn" | "moment";
+export type Deferral = "turn" | "next_turn" | "delayed";
 
 export interface MuxOptions {
   readonly defer: (task: () => void, until: Deferral) => void;
@@ -49,7 +49,7 @@ export interface MuxOptions {
   /** Round-trip time of the path to the other side; 0 if it is not known yet. */
   readonly roundTripMs: () => number;
   /** Shared by all sessions of the worker. */
-  readonly memory: HeldMemory;
+  readonly memory: MemoryBudget;
   /**
    * Called for each flow that the other side opens. It must attach a handler or reset the flow at once. Absent on the
    * side that dialled.
@@ -74,44 +74,44 @@ export const MAX_CONTROL_FRAMES = 8 * MAX_FLOWS;
 /** If more bytes are queued, each flow may queue only the data of one read. */
 const QUEUED_HIGH_BYTES = 32 * 1024 * 1024;
 /** If more received bytes wait for readers, receive windows do not grow. */
-const HELD_HIGH_BYTES = 32 * 1024 * 1024;
+const BUFFERED_HIGH_BYTES = 32 * 1024 * 1024;
 /**
  * If more received bytes wait for readers, the mux resets the flow with the most. Otherwise, stalled readers could use
  * up the host's memory.
  */
-const HELD_MOST_BYTES = 128 * 1024 * 1024;
+const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 /** The least round-trip time to assume, because two busy processes delay the data between them. */
-const LEAST_ROUND_TRIP_MS = 2;
+const MIN_ROUND_TRIP_MS = 2;
 
 export class Mux {
   readonly #options: MuxOptions;
-  readonly #flowMux: FlowMux = this.#ofFlows();
-  readonly #flowsById = new Map<number, LinkFlow>();
+  readonly #flowMux: FlowMux = this.#createFlowMux();
+  readonly #flowsById = new Map<number, MuxFlow>();
   /** Carries control frames and small flows. */
   #first: MuxChannel | undefined;
   /** The least recently used one first. */
   readonly #bulkChannels = new Set<MuxChannel>();
   /** The flows that may have data to send on the first channel, and those for the bulk channels. */
-  readonly #smallFlows = new Set<LinkFlow>();
-  readonly #bulkFlows = new Set<LinkFlow>();
+  readonly #smallFlows = new Set<MuxFlow>();
+  readonly #bulkFlows = new Set<MuxFlow>();
   /** Channels with a scheduled write. */
   readonly #deferred = new Set<MuxChannel>();
   /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
   #control: Buffer[] = [];
   #isControlUrgent = false;
-  #isMomentDue = false;
+  #isDelayedWriteDue = false;
   #highestId = 0;
   #queuedBytes = 0;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   #isClosed = false;
 
   constructor(options: MuxOptions) {
     this.#options = options;
-    options.memory.holders.add(this);
+    options.memory.users.add(this);
   }
 
   get waitingBytes(): number {
-    return this.#heldBytes + this.#queuedBytes;
+    return this.#bufferedBytes + this.#queuedBytes;
   }
 
   get flowCount(): number {
@@ -132,7 +132,7 @@ export class Mux {
   /** Opens a flow. Its data may follow at once, up to the initial window. */
   open<R extends FlowRequest>(request: R): Flow<R> {
     this.#highestId += 1;
-    const flow = new LinkFlow(this.#highestId, request, this.#flowMux, false);
+    const flow = new MuxFlow(this.#highestId, request, this.#flowMux, false);
     this.#flowsById.set(flow.id, flow);
     // The client's first data has often arrived by the next turn. It then leaves in the same write.
     if (this.#queueControl(encodeOpen(flow.id, request), "urgent")) this.#schedule(this.#first, "next_turn");
@@ -156,21 +156,21 @@ export class Mux {
     else if (frame.type === "ping") this.#sendControl(encodePong(this.#options.lostServiceIds?.() ?? []));
     else if (frame.type === "pong") this.#options.onPong?.(frame.lostServiceIds);
     else if (frame.type === "open") this.#receiveOpen(frame.flowId, frame.request);
-    else this.#receiveOfFlow(frame);
+    else this.#receiveFlowFrame(frame);
   }
 
   /** Sends what waits for a channel that has become ready again. */
   resume(channel: MuxChannel): void {
     const hasData = this.#queueOf(channel).size > 0;
     if (hasData || (channel === this.#first && this.#isControlUrgent)) this.#pump(channel);
-    else if (channel === this.#first && this.#control.length > 0) this.#scheduleMoment();
+    else if (channel === this.#first && this.#control.length > 0) this.#scheduleDelayed();
   }
 
   /** Resets every flow, because the session has ended. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#options.memory.holders.delete(this);
+    this.#options.memory.users.delete(this);
     const flows = [...this.#flowsById.values()];
     this.#flowsById.clear();
     this.#smallFlows.clear();
@@ -184,13 +184,13 @@ export class Mux {
     if (flowId <= this.#highestId) throw new ProtocolError(`flow ${flowId} is opened a second time`);
     this.#highestId = flowId;
     if (this.#flowsById.size >= 2 * MAX_FLOWS) throw new ProtocolError("too many flows are left half ended");
-    const flow = new LinkFlow(flowId, request, this.#flowMux, true);
+    const flow = new MuxFlow(flowId, request, this.#flowMux, true);
     this.#flowsById.set(flowId, flow);
     if (this.#flowsById.size > MAX_FLOWS) flow.reset("overloaded");
     else onOpen(flow);
   }
 
-  #receiveOfFlow(frame: FlowFrame): void {
+  #receiveFlowFrame(frame: FlowFrame): void {
     const flow = this.#flowsById.get(frame.flowId);
     if (flow === undefined) {
       if (frame.flowId <= this.#highestId) return;
@@ -216,74 +216,74 @@ export class Mux {
       case "reset":
         if (!flow.isReset) {
           flow.receiveReset(frame.code);
-          this.#sendSometime(encodeReset(flow.id, "cancelled"));
+          this.#sendDelayed(encodeReset(flow.id, "cancelled"));
         }
         this.#forget(flow);
         return;
     }
   }
 
-  #forget(flow: LinkFlow): void {
+  #forget(flow: MuxFlow): void {
     this.#flowsById.delete(flow.id);
     this.#dequeue(flow);
   }
 
-  #ofFlows(): FlowMux {
+  #createFlowMux(): FlowMux {
     return {
       wake: (flow) => this.#wake(flow),
-      accept: (flow) => this.#sendSometime(encodeAccept(flow.id)),
+      accept: (flow) => this.#sendDelayed(encodeAccept(flow.id)),
       credit: (flow, bytes) => this.#sendControl(encodeCredit(flow.id, bytes)),
       reset: (flow, code) => {
         this.#dequeue(flow);
-        if (code === "cancelled") this.#sendSometime(encodeReset(flow.id, code));
+        if (code === "cancelled") this.#sendDelayed(encodeReset(flow.id, code));
         else this.#sendControl(encodeReset(flow.id, code));
       },
       queued: (bytes) => {
         this.#queuedBytes += bytes;
         this.#options.memory.addQueued(bytes);
       },
-      held: (bytes) => {
-        this.#heldBytes += bytes;
+      buffered: (bytes) => {
+        this.#bufferedBytes += bytes;
         this.#options.memory.addReceived(bytes);
-        if (this.#heldBytes > HELD_MOST_BYTES) this.giveUpHeaviest(({ heldBytes }) => heldBytes);
-        else this.#options.memory.relieve();
+        if (this.#bufferedBytes > MAX_BUFFERED_BYTES) this.resetLargestFlow(({ bufferedBytes }) => bufferedBytes);
+        else this.#options.memory.enforce();
       },
-      heldBytes: () => this.#heldBytes,
+      bufferedBytes: () => this.#bufferedBytes,
       nowMs: () => this.#options.nowMs(),
-      isBehind: () => this.#queuedBytes > QUEUED_HIGH_BYTES,
+      isBacklogged: () => this.#queuedBytes > QUEUED_HIGH_BYTES,
       roundTripMs: () => {
-        const hasMemory = this.#heldBytes < HELD_HIGH_BYTES && !this.#options.memory.isReceivingShort;
-        return hasMemory ? Math.max(LEAST_ROUND_TRIP_MS, this.#options.roundTripMs()) : 0;
+        const hasMemory = this.#bufferedBytes < BUFFERED_HIGH_BYTES && !this.#options.memory.isReceivingShort;
+        return hasMemory ? Math.max(MIN_ROUND_TRIP_MS, this.#options.roundTripMs()) : 0;
       },
     };
   }
 
-  giveUpHeaviest(weightOf = (flow: LinkFlow): number => flow.waitingBytes): void {
-    let heaviest: LinkFlow | undefined;
+  resetLargestFlow(sizeOf = (flow: MuxFlow): number => flow.waitingBytes): void {
+    let largest: MuxFlow | undefined;
     for (const flow of this.#flowsById.values()) {
-      if (!flow.isReset && weightOf(flow) > (heaviest === undefined ? 0 : weightOf(heaviest))) heaviest = flow;
+      if (!flow.isReset && sizeOf(flow) > (largest === undefined ? 0 : sizeOf(largest))) largest = flow;
     }
-    if (heaviest === undefined) return;
-    heaviest.receiveReset("overloaded");
-    this.#dequeue(heaviest);
-    this.#sendControl(encodeReset(heaviest.id, "overloaded"));
+    if (largest === undefined) return;
+    largest.receiveReset("overloaded");
+    this.#dequeue(largest);
+    this.#sendControl(encodeReset(largest.id, "overloaded"));
   }
 
-  #wake(flow: LinkFlow): void {
+  #wake(flow: MuxFlow): void {
     if (flow.sendableBytes === 0 && !flow.isFinDue) return;
     if (this.#enqueue(flow) === this.#bulkFlows) this.#scheduleBulk();
     else this.#schedule(this.#first);
   }
 
   /** Queues the flow for the channels that may carry it now. Returns that queue. */
-  #enqueue(flow: LinkFlow): Set<LinkFlow> {
+  #enqueue(flow: MuxFlow): Set<MuxFlow> {
     const isBulk = flow.isBulk && [...this.#bulkChannels].some(({ isUp }) => isUp);
     const [queue, other] = isBulk ? [this.#bulkFlows, this.#smallFlows] : [this.#smallFlows, this.#bulkFlows];
     other.delete(flow);
     return queue.add(flow);
   }
 
-  #dequeue(flow: LinkFlow): void {
+  #dequeue(flow: MuxFlow): void {
     this.#smallFlows.delete(flow);
     this.#bulkFlows.delete(flow);
   }
@@ -301,8 +301,8 @@ export class Mux {
   }
 
   /** Sends a frame that the receiver does not wait for: with the next write, or alone a few milliseconds later. */
-  #sendSometime(frame: Buffer): void {
-    if (this.#queueControl(frame, "delayed")) this.#scheduleMoment();
+  #sendDelayed(frame: Buffer): void {
+    if (this.#queueControl(frame, "delayed")) this.#scheduleDelayed();
   }
 
   #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
@@ -330,14 +330,14 @@ export class Mux {
     }, until);
   }
 
-  #scheduleMoment(): void {
+  #scheduleDelayed(): void {
     const first = this.#first;
-    if (this.#isMomentDue || first?.isReady !== true || this.#deferred.has(first)) return;
-    this.#isMomentDue = true;
+    if (this.#isDelayedWriteDue || first?.isReady !== true || this.#deferred.has(first)) return;
+    this.#isDelayedWriteDue = true;
     this.#options.defer(() => {
-      this.#isMomentDue = false;
+      this.#isDelayedWriteDue = false;
       if (this.#control.length > 0) this.#pump(first);
-    }, "moment");
+    }, "delayed");
   }
 
   /**
@@ -349,7 +349,7 @@ export class Mux {
     const pieces = channel === this.#first ? this.#takeControl() : [];
     let bytes = 0;
     for (const piece of pieces) bytes += piece.length;
-    const served = new Set<LinkFlow>();
+    const served = new Set<MuxFlow>();
     const borrowed: (() => void)[] = [];
     const flows = this.#queueOf(channel);
     const most = channel.writeBytes;
@@ -366,15 +366,15 @@ export class Mux {
     if (this.#bulkChannels.delete(channel)) this.#bulkChannels.add(channel);
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
-    for (const flow of served) flow.tellWritable();
+    for (const flow of served) flow.notifyWritable();
     this.#scheduleBulk();
   }
 
-  #queueOf(channel: MuxChannel): Set<LinkFlow> {
+  #queueOf(channel: MuxChannel): Set<MuxFlow> {
     return channel === this.#first ? this.#smallFlows : this.#bulkFlows;
   }
 
-  #takeTurn(flow: LinkFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {
+  #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {
     const bytes = Math.min(flow.sendableBytes, SENT_DATA_BYTES, most);
     let framed = 0;
     if (bytes > 0) {

@@ -19,7 +19,7 @@ export interface DrainSample {
 /** A queue is long if packets wait in it for this share of the base round trip. */
 const QUEUE_SHARE = 0.25;
 /** Busy hosts cause shorter delays without any queue. */
-const QUEUE_LEAST_MS = 4;
+const MIN_QUEUE_MS = 4;
 /** A queue that lasts no longer comes from a burst, and goes away by itself. */
 const BURST_MS = 40;
 /** Shorter than the ten round trips for which BBR remembers the bandwidth, so that a futile drain does not lower it. */
@@ -43,7 +43,7 @@ export class QueueDrain {
   limit(sample: DrainSample, nowMs: number): number | undefined {
     this.#baseMs = Math.min(this.#baseMs, sample.roundTripMs);
     const queueMs = sample.roundTripMs - this.#baseMs;
-    if (sample.isIdle || queueMs < Math.max(QUEUE_LEAST_MS, this.#baseMs * QUEUE_SHARE)) {
+    if (sample.isIdle || queueMs < Math.max(MIN_QUEUE_MS, this.#baseMs * QUEUE_SHARE)) {
       this.#shortAt = nowMs;
       this.#drain = undefined;
     } else if (this.#drain === undefined) {

@@ -40,14 +40,14 @@ export class ReceiveWindow {
   #size = INITIAL_WINDOW_BYTES;
   /** Credit for bytes that have not arrived yet. */
   #granted = INITIAL_WINDOW_BYTES;
-  #held = 0;
+  #buffered = 0;
   /** When the last quarter of the window was complete, and the bytes that have arrived since. */
   #quarterAt: number | undefined;
   #arrived = 0;
 
   /** Bytes received and not yet passed on. */
-  get held(): number {
-    return this.#held;
+  get buffered(): number {
+    return this.#buffered;
   }
 
   get size(): number {
@@ -58,30 +58,30 @@ export class ReceiveWindow {
   receive(bytes: number): void {
     if (bytes > this.#granted) throw new ProtocolError("DATA goes beyond its credit");
     this.#granted -= bytes;
-    this.#held += bytes;
+    this.#buffered += bytes;
     this.#arrived += bytes;
   }
 
   /** Records that bytes were passed on. */
   consume(bytes: number): void {
-    this.#held -= bytes;
+    this.#buffered -= bytes;
   }
 
   /**
    * Returns the credit to send now, which is 0 until it reaches a quarter of the window. The window first doubles if a
    * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up.
-   * @param earlyBytes the held bytes that wait for a lost packet, not for the reader.
+   * @param outOfOrderBytes the buffered bytes that wait for a lost packet, not for the reader.
    * @param roundTripMs 0 if the window must not grow.
    */
-  credit(earlyBytes: number, nowMs: number, roundTripMs: number): number {
+  credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number): number {
     const quarter = this.#size / 4;
-    if (this.#arrived >= quarter && this.#held - earlyBytes < quarter) {
+    if (this.#arrived >= quarter && this.#buffered - outOfOrderBytes < quarter) {
       const isFast = nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs;
       if (isFast && this.#size < MAX_WINDOW_BYTES) this.#size *= 2;
       this.#arrived = 0;
       this.#quarterAt = nowMs;
     }
-    const owed = this.#size - this.#granted - this.#held;
+    const owed = this.#size - this.#granted - this.#buffered;
     if (owed < quarter) return 0;
     this.#granted += owed;
     return owed;

@@ -1,7 +1,7 @@
 import { buffers, type PooledBuffer } from "../flows/buffer-pool.ts";
 import { encodeAck, type Frame, FrameDecoder, ProtocolError } from "../flows/frame.ts";
-import type { HeldMemory } from "../flows/held-memory.ts";
-import type { Link } from "./link.ts";
+import type { MemoryBudget } from "../flows/memory-budget.ts";
+import type { PegasusLink } from "./link.ts";
 
 /**
  * An ordered byte stream between two workers that survives the loss of its link. It keeps the bytes that the other side
@@ -9,7 +9,7 @@ import type { Link } from "./link.ts";
  */
 
 export interface ChannelOptions {
-  readonly memory: HeldMemory;
+  readonly memory: MemoryBudget;
   /** Receives all frames except ACK. @throws ProtocolError */
   readonly onFrame: (frame: Frame) => void;
   /** The channel accepts writes (again). */
@@ -34,7 +34,7 @@ interface Sent extends PooledBuffer {
 export class Channel {
   readonly #options: ChannelOptions;
   #decoder = new FrameDecoder();
-  #link: Link | undefined;
+  #link: PegasusLink | undefined;
   /** Written and not yet acknowledged, in order. */
   #kept: Sent[] = [];
   /** Index in `#kept` of the next write to give to the link. */
@@ -45,7 +45,7 @@ export class Channel {
   #sent = 0;
   #isSending = false;
   #received = 0;
-  #receivedTold = 0;
+  #ackSentFor = 0;
   #ackTimer: NodeJS.Timeout | undefined;
 
   constructor(options: ChannelOptions) {
@@ -56,7 +56,7 @@ export class Channel {
     return this.#received;
   }
 
-  get link(): Link | undefined {
+  get link(): PegasusLink | undefined {
     return this.#link;
   }
 
@@ -69,7 +69,7 @@ export class Channel {
       this.#link !== undefined &&
       !this.#isSending &&
       this.#next === this.#kept.length &&
-      this.#written - this.#acknowledged < this.#mostUnacknowledged
+      this.#written - this.#acknowledged < this.#maxUnacknowledged
     );
   }
 
@@ -77,7 +77,7 @@ export class Channel {
     return this.#link?.writeBytes ?? 0;
   }
 
-  get #mostUnacknowledged(): number {
+  get #maxUnacknowledged(): number {
     return this.#options.memory.isSendingShort ? MAX_UNACKNOWLEDGED_SHORT_BYTES : MAX_UNACKNOWLEDGED_BYTES;
   }
 
@@ -85,7 +85,7 @@ export class Channel {
    * Continues over another link, after the bytes that the other side has received. @throws ProtocolError if it cannot
    * have received that many, or that few.
    */
-  join(link: Link, received: number): void {
+  join(link: PegasusLink, received: number): void {
     if (received < this.#acknowledged || received > this.#written)
       throw new ProtocolError("it resumes a channel where it cannot have stopped");
     this.leave("another link took its place");
@@ -134,7 +134,7 @@ export class Channel {
         this.#options.onFrame(frame);
       }
     });
-    if (this.#received - this.#receivedTold >= ACK_EVERY_BYTES) this.#sendAck();
+    if (this.#received - this.#ackSentFor >= ACK_EVERY_BYTES) this.#sendAck();
     // Do not answer each ACK with another one: the two sides would never stop.
     else if (isAckDue) this.#ackTimer ??= setTimeout(() => this.#sendAck(), ACK_DELAY_MS);
   }
@@ -142,7 +142,7 @@ export class Channel {
   #sendAck(): void {
     clearTimeout(this.#ackTimer);
     this.#ackTimer = undefined;
-    this.#receivedTold = this.#received;
+    this.#ackSentFor = this.#received;
     const ack = encodeAck(this.#received);
     this.write([ack], ack.length);
   }

@@ -14,7 +14,7 @@ export interface ExitWatchOptions {
   readonly onReports: (reports: readonly ExitReport[]) => void;
 }
 
-export type WatchedSession = Pick<Session, "heardAt" | "roundTripMs" | "lostServiceIds"> & {
+export type WatchedSession = Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds"> & {
   readonly mux: Pick<Session["mux"], "ping">;
 };
 
@@ -24,9 +24,9 @@ interface Watched {
   report: ExitReport;
 }
 
-const LOOK_EVERY_MS = 100;
+const TICK_MS = 100;
 /** With TLS, IPv6 and their acknowledgements, PING and PONG take less than 1 kB/s. */
-const LOOKS_A_PING = 3;
+const TICKS_PER_PING = 3;
 const SILENT_AFTER_MS = 700;
 /** An exit that was silent must answer for this long before it gets new flows again. */
 const STEADY_AFTER_MS = 3000;
@@ -34,8 +34,8 @@ const STEADY_AFTER_MS = 3000;
 export class ExitWatch {
   readonly #options: ExitWatchOptions;
   #watchedByPeer = new Map<string, Watched>();
-  #looks = 0;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #ticks = 0;
+  #tickedAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: ExitWatchOptions) {
@@ -47,7 +47,7 @@ export class ExitWatch {
     const before = this.#watchedByPeer;
     this.#watchedByPeer = new Map([...peerIds].map((peerId) => [peerId, before.get(peerId) ?? newlyWatched(peerId)]));
     if (peerIds.size === 0) this.stop();
-    else this.#timer ??= setInterval(() => this.look(), LOOK_EVERY_MS).unref();
+    else this.#timer ??= setInterval(() => this.tick(), TICK_MS).unref();
   }
 
   stop(): void {
@@ -56,16 +56,16 @@ export class ExitWatch {
   }
 
   /** Sends the next PINGs and reports changes. */
-  look(): void {
+  tick(): void {
     const now = this.#options.nowMs();
     // If this process runs late, answers may still be queued.
-    const isLate = now - this.#lookedAt > 2 * LOOK_EVERY_MS;
-    this.#lookedAt = now;
-    this.#looks += 1;
+    const isLate = now - this.#tickedAt > 2 * TICK_MS;
+    this.#tickedAt = now;
+    this.#ticks += 1;
     let hasChanged = false;
     for (const [peerId, watched] of this.#watchedByPeer) {
       const session = this.#options.sessionWith(peerId);
-      if (this.#looks % LOOKS_A_PING === 0) session?.mux.ping();
+      if (this.#ticks % TICKS_PER_PING === 0) session?.mux.ping();
       if (isLate) continue;
       const report = nextReport(watched, session, now);
       hasChanged ||= JSON.stringify(report) !== JSON.stringify(watched.report);
@@ -82,14 +82,14 @@ const newlyWatched = (peerId: string): Watched => ({
 
 function nextReport(watched: Watched, session: WatchedSession | undefined, now: number): ExitReport {
   const { report } = watched;
-  const isHeard = session !== undefined && now - session.heardAt < SILENT_AFTER_MS;
-  watched.answersSince = isHeard ? (watched.answersSince ?? now) : undefined;
+  const hasAnswered = session !== undefined && now - session.receivedAt < SILENT_AFTER_MS;
+  watched.answersSince = hasAnswered ? (watched.answersSince ?? now) : undefined;
   const isSteady = watched.answersSince !== undefined && now - watched.answersSince >= STEADY_AFTER_MS;
   const measured = session?.roundTripMs ?? 0;
   const hasMoved = measured > 2 * report.roundTripMs || measured < report.roundTripMs / 2;
   return {
     peerId: report.peerId,
-    isAnswering: isHeard && (report.isAnswering || isSteady),
+    isAnswering: hasAnswered && (report.isAnswering || isSteady),
     roundTripMs: measured > 0 && hasMoved ? Math.ceil(measured) : report.roundTripMs,
     lostServiceIds: session?.lostServiceIds ?? report.lostServiceIds,
   };

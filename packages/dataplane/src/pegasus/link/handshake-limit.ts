@@ -5,29 +5,29 @@ const IPV6_SITE_BITS = 64;
 
 interface Handshake {
   readonly source: string;
-  readonly giveUp: () => void;
+  readonly abort: () => void;
 }
 
 /**
  * Limits the number of TLS handshakes in progress. At the limit, the next one replaces the oldest handshake of the
  * source that has the most. A source with many connections therefore blocks only itself.
  */
-export class HandshakePlaces {
-  readonly #most: number;
+export class HandshakeLimit {
+  readonly #limit: number;
   /** By id, the oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(limit: number) {
+    this.#limit = limit;
   }
 
   /**
    * Registers a handshake.
-   * @param giveUp closes the connection. It may call {@link free}.
+   * @param abort closes the connection. It may call {@link free}.
    */
-  take(id: string, address: IpAddress, giveUp: () => void): void {
-    if (this.#handshakes.size >= this.#most) this.#giveUpOldest();
-    this.#handshakes.set(id, { source: sourceOf(address), giveUp });
+  take(id: string, address: IpAddress, abort: () => void): void {
+    if (this.#handshakes.size >= this.#limit) this.#evictOldest();
+    this.#handshakes.set(id, { source: sourceOf(address), abort });
   }
 
   /** Removes a handshake that has ended. Does nothing if the id is unknown. */
@@ -35,7 +35,7 @@ export class HandshakePlaces {
     this.#handshakes.delete(id);
   }
 
-  #giveUpOldest(): void {
+  #evictOldest(): void {
     const idsBySource = new Map<string, string[]>();
     for (const [id, { source }] of this.#handshakes) {
       const ids = idsBySource.get(source) ?? [];
@@ -45,7 +45,7 @@ export class HandshakePlaces {
     const oldest = busiest?.[0] ?? "";
     const handshake = this.#handshakes.get(oldest);
     this.#handshakes.delete(oldest);
-    handshake?.giveUp();
+    handshake?.abort();
   }
 }
 

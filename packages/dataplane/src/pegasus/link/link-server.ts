@@ -4,11 +4,11 @@ import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { HeldMemory } from "../flows/held-memory.ts";
+import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { decodeHello, encodeWelcome, HELLO_BYTES, type Hello, MAX_CHANNELS } from "./greeting.ts";
-import { HandshakePlaces } from "./handshake-limit.ts";
-import { LINK_PROTOCOL, LINK_TLS, Link, provenFingerprint, REVERSE_PROTOCOL, type Receiver } from "./link.ts";
+import { HandshakeLimit } from "./handshake-limit.ts";
+import { LINK_PROTOCOL, LINK_TLS, PegasusLink, provenFingerprint, REVERSE_PROTOCOL, type Receiver } from "./link.ts";
+import { decodePreface, encodeReply, MAX_CHANNELS, PREFACE_BYTES, type Preface } from "./preface.ts";
 import { Session } from "./session.ts";
 
 /**
@@ -20,11 +20,11 @@ export interface LinkServerOptions {
   readonly identity: LinkIdentity;
   readonly port: number;
   /**
-   * The number of this worker. With `workers`, it decides which workers of other hosts it serves; see {@link Hello}.
+   * The number of this worker. With `workers`, it decides which workers of other hosts it serves; see {@link Preface}.
    */
   readonly worker: number;
   readonly workers: number;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryBudget;
   /** Whether workers of a former data plane of this host still serve their sessions on this port. */
   hasFormerWorkers(): boolean;
   /** Whether a peer in the plan has this certificate. */
@@ -44,22 +44,22 @@ export interface LinkServerOptions {
 const HANDSHAKE_MS = 5000;
 const ORPHANED_MS = 10_000;
 /** The most handshakes in progress with unknown addresses, and the most with addresses of peers. */
-const HANDSHAKES_MOST = 64;
+const MAX_HANDSHAKES = 64;
 /** One link for each worker and channel of a peer. No peer should have more than 64 workers. */
-const LINKS_A_PEER_MOST = 64 * MAX_CHANNELS;
+const MAX_LINKS_PER_PEER = 64 * MAX_CHANNELS;
 
 export class LinkServer {
   readonly #options: LinkServerOptions;
   readonly #server: Server;
-  readonly #links = new Set<Link>();
+  readonly #links = new Set<PegasusLink>();
   /** The links that the peer's own dial has opened, and no relay. */
-  readonly #directLinks = new WeakSet<Link>();
+  readonly #directLinks = new WeakSet<PegasusLink>();
   /** By owner (the peer's fingerprint and the number of its worker) and session id. */
   readonly #sessionsByKey = new Map<string, Session>();
   #isRetired = false;
-  readonly #strangers = new HandshakePlaces(HANDSHAKES_MOST);
+  readonly #unknownHandshakes = new HandshakeLimit(MAX_HANDSHAKES);
   /** A separate limit for the addresses of peers, so that strangers cannot use it up. */
-  readonly #peers = new HandshakePlaces(HANDSHAKES_MOST);
+  readonly #peerHandshakes = new HandshakeLimit(MAX_HANDSHAKES);
 
   private constructor(options: LinkServerOptions) {
     this.#options = options;
@@ -74,7 +74,7 @@ export class LinkServer {
       noDelay: true,
     });
     this.#server.on("connection", (socket) => {
-      if (socket instanceof Socket) this.#placeHandshake(socket);
+      if (socket instanceof Socket) this.#trackHandshake(socket);
     });
     this.#server.on("secureConnection", (socket) => this.#receive(socket));
     // After a timeout, Node leaves the socket open.
@@ -93,12 +93,12 @@ export class LinkServer {
     return server;
   }
 
-  get links(): ReadonlySet<Link> {
+  get links(): ReadonlySet<PegasusLink> {
     return this.#links;
   }
 
   /** Closes the sessions and links of peers that have left the plan. */
-  review(): void {
+  dropRemovedPeers(): void {
     const isKnown = (fingerprint = "") => this.#options.isKnown(fingerprint);
     for (const [key, session] of [...this.#sessionsByKey])
       if (!isKnown(key.split(" ")[0])) session.close("its peer left the plan");
@@ -125,21 +125,21 @@ export class LinkServer {
     await once(this.#server.listen({ port: this.#options.port, host, reusePort: true }), "listening");
   }
 
-  #placeHandshake(socket: Socket): void {
+  #trackHandshake(socket: Socket): void {
     const address = parseSocketAddress(socket.remoteAddress ?? "");
     if (address === undefined) {
       socket.destroy();
       return;
     }
-    const places = this.#options.isPeerAddress(address) ? this.#peers : this.#strangers;
+    const limit = this.#options.isPeerAddress(address) ? this.#peerHandshakes : this.#unknownHandshakes;
     const id = endpointOf(socket);
-    places.take(id, address, () => socket.destroy());
+    limit.take(id, address, () => socket.destroy());
     socket.once("close", () => this.#free(id));
   }
 
   #free(id: string): void {
-    this.#strangers.free(id);
-    this.#peers.free(id);
+    this.#unknownHandshakes.free(id);
+    this.#peerHandshakes.free(id);
   }
 
   #receive(socket: TLSSocket): void {
@@ -148,7 +148,7 @@ export class LinkServer {
     if (
       fingerprint === undefined ||
       !this.#options.isKnown(fingerprint) ||
-      this.#countOf(fingerprint) >= LINKS_A_PEER_MOST
+      this.#countOf(fingerprint) >= MAX_LINKS_PER_PEER
     ) {
       socket.on("error", () => {});
       socket.destroy();
@@ -177,19 +177,19 @@ export class LinkServer {
   }
 
   /**
-   * Serves an authenticated connection, also one that this host has dialled. Calls `used` when the peer's HELLO has
+   * Serves an authenticated connection, also one that this host has dialled. Calls `used` when the peer's preface has
    * arrived.
    */
-  serve(socket: TLSSocket, fingerprint: string, used = (): void => {}): Link {
+  serve(socket: TLSSocket, fingerprint: string, used = (): void => {}): PegasusLink {
     let isUsed = false;
-    const link = new Link({
+    const link = new PegasusLink({
       socket,
       fingerprint,
-      greetingBytes: HELLO_BYTES,
-      onGreeting: (greeting, of) => {
+      prefaceBytes: PREFACE_BYTES,
+      onPreface: (bytes, of) => {
         isUsed = true;
         used();
-        return this.#greet(decodeHello(greeting), of);
+        return this.#answerPreface(decodePreface(bytes), of);
       },
       onClosed: (closed) => {
         this.#links.delete(closed);
@@ -202,22 +202,22 @@ export class LinkServer {
   }
 
   /** @throws ProtocolError */
-  #greet(hello: Hello, link: Link): Receiver {
-    const session = this.#sessionOf(hello, link.fingerprint);
+  #answerPreface(preface: Preface, link: PegasusLink): Receiver {
+    const session = this.#sessionOf(preface, link.fingerprint);
     if (session === "elsewhere" || session === "lost") {
-      link.write(encodeWelcome({ type: session }));
+      link.write(encodeReply({ type: session }));
       link.end();
       return () => {};
     }
-    link.write(encodeWelcome({ type: "joined", received: session.leave(hello.channel) }));
-    return session.join(hello.channel, link, hello.received);
+    link.write(encodeReply({ type: "joined", received: session.leave(preface.channel) }));
+    return session.join(preface.channel, link, preface.received);
   }
 
   /**
    * Finds or creates a session, or says why this worker has none. Sessions are stored by the proven certificate, so a
    * peer cannot reach those of another.
    */
-  #sessionOf({ sessionId, worker, isResumed }: Hello, fingerprint: string): Session | "elsewhere" | "lost" {
+  #sessionOf({ sessionId, worker, isResumed }: Preface, fingerprint: string): Session | "elsewhere" | "lost" {
     const owner = `${fingerprint} ${worker} `;
     const key = `${owner}${sessionId}`;
     const found = this.#sessionsByKey.get(key);

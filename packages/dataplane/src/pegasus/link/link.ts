@@ -29,10 +29,10 @@ const USER_TIMEOUT_MS = 8_000;
 /** The kernel accepts no more if it holds this many unsent bytes. A small request waits behind them. */
 const UNSENT_BYTES = 256 * 1024;
 /** The same for links without small requests: what the link sends in a round trip, within bounds. */
-const UNSENT_BULK_LEAST_MS = 15;
-const UNSENT_BULK_MOST_MS = 50;
-const UNSENT_BULK_LEAST_BYTES = 32 * 1024;
-const UNSENT_BULK_MOST_BYTES = 2 * 1024 * 1024;
+const MIN_UNSENT_BULK_MS = 15;
+const MAX_UNSENT_BULK_MS = 50;
+const MIN_UNSENT_BULK_BYTES = 32 * 1024;
+const MAX_UNSENT_BULK_BYTES = 2 * 1024 * 1024;
 const ADAPT_EVERY_MS = 10;
 /** The most bytes of one write. */
 const WRITE_BYTES = 256 * 1024;
@@ -47,11 +47,11 @@ export interface LinkOptions {
   readonly socket: TLSSocket;
   /** Fingerprint of the certificate that the other side proved. */
   readonly fingerprint: string;
-  /** Length of the other side's greeting. */
-  readonly greetingBytes: number;
-  /** Returns the function that receives the bytes after the greeting. @throws ProtocolError */
-  readonly onGreeting: (greeting: Buffer, link: Link) => Receiver;
-  readonly onClosed: (link: Link, reason: string) => void;
+  /** Length of the other side's preface. */
+  readonly prefaceBytes: number;
+  /** Returns the function that receives the bytes after the preface. @throws ProtocolError */
+  readonly onPreface: (preface: Buffer, link: PegasusLink) => Receiver;
+  readonly onClosed: (link: PegasusLink, reason: string) => void;
 }
 
 /** Receives bytes from the link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
@@ -68,19 +68,19 @@ export function provenFingerprint(socket: TLSSocket): string | undefined {
   return certificate === undefined ? undefined : fingerprintOf(certificate.raw);
 }
 
-export class Link {
+export class PegasusLink {
   readonly fingerprint: string;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
   readonly isRelayed: boolean;
   readonly #options: LinkOptions;
   readonly #socket: TLSSocket;
-  #greeting: Buffer = Buffer.alloc(0);
-  #receiver: Receiver = (chunk) => this.#receiveGreeting(chunk);
+  #preface: Buffer = Buffer.alloc(0);
+  #receiver: Receiver = (chunk) => this.#receivePreface(chunk);
   #carriesBulk = false;
   #unsentBytes = UNSENT_BYTES;
   #writeBytes = WRITE_BYTES;
   readonly #drain = new QueueDrain();
-  #mostBytesPerMs: number | undefined;
+  #maxBytesPerMs: number | undefined;
   #adaptedAt = 0;
   #isClosed = false;
 
@@ -164,16 +164,16 @@ export class Link {
     const path = measurePath(this.#socket);
     if (path === undefined) return;
     const most = this.#drain.limit(path, this.#adaptedAt);
-    if (most !== this.#mostBytesPerMs) limitRate(this.#socket, most);
-    this.#mostBytesPerMs = most;
+    if (most !== this.#maxBytesPerMs) limitRate(this.#socket, most);
+    this.#maxBytesPerMs = most;
     this.#adaptUnsent(path);
   }
 
   /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
   #adaptUnsent(path: PathMeasure): void {
-    const ms = Math.min(UNSENT_BULK_MOST_MS, Math.max(UNSENT_BULK_LEAST_MS, path.roundTripMs));
-    const wanted = Math.max(UNSENT_BULK_LEAST_BYTES, Math.round(path.bytesPerMs * ms));
-    const bytes = Math.min(UNSENT_BULK_MOST_BYTES, wanted);
+    const ms = Math.min(MAX_UNSENT_BULK_MS, Math.max(MIN_UNSENT_BULK_MS, path.roundTripMs));
+    const wanted = Math.max(MIN_UNSENT_BULK_BYTES, Math.round(path.bytesPerMs * ms));
+    const bytes = Math.min(MAX_UNSENT_BULK_BYTES, wanted);
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
     this.#unsentBytes = bytes;
     this.#writeBytes = Math.min(WRITE_BYTES, Math.floor(bytes / 2));
@@ -190,12 +190,12 @@ export class Link {
     }
   }
 
-  #receiveGreeting(chunk: Buffer): void {
-    const bytes = Buffer.concat([this.#greeting, chunk]);
-    const { greetingBytes, onGreeting } = this.#options;
-    this.#greeting = bytes;
-    if (bytes.length < greetingBytes) return;
-    this.#receiver = onGreeting(bytes.subarray(0, greetingBytes), this);
-    if (bytes.length > greetingBytes) this.#receive(bytes.subarray(greetingBytes));
+  #receivePreface(chunk: Buffer): void {
+    const bytes = Buffer.concat([this.#preface, chunk]);
+    const { prefaceBytes, onPreface } = this.#options;
+    this.#preface = bytes;
+    if (bytes.length < prefaceBytes) return;
+    this.#receiver = onPreface(bytes.subarray(0, prefaceBytes), this);
+    if (bytes.length > prefaceBytes) this.#receive(bytes.subarray(prefaceBytes));
   }
 }

@@ -1,5 +1,5 @@
 import type { PegasusCounters, PegasusPeer } from "../contract.ts";
-import type { Dialled } from "./link-dial.ts";
+import type { Dialled } from "./dial.ts";
 import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
 /**

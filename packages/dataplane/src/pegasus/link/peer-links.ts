@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import type { PegasusPeer } from "../contract.ts";
 import { ProtocolError } from "../flows/frame.ts";
-import type { HeldMemory } from "../flows/held-memory.ts";
+import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { decodeWelcome, encodeHello, MAX_CHANNELS, SESSION_ID_BYTES, WELCOME_BYTES } from "./greeting.ts";
-import { Link, type Receiver } from "./link.ts";
-import { type Attempt, type Dialled, dialPeer, isDialError } from "./link-dial.ts";
+import { type Attempt, type Dialled, dialPeer, isDialError } from "./dial.ts";
+import { PegasusLink, type Receiver } from "./link.ts";
+import { decodeReply, encodePreface, MAX_CHANNELS, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Session } from "./session.ts";
 
 /**
@@ -19,47 +19,47 @@ export interface PeerLinksOptions {
   readonly identity: LinkIdentity;
   /** The number of this worker. */
   readonly worker: number;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryBudget;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
   /** Other ways to the peer than its addresses: one over each relay. */
-  readonly detours?: (peer: PegasusPeer) => readonly Attempt[];
+  readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
   /** Called when the last link is lost. */
   readonly onDown?: () => void;
 }
 
 /** The links that are dialled before there is any bulk traffic. */
-const LINKS_AT_REST = 4;
+const INITIAL_LINKS = 4;
 const FIRST_DELAY_MS = 200;
 const LONGEST_DELAY_MS = 10_000;
 /** The longest delay while flows wait for a link. */
-const HURRIED_DELAY_MS = 1000;
+const URGENT_DELAY_MS = 1000;
 /** How long to wait for WELCOME. Without it, the peer does not know this host's certificate. */
-const WELCOME_MS = 4000;
+const REPLY_TIMEOUT_MS = 4000;
 /** How often links that close after their last flow look for one. */
-const IDLE_LOOK_MS = 500;
+const IDLE_POLL_MS = 500;
 /** The most dials in a row that may reach a worker that does not serve this one. */
-const ELSEWHERE_MOST = 64;
+const MAX_MISDIALS = 64;
 /** How often a peer that is reached over a relay is dialled directly. */
 const RENEW_EVERY_MS = 20_000;
 const RESERVE_KEEP_ALIVE_MS = 5_000;
 /** It may name each address of the peer, for each way to it. */
-const LONGEST_ERROR = 1_000;
+const MAX_ERROR_LENGTH = 1_000;
 
 type Slot =
   | { state: "unused" }
   | { state: "sleeping"; timer: NodeJS.Timeout; wakesAt: number }
-  | { state: "dialling"; giveUp: () => void }
-  /** The peer has not answered HELLO yet. */
-  | { state: "greeting"; link: Link }
-  | { state: "up"; link: Link; dialled: Dialled; isOutdated: boolean };
+  | { state: "dialling"; cancel: () => void }
+  /** The peer has not answered preface yet. */
+  | { state: "joining"; link: PegasusLink }
+  | { state: "up"; link: PegasusLink; dialled: Dialled; isOutdated: boolean };
 
 export class PeerLinks {
   readonly #options: PeerLinksOptions;
   #peer: PegasusPeer;
   #session: Session;
   /** Whether the peer has joined the current session. */
-  #isWelcome = false;
+  #hasJoined = false;
   /** One for each channel. */
   readonly #slots: Slot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
   readonly #failuresBySlot: number[] = [];
@@ -72,7 +72,7 @@ export class PeerLinks {
   /** Whether the last answer came over a relay. */
   #isRelayed = false;
   #renewal: { readonly cancel: () => void } | undefined;
-  #elsewhere = 0;
+  #misdials = 0;
   #lastError: string | undefined;
   #isClosed = false;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -103,7 +103,7 @@ export class PeerLinks {
 
   /** The last error; undefined while a link is up. */
   get lastError(): string | undefined {
-    return this.openCount > 0 ? undefined : this.#lastError?.slice(0, LONGEST_ERROR);
+    return this.openCount > 0 ? undefined : this.#lastError?.slice(0, MAX_ERROR_LENGTH);
   }
 
   /** The relay that carries a link; undefined if all are direct or down. */
@@ -118,13 +118,13 @@ export class PeerLinks {
    * stay until the peer has answered at its present address.
    */
   update(peer: PegasusPeer): void {
-    const isElsewhere = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
+    const hasMoved = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
     this.#peer = peer;
-    if (!isElsewhere) return;
+    if (!hasMoved) return;
     for (const [at, slot] of this.#slots.entries()) {
       if (slot.state === "up") slot.isOutdated = true;
       else if (slot.state === "dialling") {
-        slot.giveUp();
+        slot.cancel();
         this.#dial(at);
       } else this.#wake(at, 0);
     }
@@ -153,7 +153,7 @@ export class PeerLinks {
   }
 
   /** The state of the session for {@link ExitWatch}. Undefined while the first channel has no link. */
-  get session(): Pick<Session, "heardAt" | "roundTripMs" | "lostServiceIds" | "mux"> | undefined {
+  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux"> | undefined {
     return this.#session.isUp ? this.#session : undefined;
   }
 
@@ -179,7 +179,7 @@ export class PeerLinks {
       if (this.#session.mux.flowCount + this.#waiting.size > 0) return;
       this.close("its flows have ended");
       closed();
-    }, IDLE_LOOK_MS).unref();
+    }, IDLE_POLL_MS).unref();
   }
 
   close(reason: string): void {
@@ -193,7 +193,7 @@ export class PeerLinks {
   }
 
   #newSession(): Session {
-    this.#isWelcome = false;
+    this.#hasJoined = false;
     return new Session({
       id: randomBytes(SESSION_ID_BYTES).toString("hex"),
       memory: this.#options.memory,
@@ -215,25 +215,25 @@ export class PeerLinks {
     const slot = this.#slots[at];
     this.#slots[at] = { state: "unused" };
     if (slot?.state === "sleeping") clearTimeout(slot.timer);
-    else if (slot?.state === "dialling") slot.giveUp();
-    else if (slot?.state === "greeting" || slot?.state === "up") slot.link.close(reason);
+    else if (slot?.state === "dialling") slot.cancel();
+    else if (slot?.state === "joining" || slot?.state === "up") slot.link.close(reason);
   }
 
   #dial(at: number): void {
     const reserve = this.#reserve;
     if (reserve !== undefined) {
       this.#reserve = undefined;
-      this.#greet(at, reserve);
+      this.#sendPreface(at, reserve);
       return;
     }
-    const { identity, detours } = this.#options;
+    const { identity, viaRelays } = this.#options;
     const peer = this.#dialledPeer();
-    const dial = { identity, detours: detours?.(peer) ?? [], isDetourFirst: this.#isRelayed };
-    const giveUp = dialPeer(peer, dial, (result) => {
+    const dial = { identity, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed };
+    const cancel = dialPeer(peer, dial, (result) => {
       if (isDialError(result)) this.#sleep(at, result.error);
-      else this.#greet(at, result);
+      else this.#sendPreface(at, result);
     });
-    this.#slots[at] = { state: "dialling", giveUp };
+    this.#slots[at] = { state: "dialling", cancel };
   }
 
   /** The peer, with the address first that answered last. */
@@ -248,18 +248,18 @@ export class PeerLinks {
   #use(dialled: Dialled): boolean {
     const isDown = ({ state }: Slot) => state === "sleeping" || state === "dialling";
     const missing = this.#slots.findIndex(isDown);
-    const at = missing >= 0 ? missing : this.#slots.findIndex(isPoor);
+    const at = missing >= 0 ? missing : this.#slots.findIndex(isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
     if (slot.state === "sleeping") clearTimeout(slot.timer);
-    else if (slot.state === "dialling") slot.giveUp();
-    this.#greet(at, dialled);
+    else if (slot.state === "dialling") slot.cancel();
+    this.#sendPreface(at, dialled);
     return true;
   }
 
   /** Looks for a better path while links go on over a relay or to an address that the peer may have left. */
   #renew(): void {
-    if (this.#isClosed || this.#renewal !== undefined || !this.#slots.some(isPoor)) return;
+    if (this.#isClosed || this.#renewal !== undefined || !this.#slots.some(isReplaceable)) return;
     const renewal = { cancel: (): void => {} };
     this.#renewal = renewal;
     renewal.cancel = dialPeer(this.#dialledPeer(), { identity: this.#options.identity }, (result) => {
@@ -284,40 +284,40 @@ export class PeerLinks {
     if (!this.#use(dialled)) dialled.socket.destroy();
   }
 
-  /** Sends HELLO for a channel. If the channel has a link, the new one takes its place. */
-  #greet(at: number, dialled: Dialled): void {
+  /** Sends preface for a channel. If the channel has a link, the new one takes its place. */
+  #sendPreface(at: number, dialled: Dialled): void {
     const session = this.#session;
-    let isWelcome = false;
-    const link: Link = new Link({
+    let hasReplied = false;
+    const link: PegasusLink = new PegasusLink({
       socket: dialled.socket,
       fingerprint: this.#peer.tlsFingerprint,
-      greetingBytes: WELCOME_BYTES,
-      onGreeting: (greeting) => {
-        isWelcome = true;
+      prefaceBytes: REPLY_BYTES,
+      onPreface: (bytes) => {
+        hasReplied = true;
         clearTimeout(timer);
-        return this.#receiveWelcome(at, link, dialled, session, greeting);
+        return this.#receiveReply(at, link, dialled, session, bytes);
       },
       onClosed: (_, reason) => {
         clearTimeout(timer);
         session.lose(link);
-        const meaning = isWelcome ? reason : "it closed the link; it does not know this host's certificate (yet)";
-        if (this.#holds(at, link)) this.#sleep(at, `${dialled.where}: ${meaning}`);
+        const meaning = hasReplied ? reason : "it closed the link; it does not know this host's certificate (yet)";
+        if (this.#isLinkOf(at, link)) this.#sleep(at, `${dialled.where}: ${meaning}`);
       },
     });
-    const timer = setTimeout(() => link.close("no WELCOME"), WELCOME_MS);
-    this.#slots[at] = { state: "greeting", link };
+    const timer = setTimeout(() => link.close("no reply to the preface"), REPLY_TIMEOUT_MS);
+    this.#slots[at] = { state: "joining", link };
     const [{ id }, { worker }] = [session, this.#options];
-    const hello = { sessionId: id, worker, channel: at, isResumed: this.#isWelcome, received: session.leave(at) };
-    link.write(encodeHello(hello));
+    const preface = { sessionId: id, worker, channel: at, isResumed: this.#hasJoined, received: session.leave(at) };
+    link.write(encodePreface(preface));
   }
 
   /** @throws ProtocolError */
-  #receiveWelcome(at: number, link: Link, dialled: Dialled, session: Session, greeting: Buffer): Receiver {
-    const welcome = decodeWelcome(greeting);
+  #receiveReply(at: number, link: PegasusLink, dialled: Dialled, session: Session, bytes: Buffer): Receiver {
+    const reply = decodeReply(bytes);
     this.#failuresBySlot[at] = 0;
     this.#isRelayed = dialled.relayId !== undefined;
-    if (welcome.type === "joined") {
-      const receive = session.join(at, link, welcome.received);
+    if (reply.type === "joined") {
+      const receive = session.join(at, link, reply.received);
       this.#slots[at] = { state: "up", link, dialled, isOutdated: false };
       this.#address = dialled.address ?? this.#address;
       this.#joined();
@@ -328,14 +328,14 @@ export class PeerLinks {
         receive(chunk);
       };
     }
-    if (welcome.type === "lost") session.close("the peer was restarted");
+    if (reply.type === "lost") session.close("the peer was restarted");
     else {
-      this.#elsewhere = (this.#elsewhere + 1) % ELSEWHERE_MOST;
-      const isNowhere = this.#elsewhere === 0;
-      if (isNowhere && !this.#isWelcome) throw new ProtocolError("none of the peer's workers serves this worker");
+      this.#misdials = (this.#misdials + 1) % MAX_MISDIALS;
+      const isExhausted = this.#misdials === 0;
+      if (isExhausted && !this.#hasJoined) throw new ProtocolError("none of the peer's workers serves this worker");
       // With a link, the session lives, and the dials only missed its worker.
-      if (isNowhere && session.hasLink) this.#sleep(at, "none of the dials reached the session's worker");
-      else if (isNowhere) session.close("none of the peer's workers has this session");
+      if (isExhausted && session.hasLink) this.#sleep(at, "none of the dials reached the session's worker");
+      else if (isExhausted) session.close("none of the peer's workers has this session");
       else {
         this.#slots[at] = { state: "unused" };
         this.#dial(at);
@@ -346,9 +346,9 @@ export class PeerLinks {
   }
 
   #joined(): void {
-    this.#isWelcome = true;
-    this.#elsewhere = 0;
-    this.#dialUpTo(LINKS_AT_REST);
+    this.#hasJoined = true;
+    this.#misdials = 0;
+    this.#dialUpTo(INITIAL_LINKS);
     this.#renew();
     const { mux } = this;
     if (mux !== undefined) for (const answer of [...this.#waiting]) answer(mux);
@@ -358,9 +358,9 @@ export class PeerLinks {
     for (let at = 0; at < count; at += 1) if (this.#slots[at]?.state === "unused") this.#dial(at);
   }
 
-  #holds(at: number, link: Link): boolean {
+  #isLinkOf(at: number, link: PegasusLink): boolean {
     const slot = this.#slots[at];
-    return (slot?.state === "greeting" || slot?.state === "up") && slot.link === link;
+    return (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
   }
 
   #sleep(at: number, error: string): void {
@@ -370,7 +370,7 @@ export class PeerLinks {
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
-    const longestMs = isAwaited ? HURRIED_DELAY_MS : LONGEST_DELAY_MS;
+    const longestMs = isAwaited ? URGENT_DELAY_MS : LONGEST_DELAY_MS;
     const fullMs = Math.min(longestMs, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
     this.#sleepFor(at, fullMs * (0.5 + Math.random() / 2));
   }
@@ -389,6 +389,6 @@ export class PeerLinks {
 }
 
 /** Whether a better link may replace this one. */
-function isPoor(slot: Slot): boolean {
+function isReplaceable(slot: Slot): boolean {
   return slot.state === "up" && (slot.isOutdated || slot.dialled.relayId !== undefined);
 }

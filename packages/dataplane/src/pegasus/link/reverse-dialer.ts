@@ -1,8 +1,8 @@
 import type { TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { LinkIdentity } from "./certificate.ts";
+import { dialPeer, isDialError } from "./dial.ts";
 import { REVERSE_PROTOCOL } from "./link.ts";
-import { dialPeer, isDialError } from "./link-dial.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
@@ -41,9 +41,9 @@ export class ReverseDialer {
 
   /** Applies the peer's new record. */
   update(peer: PegasusPeer): void {
-    const isElsewhere = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
+    const hasMoved = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
     this.#peer = peer;
-    if (isElsewhere) this.lost();
+    if (hasMoved) this.lost();
   }
 
   /** Dials again soon: a link of the peer was lost, or its addresses have changed. */

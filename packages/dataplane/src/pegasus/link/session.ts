@@ -1,8 +1,8 @@
 import { ProtocolError } from "../flows/frame.ts";
 import { type Deferral, Mux, type MuxOptions } from "../flows/mux.ts";
 import { Channel } from "./channel.ts";
-import { MAX_CHANNELS } from "./greeting.ts";
-import type { Link, Receiver } from "./link.ts";
+import type { PegasusLink, Receiver } from "./link.ts";
+import { MAX_CHANNELS } from "./preface.ts";
 
 /**
  * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of
@@ -16,8 +16,8 @@ export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "
 }
 
 /** A session ends after this time without a link. */
-export const KEPT_MS = 10 * 60_000;
-const MOMENT_MS = 2;
+export const RESUME_TIMEOUT_MS = 10 * 60_000;
+const WRITE_DELAY_MS = 2;
 const MEASURE_EVERY_MS = 1000;
 
 export class Session {
@@ -28,7 +28,7 @@ export class Session {
   #endTimer: NodeJS.Timeout | undefined;
   #roundTripMs = 0;
   #measuredAt = Number.NEGATIVE_INFINITY;
-  #heardAt = Number.NEGATIVE_INFINITY;
+  #receivedAt = Number.NEGATIVE_INFINITY;
   #lostServiceIds: readonly string[] = [];
   #isClosed = false;
 
@@ -46,7 +46,7 @@ export class Session {
       },
     });
     this.#channels = Array.from({ length: MAX_CHANNELS }, () => this.#newChannel());
-    this.#endIfAlone();
+    this.#startResumeTimeout();
   }
 
   /** Round-trip time of the path, measured at most once a second; 0 before the first link. */
@@ -61,8 +61,8 @@ export class Session {
   }
 
   /** When the last bytes arrived, as `performance.now()`. */
-  get heardAt(): number {
-    return this.#heardAt;
+  get receivedAt(): number {
+    return this.#receivedAt;
   }
 
   /** The services whose networks the other side cannot reach, as it said last. */
@@ -83,7 +83,7 @@ export class Session {
   leave(at: number): number {
     const channel = this.#channel(at);
     channel.leave("another link takes its place");
-    this.#endIfAlone();
+    this.#startResumeTimeout();
     return channel.received;
   }
 
@@ -91,7 +91,7 @@ export class Session {
    * Connects a channel to a link. Returns the function that receives the link's bytes. @throws ProtocolError if the
    * other side cannot have received that many bytes, or that few.
    */
-  join(at: number, link: Link, received: number): Receiver {
+  join(at: number, link: PegasusLink, received: number): Receiver {
     const channel = this.#channel(at);
     try {
       channel.join(link, received);
@@ -101,16 +101,16 @@ export class Session {
     }
     clearTimeout(this.#endTimer);
     this.#endTimer = undefined;
-    this.#heardAt = performance.now();
+    this.#receivedAt = performance.now();
     if (at > 0) link.carryBulk();
     return (chunk) => this.#receive(channel, chunk);
   }
 
   /** Disconnects a lost link from its channel, which then waits for the next one. */
-  lose(link: Link): void {
+  lose(link: PegasusLink): void {
     const channel = this.#channels.find((one) => one.link === link);
     channel?.leave("it was lost");
-    if (channel !== undefined) this.#endIfAlone();
+    if (channel !== undefined) this.#startResumeTimeout();
   }
 
   /** Resets all flows and closes all links. */
@@ -123,17 +123,17 @@ export class Session {
     this.#options.onClosed(reason);
   }
 
-  #endIfAlone(): void {
+  #startResumeTimeout(): void {
     if (this.#isClosed || this.hasLink) return;
     this.#endTimer ??= setTimeout(
-      () => this.close(`there was no link for ${KEPT_MS / 60_000} minutes`),
-      KEPT_MS,
+      () => this.close(`there was no link for ${RESUME_TIMEOUT_MS / 60_000} minutes`),
+      RESUME_TIMEOUT_MS,
     ).unref();
   }
 
   #receive(channel: Channel, chunk: Buffer): void {
     if (this.#isClosed) return;
-    this.#heardAt = performance.now();
+    this.#receivedAt = performance.now();
     try {
       channel.receive(chunk);
     } catch (error) {
@@ -168,8 +168,8 @@ function deferUntil(task: () => void, until: Deferral): void {
     case "next_turn":
       setImmediate(() => setImmediate(task));
       return;
-    case "moment":
-      setTimeout(task, MOMENT_MS);
+    case "delayed":
+      setTimeout(task, WRITE_DELAY_MS);
       return;
   }
 }

@@ -19,7 +19,7 @@ export const loggedFlowSchema = z.object({
 export type LoggedFlow = z.infer<typeof loggedFlowSchema>;
 
 /** If more connections end between two messages to the parent, the log says only how many. */
-const KEPT = 5_000;
+const MAX_FLOWS_PER_MESSAGE = 5_000;
 
 /** Records the connections of one worker as they end, until they are taken. */
 export class FlowLog {
@@ -66,7 +66,7 @@ export class FlowLog {
     durationMs: number,
     reason: ResetCode | undefined,
   ): void {
-    if (this.#ended.length >= KEPT) {
+    if (this.#ended.length >= MAX_FLOWS_PER_MESSAGE) {
       this.#missed += 1;
       return;
     }

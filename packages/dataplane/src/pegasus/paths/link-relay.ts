@@ -12,26 +12,27 @@ export interface LinkRelayOptions {
   refuse(reason: string): void;
 }
 
-interface RelayedFlow {
+/** One half of a relayed connection. */
+interface Leg {
   readonly flow: Flow;
   /** The peer that opened the flow. */
   readonly owner: string;
   /** The peer that it wants to reach. Undefined if it waits for any. */
   readonly target: string | undefined;
   /** The flow that it is connected to. */
-  partner: RelayedFlow | undefined;
+  partner: Leg | undefined;
   /** Whether its owner has sent everything. */
   hasEnded: boolean;
 }
 
 /** A peer needs one waiting flow for each of its workers. */
-const LISTENING_MOST = 64;
+const MAX_LISTENING = 64;
 /** The other peer may still be dialling this host. */
 const CONNECT_MS = 4000;
 
 export class LinkRelay {
   readonly #options: LinkRelayOptions;
-  readonly #flows = new Set<RelayedFlow>();
+  readonly #flows = new Set<Leg>();
   #isRetired = false;
 
   constructor(options: LinkRelayOptions) {
@@ -51,12 +52,12 @@ export class LinkRelay {
       : target !== undefined && !mayUse(target)
         ? "a peer asked this relay for a host that is not a member"
         : undefined;
-    if (refusal !== undefined || this.#countOf(owner) >= LISTENING_MOST) {
+    if (refusal !== undefined || this.#countOf(owner) >= MAX_LISTENING) {
       if (refusal !== undefined) refuse(refusal);
       flow.reset("not_admitted");
       return;
     }
-    const fresh: RelayedFlow = { flow, owner, target, partner: undefined, hasEnded: false };
+    const fresh: Leg = { flow, owner, target, partner: undefined, hasEnded: false };
     this.#flows.add(fresh);
     flow.attach(this.#handlerOf(fresh));
     const match = [...this.#flows].find((other) => isMatch(fresh, other));
@@ -67,67 +68,67 @@ export class LinkRelay {
   /** Sends the waiting peers to the next data plane of this host. Connected ones go on. */
   retire(): void {
     this.#isRetired = true;
-    for (const one of [...this.#flows]) if (one.partner === undefined) this.#end(one, "stopping");
+    for (const leg of [...this.#flows]) if (leg.partner === undefined) this.#end(leg, "stopping");
   }
 
   /** Ends the flows of a peer that has no link any more, so that the other ends look for another way. */
   lost(fingerprint: string): void {
-    for (const one of [...this.#flows]) if (one.owner === fingerprint) this.#end(one, "connect_unreachable");
+    for (const leg of [...this.#flows]) if (leg.owner === fingerprint) this.#end(leg, "connect_unreachable");
   }
 
   /** Ends the flows of peers that may no longer use this relay. */
-  review(): void {
-    for (const one of [...this.#flows]) if (!this.#options.mayUse(one.owner)) this.#end(one, "not_admitted");
+  dropRemovedPeers(): void {
+    for (const leg of [...this.#flows]) if (!this.#options.mayUse(leg.owner)) this.#end(leg, "not_admitted");
   }
 
-  #connect(a: RelayedFlow, b: RelayedFlow): void {
+  #connect(a: Leg, b: Leg): void {
     a.partner = b;
     b.partner = a;
     a.flow.accept();
     b.flow.accept();
   }
 
-  #handlerOf(one: RelayedFlow): FlowHandler {
+  #handlerOf(leg: Leg): FlowHandler {
     return {
       accepted: () => {},
       data: (bytes) => {
-        const { partner } = one;
+        const { partner } = leg;
         // The sender gets credit for more only when these bytes have left.
-        if (partner !== undefined) partner.flow.write(bytes, () => one.flow.consume(bytes.length));
-        else this.#end(one, "not_admitted");
+        if (partner !== undefined) partner.flow.write(bytes, () => leg.flow.consume(bytes.length));
+        else this.#end(leg, "not_admitted");
       },
       ended: () => {
-        const { partner } = one;
-        one.hasEnded = true;
-        if (partner === undefined) this.#end(one, "cancelled");
+        const { partner } = leg;
+        leg.hasEnded = true;
+        if (partner === undefined) this.#end(leg, "cancelled");
         else partner.flow.end();
         if (partner?.hasEnded !== true) return;
-        this.#flows.delete(one);
+        this.#flows.delete(leg);
         this.#flows.delete(partner);
       },
-      reset: (code) => this.#end(one, code === "link_lost" ? "connect_unreachable" : code),
+      reset: (code) => this.#end(leg, code === "link_lost" ? "connect_unreachable" : code),
       writable: () => {},
     };
   }
 
-  #giveUp(one: RelayedFlow): void {
-    if (one.partner === undefined) this.#end(one, "connect_unreachable");
+  #giveUp(leg: Leg): void {
+    if (leg.partner === undefined) this.#end(leg, "connect_unreachable");
   }
 
-  #end(one: RelayedFlow, code: ResetCode): void {
-    if (!this.#flows.delete(one)) return;
-    one.flow.reset(code);
-    if (one.partner !== undefined) this.#end(one.partner, code);
+  #end(leg: Leg, code: ResetCode): void {
+    if (!this.#flows.delete(leg)) return;
+    leg.flow.reset(code);
+    if (leg.partner !== undefined) this.#end(leg.partner, code);
   }
 
   #countOf(owner: string): number {
     let count = 0;
-    for (const one of this.#flows) if (one.owner === owner && one.partner === undefined) count += 1;
+    for (const leg of this.#flows) if (leg.owner === owner && leg.partner === undefined) count += 1;
     return count;
   }
 }
 
-function isMatch(a: RelayedFlow, b: RelayedFlow): boolean {
+function isMatch(a: Leg, b: Leg): boolean {
   if (a.partner !== undefined || b.partner !== undefined || a.owner === b.owner) return false;
   return a.target === undefined ? b.target === a.owner : b.target === undefined && b.owner === a.target;
 }

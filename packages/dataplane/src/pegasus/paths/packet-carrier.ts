@@ -1,7 +1,7 @@
 import type { Flow } from "../flows/flow.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
-import { DirectPath } from "./direct-path.ts";
+import { HolePunch } from "./hole-punch.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 import { UdpPort } from "./udp-port.ts";
 
@@ -23,7 +23,7 @@ export interface PacketCarrierOptions {
   /** The dependencies of the search for a direct path. If absent, no search runs. */
   readonly direct?: {
     readonly socket: TunnelSocket;
-    readonly observers: () => readonly Endpoint[];
+    readonly stunServers: () => readonly Endpoint[];
     readonly announced: () => readonly Endpoint[];
   };
 }
@@ -31,19 +31,19 @@ export interface PacketCarrierOptions {
 const LOOPBACK = "127.0.0.1";
 const LENGTH_BYTES = 2;
 /** WireGuard repeats a lost handshake only after five seconds, so the first packets wait for the flow. */
-const WAITING_MOST = 16;
-/** The first byte of a message for {@link DirectPath}, which is JSON. That of WireGuard's packets is at most 4. */
+const MAX_WAITING = 16;
+/** The first byte of a message for {@link HolePunch}, which is JSON. That of WireGuard's packets is at most 4. */
 const BRACE = "{".charCodeAt(0);
 
 export class PacketCarrier {
   readonly #options: PacketCarrierOptions;
   readonly #loopback: UdpPort;
-  readonly #direct: DirectPath | undefined;
+  readonly #direct: HolePunch | undefined;
   #flow: Flow | undefined;
   /** Whether this side has opened the flow. It then begins each search for a direct path. */
   #isOpener = false;
   #isOpening = false;
-  #isBehind = false;
+  #isBacklogged = false;
   #waiting: Buffer[] = [];
 
   constructor(options: PacketCarrierOptions) {
@@ -53,7 +53,7 @@ export class PacketCarrier {
     });
     const { direct } = options;
     this.#direct =
-      direct === undefined ? undefined : new DirectPath({ ...direct, tell: (message) => this.#write(message) });
+      direct === undefined ? undefined : new HolePunch({ ...direct, signal: (message) => this.#write(message) });
   }
 
   get port(): number {
@@ -78,12 +78,12 @@ export class PacketCarrier {
       ended: () => flow.reset("cancelled"),
       reset: forget,
       writable: () => {
-        this.#isBehind = false;
+        this.#isBacklogged = false;
       },
     });
     this.#flow = flow;
     this.#isOpener = isOpener;
-    this.#isBehind = false;
+    this.#isBacklogged = false;
     for (const packet of this.#waiting.splice(0)) this.#send(packet);
   }
 
@@ -97,10 +97,10 @@ export class PacketCarrier {
     const direct = this.#direct?.endpoint;
     if (direct !== undefined) this.#options.direct?.socket.send(packet, direct);
     else if (this.#flow === undefined) {
-      if (this.#waiting.length < WAITING_MOST) this.#waiting.push(packet);
+      if (this.#waiting.length < MAX_WAITING) this.#waiting.push(packet);
       this.#open();
     } else {
-      if (!this.#isBehind) this.#write(packet);
+      if (!this.#isBacklogged) this.#write(packet);
       if (this.#isOpener) this.#direct?.offer();
     }
   }
@@ -110,7 +110,7 @@ export class PacketCarrier {
     const framed = Buffer.allocUnsafe(LENGTH_BYTES + packet.length);
     framed.writeUInt16BE(packet.length);
     framed.set(packet, LENGTH_BYTES);
-    this.#isBehind = !this.#flow.write(framed);
+    this.#isBacklogged = !this.#flow.write(framed);
   }
 
   #open(): void {

@@ -58,7 +58,8 @@ export class PacketCarriers {
   #carrier(peerId: string, port: number, tunnelPort: number): PacketCarrier {
     const socket = this.#socket;
     const announced = () => endpointsOf(this.#peersById.get(peerId));
-    const observers = () => [...this.#peersById.values()].filter((peer) => peer.isRelay === true).flatMap(endpointsOf);
+    const stunServers = () =>
+      [...this.#peersById.values()].filter((peer) => peer.isRelay === true).flatMap(endpointsOf);
     return new PacketCarrier({
       ...{ port, tunnelPort },
       whenUp: (take) => {
@@ -66,7 +67,7 @@ export class PacketCarriers {
         if (links === undefined) take(undefined);
         else links.whenUp(LINK_WAIT_MS, take);
       },
-      ...(socket === undefined ? {} : { direct: { socket, announced, observers } }),
+      ...(socket === undefined ? {} : { direct: { socket, announced, stunServers } }),
     });
   }
 

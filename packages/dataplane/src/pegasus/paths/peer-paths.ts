@@ -2,12 +2,12 @@ import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { NO_PLAN, type PegasusCounters, type PegasusPeer, type PegasusPlan, type PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import type { HeldMemory } from "../flows/held-memory.ts";
+import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { LinkIdentity } from "../link/certificate.ts";
-import { RELAY_USER } from "../link/greeting.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { LinksByPeer } from "../link/links-by-peer.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
+import { RELAY_WORKER } from "../link/preface.ts";
 import { ReverseDialer } from "../link/reverse-dialer.ts";
 import { LinkRelay } from "./link-relay.ts";
 import { PacketCarriers } from "./packet-carriers.ts";
@@ -21,7 +21,7 @@ export interface PeerPathsOptions {
   /** The number of this worker, from 0, and the number of all workers. */
   readonly worker: number;
   readonly workers: number;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryBudget;
   /** Whether workers of a former data plane of this host still serve their sessions on the link port. */
   hasFormerWorkers(): boolean;
   /** Takes a client's connection from the peer with that certificate. */
@@ -53,13 +53,13 @@ export class PeerPaths {
     const { identity, worker, memory } = options;
     this.#links = new LinksByPeer({
       ...{ identity, worker, memory },
-      detours: ({ peerId, tlsFingerprint }) =>
+      viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
           .filter(([relayId]) => relayId !== peerId)
           .map(([, client]) => client.attemptTo(tlsFingerprint)),
     });
     this.#relayLinks = new LinksByPeer({
-      ...{ identity, worker: RELAY_USER, memory },
+      ...{ identity, worker: RELAY_WORKER, memory },
       onDown: (peerId) => this.#relayClients.get(peerId)?.lost(),
     });
     this.#packetCarriers = worker === 0 ? new PacketCarriers((peerId) => this.#links.linksTo(peerId)) : undefined;
@@ -102,11 +102,11 @@ export class PeerPaths {
     this.#plan = plan;
     this.#peersByFingerprint = new Map(plan.peers.map((peer) => [peer.tlsFingerprint, peer]));
     this.#peerAddresses = new Set(plan.peers.flatMap(({ addresses }) => addresses.map(canonicalAddress)));
-    this.#server?.review();
-    this.#relay.review();
+    this.#server?.dropRemovedPeers();
+    this.#relay.dropRemovedPeers();
     const relays = relaysOf(plan);
-    review(this.#relayClients, relays, ({ relay }) => relay.tlsFingerprint);
-    review(this.#reverseDialers, peersOf(plan, "exit"), ({ fingerprint }) => fingerprint);
+    closeStale(this.#relayClients, relays, ({ relay }) => relay.tlsFingerprint);
+    closeStale(this.#reverseDialers, peersOf(plan, "exit"), ({ fingerprint }) => fingerprint);
     for (const [peerId, peer] of peersOf(plan, "exit")) this.#dialReverse(peerId, peer);
     // The relays come first, because a new dial of another peer may need them.
     this.#relayLinks.apply(relays);
@@ -190,15 +190,15 @@ export class PeerPaths {
 }
 
 /** Closes what belongs to peers that have left the plan or have a new certificate. */
-function review<T extends { close(reason: string): void }>(
-  heldByPeer: Map<string, T>,
+function closeStale<T extends { close(reason: string): void }>(
+  itemsByPeer: Map<string, T>,
   peersById: ReadonlyMap<string, PegasusPeer>,
-  fingerprintOf: (held: T) => string,
+  fingerprintOf: (item: T) => string,
 ): void {
-  for (const [peerId, held] of heldByPeer) {
-    if (peersById.get(peerId)?.tlsFingerprint === fingerprintOf(held)) continue;
-    held.close("its peer left the plan");
-    heldByPeer.delete(peerId);
+  for (const [peerId, item] of itemsByPeer) {
+    if (peersById.get(peerId)?.tlsFingerprint === fingerprintOf(item)) continue;
+    item.close("its peer left the plan");
+    itemsByPeer.delete(peerId);
   }
 }
 

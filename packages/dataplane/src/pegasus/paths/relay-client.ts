@@ -4,7 +4,7 @@ import type { PegasusPeer } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { LinkIdentity } from "../link/certificate.ts";
-import { type Attempt, awaitHandshake, tlsOptions } from "../link/link-dial.ts";
+import { type Attempt, awaitHandshake, tlsOptions } from "../link/dial.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
 import { FlowStream } from "./flow-stream.ts";
 

@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 
-const AGAIN_MS = 500;
+const BIND_RETRY_MS = 500;
 
 /** A UDP socket on a fixed port. It waits for the port if a former data plane of this host still uses it. */
 export class UdpPort {
@@ -17,7 +17,7 @@ export class UdpPort {
       this.#isBound = true;
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE") this.#timer = setTimeout(bind, AGAIN_MS).unref();
+      if (error.code === "EADDRINUSE") this.#timer = setTimeout(bind, BIND_RETRY_MS).unref();
     });
     this.#socket = socket;
     bind();

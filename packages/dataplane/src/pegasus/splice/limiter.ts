@@ -37,7 +37,7 @@ export class Limiter {
   readonly #waiting = new Set<Paced>();
   #cancelTimer: (() => void) | undefined;
   #releasedBytes = 0;
-  #mostWaiting = 0;
+  #maxWaiting = 0;
 
   constructor(clock = SYSTEM_CLOCK) {
     this.#clock = clock;
@@ -58,9 +58,9 @@ export class Limiter {
 
   /** Returns the use of the limit since the last call. */
   takeUse(): LimitUse {
-    const use = { bytes: this.#releasedBytes, waiting: this.#mostWaiting };
+    const use = { bytes: this.#releasedBytes, waiting: this.#maxWaiting };
     this.#releasedBytes = 0;
-    this.#mostWaiting = this.#waiting.size;
+    this.#maxWaiting = this.#waiting.size;
     return use;
   }
 
@@ -87,7 +87,7 @@ export class Limiter {
       const bucket = this.#bucket;
       const bytes = Math.min(paced.waitingBytes, bucket?.sliceBytes ?? Number.POSITIVE_INFINITY);
       if (bucket !== undefined && !bucket.take(bytes, this.#clock.nowMs())) {
-        this.#mostWaiting = Math.max(this.#mostWaiting, this.#waiting.size);
+        this.#maxWaiting = Math.max(this.#maxWaiting, this.#waiting.size);
         this.#cancelTimer = this.#clock.after(bucket.waitMs(bytes, this.#clock.nowMs()), () => this.#restart());
         return;
       }
@@ -173,10 +173,10 @@ export class Pacer implements Paced {
 }
 
 /** Keeps a slice large enough to be worth a write, even at a low rate. */
-const LEAST_BURST_BYTES = 4096;
+const MIN_BURST_BYTES = 4096;
 /** A busy host may run this process this much late. The burst makes up for the delay. */
 const BURST_SECONDS = 1 / 20;
-const SLICES_A_BURST = 10;
+const SLICES_PER_BURST = 10;
 
 /** A token bucket that holds the bytes of 50 ms. The caller passes the current time, in milliseconds. */
 class TokenBucket {
@@ -195,7 +195,7 @@ class TokenBucket {
 
   /** The most bytes to take at once. It is a fraction of the burst, so that flows take turns within a burst. */
   get sliceBytes(): number {
-    return Math.max(LEAST_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_A_BURST));
+    return Math.max(MIN_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_PER_BURST));
   }
 
   setRate(bitsPerSecond: number, nowMs: number): void {
@@ -227,5 +227,5 @@ class TokenBucket {
 }
 
 function burstOf(bitsPerSecond: number): number {
-  return Math.max(LEAST_BURST_BYTES, (bitsPerSecond / 8) * BURST_SECONDS);
+  return Math.max(MIN_BURST_BYTES, (bitsPerSecond / 8) * BURST_SECONDS);
 }

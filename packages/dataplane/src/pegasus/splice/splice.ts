@@ -56,7 +56,7 @@ const GATHER_BYTES = 256 * 1024;
 
 /** How long to wait until the other side has the last bytes before a reset. */
 const LAST_BYTES_MS = 5000;
-const LAST_BYTES_LOOK_MS = 5;
+const LAST_BYTES_POLL_MS = 5;
 
 type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 
@@ -283,7 +283,7 @@ export class Splice {
     this.#writeGathered();
     const isWaiting =
       this.#state === "connecting" || this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
-    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_LOOK_MS);
+    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
     else this.reset("cancelled");
   }
 

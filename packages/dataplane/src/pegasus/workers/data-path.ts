@@ -8,7 +8,7 @@ import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import { HeldMemory } from "../flows/held-memory.ts";
+import { MemoryBudget } from "../flows/memory-budget.ts";
 import type { LinkIdentity } from "../link/certificate.ts";
 import { ExitWatch } from "../link/exit-watch.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
@@ -35,10 +35,10 @@ export interface DataPathOptions {
   readonly onExits: (reports: readonly ExitReport[]) => void;
 }
 
-const DRAIN_LOOK_MS = 20;
+const DRAIN_POLL_MS = 20;
 /** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */
 const RETIRED_IDLE_MS = 5000;
-const RETIRED_LOOK_MS = 250;
+const RETIRED_POLL_MS = 250;
 
 /** Connects the parts of one worker: the entry, the exit and the links between hosts. */
 export class DataPath {
@@ -47,7 +47,7 @@ export class DataPath {
   readonly #entry: Entry;
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
-  readonly #memory = new HeldMemory();
+  readonly #memory = new MemoryBudget();
   #paths: PeerPaths | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
@@ -148,7 +148,7 @@ export class DataPath {
     const until = performance.now() + limitMs;
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
-      await sleep(RETIRED_LOOK_MS);
+      await sleep(RETIRED_POLL_MS);
       if (this.#flowCount > 0) idleSince = performance.now();
     }
     await this.stop(0);
@@ -158,16 +158,16 @@ export class DataPath {
   async stop(drainMs: number): Promise<void> {
     this.#exitWatch.stop();
     this.#entry.stopListening();
-    this.#exit.stopTaking();
+    this.#exit.stopAccepting();
     this.#paths?.stopListening();
     const until = performance.now() + drainMs;
     while (this.#flowCount > 0 && performance.now() < until) {
-      await sleep(DRAIN_LOOK_MS);
+      await sleep(DRAIN_POLL_MS);
     }
     this.#entry.resetAll("cancelled");
     this.#exit.resetAll();
     // Wait, so that the resets are still sent.
-    await sleep(DRAIN_LOOK_MS);
+    await sleep(DRAIN_POLL_MS);
     this.#paths?.close("this host is stopping");
   }
 

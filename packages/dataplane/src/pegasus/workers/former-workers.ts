@@ -51,13 +51,13 @@ export class FormerWorkers {
 
   /** Call it when the workers of this data plane have applied the plan: the former ones then leave new flows to them. */
   apply(plan: PegasusPlan): void {
-    this.#tell({ type: "plan", plan });
+    this.#send({ type: "plan", plan });
   }
 
   /** Resets all flows. Resolves when the workers have exited. */
   async end(): Promise<void> {
     const closed = [...this.#sockets].map((socket) => once(socket, "close"));
-    this.#tell({ type: "end" });
+    this.#send({ type: "end" });
     await Promise.all(closed);
   }
 
@@ -94,7 +94,7 @@ export class FormerWorkers {
     this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
   }
 
-  #tell(message: ToFormerWorker): void {
+  #send(message: ToFormerWorker): void {
     for (const socket of this.#sockets) socket.write(`${JSON.stringify(message)}\n`);
   }
 }

@@ -69,7 +69,7 @@ async function checkFolder(folder: string): Promise<void> {
  * exist.
  */
 async function readRegular(file: string, mode: number): Promise<string | undefined> {
-  const handle = await openUnlinked(file);
+  const handle = await openNoFollow(file);
   if (handle === undefined) return undefined;
   try {
     const found = await handle.stat();
@@ -85,7 +85,7 @@ async function readRegular(file: string, mode: number): Promise<string | undefin
   }
 }
 
-async function openUnlinked(file: string): Promise<FileHandle | undefined> {
+async function openNoFollow(file: string): Promise<FileHandle | undefined> {
   try {
     return await open(file, constants.O_RDONLY | constants.O_NOFOLLOW);
   } catch (error) {

@@ -99,10 +99,10 @@ function checkPortFree(port: number, host: string | undefined): Promise<void> {
  * Descriptors of a worker that are not for flows: listeners, links, the channel to its parent, and files of its
  * libraries.
  */
-const HELD_BACK = 256;
+const RESERVED_DESCRIPTORS = 256;
 
 /** The kernel's upper bound for a process without a limit. */
-const KERNEL_MOST = 2 ** 30;
+const KERNEL_MAX_DESCRIPTORS = 2 ** 30;
 
 /**
  * How many flows a worker can hold. Each needs a descriptor, up to the hard limit of this process: Node raises its soft
@@ -111,5 +111,5 @@ const KERNEL_MOST = 2 ** 30;
  */
 export function flowsAtMost(limits: string = readFileSync("/proc/self/limits", "utf8")): number {
   const [, hard = "0"] = /^Max open files +\S+ +(\S+)/m.exec(limits) ?? [];
-  return hard === "unlimited" ? KERNEL_MOST : Math.max(0, Number(hard) - HELD_BACK);
+  return hard === "unlimited" ? KERNEL_MAX_DESCRIPTORS : Math.max(0, Number(hard) - RESERVED_DESCRIPTORS);
 }

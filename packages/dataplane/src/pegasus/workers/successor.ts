@@ -33,9 +33,9 @@ export function listenForSuccessor(options: SuccessorOptions): void {
 
 function serve(socket: Socket, { onMessage, onGone, counts }: SuccessorOptions): void {
   const read = createLineReader((line) => onMessage(JSON.parse(line) as ToFormerWorker));
-  const tell = () => socket.write(`${JSON.stringify(counts())}\n`);
-  const timer = setInterval(tell, COUNT_EVERY_MS).unref();
-  tell();
+  const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
+  const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();
+  sendCounts();
   socket.on("data", read);
   socket.on("error", () => {});
   socket.on("close", () => {

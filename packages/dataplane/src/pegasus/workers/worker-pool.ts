@@ -85,7 +85,7 @@ export class WorkerPool {
       throw error;
     }
     options.former.onAllEnded = () => {
-      for (const running of pool.#running()) running.tellFormerWorkersEnded();
+      for (const running of pool.#running()) running.notifyFormerWorkersEnded();
     };
     pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
     return pool;
@@ -193,7 +193,7 @@ export class WorkerPool {
       ...{ worker: number, workers, hasFormerWorkers, packetLogGroup, plan: this.#share() },
     });
     slot.fault = undefined;
-    if (hasFormerWorkers && !former.isServing) worker.tellFormerWorkersEnded();
+    if (hasFormerWorkers && !former.isServing) worker.notifyFormerWorkersEnded();
     if (plan !== this.#plan) await this.#applyTo(worker);
   }
 

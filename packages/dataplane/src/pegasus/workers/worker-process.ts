@@ -33,7 +33,7 @@ type Answer = { readonly error?: string; readonly counts?: WorkerCounts | undefi
 export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #answersByRequest = new Map<number, (answer: Answer) => void>();
-  readonly #told: ((message: FromWorker) => void)[] = [];
+  readonly #nextMessageWaiters: ((message: FromWorker) => void)[] = [];
   #lastRequest = 0;
   /** The last plan that was sent to the worker. */
   #stderr = "";
@@ -77,11 +77,11 @@ export class WorkerProcess {
    */
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
-    const said = await worker.#next(START_MS);
-    if (said?.type === "hello") return worker;
+    const reply = await worker.#next(START_MS);
+    if (reply?.type === "hello") return worker;
     worker.kill();
-    if (said?.type === "unable") throw new Error(said.reason);
-    throw new Error(said === undefined ? await worker.exited : "its first message was not a hello");
+    if (reply?.type === "unable") throw new Error(reply.reason);
+    throw new Error(reply === undefined ? await worker.exited : "its first message was not a hello");
   }
 
   get pid(): number | undefined {
@@ -91,10 +91,10 @@ export class WorkerProcess {
   /** Resolves when the worker listens. @throws Error with the reason if it cannot. */
   async listen(message: StartMessage): Promise<void> {
     this.#send(message);
-    const said = await this.#next(START_MS);
-    if (said?.type === "ready") return;
+    const reply = await this.#next(START_MS);
+    if (reply?.type === "ready") return;
     this.kill();
-    throw new Error(said?.type === "failed" ? said.reason : await this.exited);
+    throw new Error(reply?.type === "failed" ? reply.reason : await this.exited);
   }
 
   /** Resolves when the worker has applied the plan. @throws Error if it failed. */
@@ -130,7 +130,7 @@ export class WorkerProcess {
     this.#send({ type: "rates", rates });
   }
 
-  tellFormerWorkersEnded(): void {
+  notifyFormerWorkersEnded(): void {
     this.#send({ type: "former_workers_ended" });
   }
 
@@ -180,7 +180,7 @@ export class WorkerProcess {
         clearTimeout(timer);
         resolve(message);
       };
-      this.#told.push(done);
+      this.#nextMessageWaiters.push(done);
       void this.exited.then(() => done(undefined));
     });
   }
@@ -219,7 +219,7 @@ export class WorkerProcess {
       case "unable":
       case "ready":
       case "failed":
-        this.#told.shift()?.(message);
+        this.#nextMessageWaiters.shift()?.(message);
         return;
     }
   }

@@ -61,17 +61,17 @@ export class WorkerRates {
         return [key, sharesOf(limit, uses)];
       }),
     );
-    for (const [at, worker] of workers.entries()) this.#tell(worker, at, sharesByKey);
+    for (const [at, worker] of workers.entries()) this.#sendShares(worker, at, sharesByKey);
   }
 
-  #tell(worker: WorkerProcess, at: number, sharesByKey: ReadonlyMap<string, readonly number[]>): void {
-    const told = this.#sharesByWorker.get(worker) ?? new Map<string, number>();
-    this.#sharesByWorker.set(worker, told);
+  #sendShares(worker: WorkerProcess, at: number, sharesByKey: ReadonlyMap<string, readonly number[]>): void {
+    const sent = this.#sharesByWorker.get(worker) ?? new Map<string, number>();
+    this.#sharesByWorker.set(worker, sent);
     const rates = [...sharesByKey].flatMap(([key, shares]) => {
       const bitsPerSecond = shares[at] ?? 0;
-      const before = told.get(key) ?? 0;
+      const before = sent.get(key) ?? 0;
       if (Math.abs(bitsPerSecond - before) <= before * SLACK) return [];
-      told.set(key, bitsPerSecond);
+      sent.set(key, bitsPerSecond);
       return [{ ...parseServiceKey(key), bitsPerSecond }];
     });
     if (rates.length > 0) worker.setRates(rates);
@@ -86,9 +86,9 @@ interface WorkerUse {
 }
 
 /** The least share of a worker, as a part of the limit. A new flow can use it until the next split. */
-const FLOOR = 0.05;
+const MIN_SHARE = 0.05;
 /** If no flow of a worker waits, its share is its current rate times this factor, so that the rate can grow. */
-const ROOM = 1.25;
+const HEADROOM = 1.25;
 
 /**
  * Returns each worker's share of a limit, in bits per second. Workers without waiting flows get what they use. The
@@ -97,17 +97,17 @@ const ROOM = 1.25;
 export function sharesOf(limit: number, uses: readonly WorkerUse[]): number[] {
   if (uses.length === 1) return [limit];
   const waiting = uses.reduce((sum, use) => sum + use.waiting, 0);
-  const floor = limit * FLOOR;
+  const floor = limit * MIN_SHARE;
   if (waiting === 0) {
     const used = uses.reduce((sum, use) => sum + use.bitsPerSecond, 0);
     const spare = Math.max(0, limit - used) / uses.length;
     return uses.map((use) => Math.min(limit, Math.max(floor, use.bitsPerSecond + spare)));
   }
-  const modest = uses.reduce((sum, use) => sum + (use.waiting === 0 ? use.bitsPerSecond : 0), 0);
-  const left = Math.max(0, limit - modest);
+  const unthrottled = uses.reduce((sum, use) => sum + (use.waiting === 0 ? use.bitsPerSecond : 0), 0);
+  const left = Math.max(0, limit - unthrottled);
   return uses.map((use) =>
     use.waiting === 0
-      ? Math.min(limit, Math.max(floor, use.bitsPerSecond * ROOM))
+      ? Math.min(limit, Math.max(floor, use.bitsPerSecond * HEADROOM))
       : Math.max(floor, (left * use.waiting) / waiting),
   );
 }

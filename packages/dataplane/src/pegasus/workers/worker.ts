@@ -26,7 +26,7 @@ const USE_EVERY_MS = 100;
 const SUCCESSOR_WAIT_MS = 30_000;
 
 let path: DataPath | undefined;
-let wasAsked = false;
+let wasUsed = false;
 /** Resolves when the last plan that was received has been applied. It keeps the plans in order. */
 let applied: Promise<void> = Promise.resolve();
 let drainLimitMs = 0;
@@ -42,8 +42,8 @@ process.stderr.on("error", () => {});
 process.on("SIGINT", () => {});
 process.on("message", (message: ToWorker) => receive(message));
 setInterval(() => {
-  tellUse();
-  tellFlows();
+  reportUse();
+  reportFlows();
 }, USE_EVERY_MS).unref();
 sayHello();
 
@@ -57,15 +57,15 @@ function sayHello(): void {
 }
 
 /** Reports the use of limits while there is any, and once more afterwards. */
-function tellUse(): void {
+function reportUse(): void {
   const use = path?.takeUse() ?? [];
-  const isAsked = use.some(({ bytes, waiting }) => bytes > 0 || waiting > 0);
-  if (isAsked || wasAsked) send({ type: "use", use });
-  wasAsked = isAsked;
+  const isUsed = use.some(({ bytes, waiting }) => bytes > 0 || waiting > 0);
+  if (isUsed || wasUsed) send({ type: "use", use });
+  wasUsed = isUsed;
 }
 
 /** Reports the connections that have ended, if the parent logs them. */
-function tellFlows(): void {
+function reportFlows(): void {
   const taken = path?.takeFlows();
   if (taken !== undefined && taken.flows.length > 0)
     send({ type: "flows", flows: [...taken.flows], missed: taken.missed });
@@ -110,7 +110,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       plan,
     );
     path = started;
-    listenForSuccessor({ onMessage: obeySuccessor, onGone: waitForSuccessor, counts: () => started.counts });
+    listenForSuccessor({ onMessage: receiveFromSuccessor, onGone: waitForSuccessor, counts: () => started.counts });
     send({ type: "ready" });
   } catch (error) {
     send({ type: "failed", reason: messageOf(error) });
@@ -132,7 +132,7 @@ function waitForSuccessor(): void {
   orphanTimer = setTimeout(() => void stop(0), SUCCESSOR_WAIT_MS);
 }
 
-function obeySuccessor(message: ToFormerWorker): void {
+function receiveFromSuccessor(message: ToFormerWorker): void {
   clearTimeout(orphanTimer);
   if (message.type === "end") {
     void stop(0);

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { createLinkIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
@@ -48,7 +48,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
   const server = await LinkServer.listen({
     identity: identities.exit,
     port: linkPort,
-    ...{ worker: 0, workers: 1, memory: new HeldMemory(), hasFormerWorkers: () => false },
+    ...{ worker: 0, workers: 1, memory: new MemoryBudget(), hasFormerWorkers: () => false },
     isKnown: (fingerprint) => fingerprint === identities.entry.tlsFingerprint,
     isPeerAddress: () => true,
     onReverse: (socket) => socket.destroy(),
@@ -72,7 +72,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
   };
   const links = new PeerLinks(peer, {
     identity: identities.entry,
-    ...{ worker: 0, memory: new HeldMemory() },
+    ...{ worker: 0, memory: new MemoryBudget() },
   });
   await new Promise<void>((resolve, reject) =>
     links.whenUp(5000, (mux) => (mux === undefined ? reject(new Error(links.lastError)) : resolve())),

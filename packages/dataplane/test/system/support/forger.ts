@@ -1,6 +1,6 @@
 import { type IpAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
 import { openLinkIdentity } from "../../../src/pegasus/workers/identity-store.ts";
@@ -28,7 +28,7 @@ const peer = {
   tlsFingerprint: fingerprint,
 };
 // Worker 0 is the data plane that the keys belong to.
-const links = new PeerLinks(peer, { identity, worker: 1, memory: new HeldMemory() });
+const links = new PeerLinks(peer, { identity, worker: 1, memory: new MemoryBudget() });
 links.whenUp(10_000, (mux) => {
   if (mux === undefined) throw new Error(links.lastError);
   process.stdout.write("linked\n");

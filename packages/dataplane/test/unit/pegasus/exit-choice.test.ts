@@ -53,7 +53,7 @@ test("exits share clients by weight, and a client keeps its exit while others co
 
 test("an exit that stops answering is out at once, and is used again when it has answered steadily", () => {
   let now = 0;
-  let heardAt = 0;
+  let receivedAt = 0;
   let pings = 0;
   const reports: ExitReport[] = [];
   const watch = new ExitWatch({
@@ -62,8 +62,8 @@ test("an exit that stops answering is out at once, and is used again when it has
     onReports: ([report]) => void (report && reports.push(report)),
   });
   const session = {
-    get heardAt() {
-      return heardAt;
+    get receivedAt() {
+      return receivedAt;
     },
     roundTripMs: 20,
     lostServiceIds: [],
@@ -78,8 +78,8 @@ test("an exit that stops answering is out at once, and is used again when it has
   const pass = (ms: number, isAnswering: boolean) => {
     for (const until = now + ms; now < until; ) {
       now += 100;
-      if (isAnswering) heardAt = now;
-      watch.look();
+      if (isAnswering) receivedAt = now;
+      watch.tick();
     }
   };
   pass(5000, true);
@@ -95,7 +95,7 @@ test("an exit that stops answering is out at once, and is used again when it has
   expect(reports[2]).toMatchObject({ isAnswering: true });
   // This process was late, not the exit.
   now += 3000;
-  watch.look();
+  watch.tick();
   expect(reports).toHaveLength(3);
 });
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
-import { HandshakePlaces } from "../../../src/pegasus/link/handshake-limit.ts";
+import { HandshakeLimit } from "../../../src/pegasus/link/handshake-limit.ts";
 
 /** Registers a handshake for each address in turn. Returns the indexes of those that were given up. */
 function givenUp(most: number, ...addresses: string[]): number[] {
-  const handshakes = new HandshakePlaces(most);
+  const handshakes = new HandshakeLimit(most);
   const gone: number[] = [];
   for (const [at, text] of addresses.entries()) {
     const address = parseAddress(text);
@@ -30,7 +30,7 @@ test("the addresses of one IPv6 /64 network count as one source", () => {
 });
 
 test("a finished handshake does not count", () => {
-  const handshakes = new HandshakePlaces(1);
+  const handshakes = new HandshakeLimit(1);
   const address = { family: 4, value: 1n } as const;
   handshakes.take("one", address, () => expect.unreachable());
   handshakes.free("one");

@@ -12,7 +12,7 @@ import {
   type OpenRequest,
   ProtocolError,
 } from "../../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { type Deferral, MAX_CONTROL_FRAMES, MAX_FLOWS, Mux, type MuxChannel } from "../../../src/pegasus/flows/mux.ts";
 import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES } from "../../../src/pegasus/flows/window.ts";
 
@@ -55,7 +55,7 @@ function createPair(options: { consume?: boolean; channels?: number } = {}) {
   const atExit: ReturnType<typeof record>[] = [];
   const common = {
     ...PATH,
-    memory: new HeldMemory(),
+    memory: new MemoryBudget(),
     defer: (task: () => void) => void tasks.push(task),
     onStuck: () => {},
   };
@@ -254,7 +254,7 @@ describe("a mux", () => {
 });
 
 test("many flows that wait for a link keep no more than the worker's limit", () => {
-  const memory = new HeldMemory();
+  const memory = new MemoryBudget();
   const sessions = [1, 2].map(() => new Mux({ ...PATH, memory, defer: () => {}, onStuck: () => {} }));
   const read = Buffer.alloc(256 * 1024);
   const flows = Array.from({ length: 3000 }, (_, at) => record((sessions[at % 2] as Mux).open(request), true));
@@ -271,7 +271,7 @@ function createEnd(role: "dialler" | "dialled") {
   const opened: Flow[] = [];
   const mux: Mux = new Mux({
     ...PATH,
-    memory: new HeldMemory(),
+    memory: new MemoryBudget(),
     defer: (task, until) => void deferred.push({ task, until }),
     onStuck: () => {},
     ...(role === "dialler" ? {} : { onOpen: (flow: Flow) => void opened.push(flow) }),
@@ -333,22 +333,22 @@ describe("a mux sends", () => {
     opened[0]?.accept();
     opened[0]?.write(Buffer.from("pong"));
     expect(await runUntil("turn")).toEqual(Buffer.concat([encodeAccept(1), dataOf(1, "pong")]));
-    expect(await runUntil("moment")).toEqual(Buffer.alloc(0));
+    expect(await runUntil("delayed")).toEqual(Buffer.alloc(0));
   });
 
   test("an ACCEPT alone if no data follows for a few milliseconds", async () => {
     const { receive, opened, runUntil, untils } = createEnd("dialled");
     receive(encodeOpen(1, request));
     opened[0]?.accept();
-    expect(untils()).toEqual(["moment"]);
-    expect(await runUntil("moment")).toEqual(encodeAccept(1));
+    expect(untils()).toEqual(["delayed"]);
+    expect(await runUntil("delayed")).toEqual(encodeAccept(1));
   });
 
   test("a refusal by the destination at once, and a cancellation by the client later", async () => {
     const { receive, opened, runUntil } = createEnd("dialled");
     receive(Buffer.concat([encodeOpen(1, request), encodeOpen(2, request)]));
     opened[0]?.reset("cancelled");
-    expect(await runUntil("moment")).toEqual(encodeReset(1, "cancelled"));
+    expect(await runUntil("delayed")).toEqual(encodeReset(1, "cancelled"));
     opened[1]?.reset("connect_refused");
     expect(await runUntil("turn")).toEqual(encodeReset(2, "connect_refused"));
   });
@@ -362,7 +362,7 @@ describe("a mux refuses", () => {
   const muxThat = (onOpen?: (flow: Flow) => void, onStuck = () => {}) =>
     new Mux({
       ...PATH,
-      memory: new HeldMemory(),
+      memory: new MemoryBudget(),
       defer: () => {},
       onStuck,
       ...(onOpen === undefined ? {} : { onOpen }),

@@ -3,24 +3,28 @@ import { afterEach, expect, test, vi } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/link/channel.ts";
-import { MAX_CHANNELS } from "../../../src/pegasus/link/greeting.ts";
-import type { Link } from "../../../src/pegasus/link/link.ts";
-import { KEPT_MS, Session } from "../../../src/pegasus/link/session.ts";
+import type { PegasusLink } from "../../../src/pegasus/link/link.ts";
+import { MAX_CHANNELS } from "../../../src/pegasus/link/preface.ts";
+import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/link/session.ts";
 
 afterEach(() => void vi.useRealTimers());
 
 test("a session without a link ends after 10 minutes", () => {
   vi.useFakeTimers();
   const reasons: string[] = [];
-  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: (reason) => void reasons.push(reason) });
-  const link = { write: () => {}, close: () => {} } as unknown as Link;
+  const session = new Session({
+    id: "00",
+    memory: new MemoryBudget(),
+    onClosed: (reason) => void reasons.push(reason),
+  });
+  const link = { write: () => {}, close: () => {} } as unknown as PegasusLink;
   session.join(0, link, 0);
-  vi.advanceTimersByTime(2 * KEPT_MS);
+  vi.advanceTimersByTime(2 * RESUME_TIMEOUT_MS);
   expect([session.isUp, reasons]).toEqual([true, []]);
   session.lose(link);
-  vi.advanceTimersByTime(KEPT_MS - 1);
+  vi.advanceTimersByTime(RESUME_TIMEOUT_MS - 1);
   expect([session.isUp, reasons]).toEqual([false, []]);
   vi.advanceTimersByTime(1);
   expect(reasons).toEqual([expect.stringContaining("no link for 10 minutes")]);
@@ -29,18 +33,22 @@ test("a session without a link ends after 10 minutes", () => {
 test("links that open and end again do not keep a session that serves nothing", () => {
   vi.useFakeTimers();
   const reasons: string[] = [];
-  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: (reason) => void reasons.push(reason) });
-  for (let waited = 0; waited < KEPT_MS; waited += KEPT_MS / 10) {
+  const session = new Session({
+    id: "00",
+    memory: new MemoryBudget(),
+    onClosed: (reason) => void reasons.push(reason),
+  });
+  for (let waited = 0; waited < RESUME_TIMEOUT_MS; waited += RESUME_TIMEOUT_MS / 10) {
     session.leave(0);
-    vi.advanceTimersByTime(KEPT_MS / 10);
+    vi.advanceTimersByTime(RESUME_TIMEOUT_MS / 10);
   }
   expect(reasons).toHaveLength(1);
 });
 
 test("a new link counts as an answer", () => {
-  const session = new Session({ id: "00", memory: new HeldMemory(), onClosed: () => {} });
-  session.join(0, { write: () => {}, close: () => {} } as unknown as Link, 0);
-  expect(performance.now() - session.heardAt).toBeLessThan(10_000);
+  const session = new Session({ id: "00", memory: new MemoryBudget(), onClosed: () => {} });
+  session.join(0, { write: () => {}, close: () => {} } as unknown as PegasusLink, 0);
+  expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });
 
@@ -53,7 +61,7 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
   ];
   const flows: Flow[] = [];
   const session = new Session({
-    ...{ id: "00", memory: new HeldMemory(), onClosed: () => {} },
+    ...{ id: "00", memory: new MemoryBudget(), onClosed: () => {} },
     onOpen: (flow) => {
       flow.attach({ accepted: () => {}, data: () => {}, ended: () => {}, reset: () => {}, writable: () => {} });
       flows.push(flow);
@@ -66,7 +74,7 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
   };
   const link = { writeBytes: 256 * 1024, roundTripMs: 1, write, carryBulk: () => {}, close: () => {} };
   const [receive] = Array.from({ length: MAX_CHANNELS }, (_, at) =>
-    session.join(at, { ...link } as unknown as Link, 0),
+    session.join(at, { ...link } as unknown as PegasusLink, 0),
   );
   const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
   receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));

@@ -99,9 +99,9 @@ describe("a receiver", () => {
       const bytes = random(sender.available + 1);
       sender.spend(bytes);
       receiver.receive(bytes);
-      const credit = passOn(receiver, random(receiver.held + 1), turn, random(2) * 100);
+      const credit = passOn(receiver, random(receiver.buffered + 1), turn, random(2) * 100);
       if (credit > 0) sender.grant(credit);
-      expect(sender.available + receiver.held).toBeLessThanOrEqual(MAX_WINDOW_BYTES);
+      expect(sender.available + receiver.buffered).toBeLessThanOrEqual(MAX_WINDOW_BYTES);
     }
   });
 });

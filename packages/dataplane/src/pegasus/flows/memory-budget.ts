@@ -2,9 +2,9 @@
  * Counts the bytes that all sessions of a worker keep: those that wait, for slow readers or for a link, and those that they
  * have sent and the other side has not acknowledged.
  */
-export class HeldMemory {
+export class MemoryBudget {
   /** The sessions' muxes. */
-  readonly holders = new Set<MemoryHolder>();
+  readonly users = new Set<MemoryUser>();
   #receivedBytes = 0;
   #queuedBytes = 0;
   #sentBytes = 0;
@@ -17,7 +17,7 @@ export class HeldMemory {
   /** @param bytes negative if they were sent. */
   addQueued(bytes: number): void {
     this.#queuedBytes += bytes;
-    if (bytes > 0) this.relieve();
+    if (bytes > 0) this.enforce();
   }
 
   /** @param bytes negative if they were acknowledged. */
@@ -36,19 +36,19 @@ export class HeldMemory {
   }
 
   /** If the worker keeps too much, the holder with the most must reset a flow, whoever got the last bytes. */
-  relieve(): void {
-    if (this.#receivedBytes + this.#queuedBytes <= MOST_BYTES) return;
-    const [heaviest] = [...this.holders].sort((a, b) => b.waitingBytes - a.waitingBytes);
-    heaviest?.giveUpHeaviest();
+  enforce(): void {
+    if (this.#receivedBytes + this.#queuedBytes <= MAX_BYTES) return;
+    const [largest] = [...this.users].sort((a, b) => b.waitingBytes - a.waitingBytes);
+    largest?.resetLargestFlow();
   }
 }
 
-export interface MemoryHolder {
+export interface MemoryUser {
   /** Bytes that wait for readers or for a link. */
   readonly waitingBytes: number;
   /** Resets the flow with the most of them. */
-  giveUpHeaviest(): void;
+  resetLargestFlow(): void;
 }
 
 const SHORT_BYTES = 128 * 1024 * 1024;
-const MOST_BYTES = 512 * 1024 * 1024;
+const MAX_BYTES = 512 * 1024 * 1024;

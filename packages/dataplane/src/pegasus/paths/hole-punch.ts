@@ -7,7 +7,7 @@ import type { TunnelSocket } from "./tunnel-socket.ts";
 
 /**
  * Looks for a direct path to a peer whose tunnel runs over the links, through the NATs between the two. Both sides learn their
- * public addresses from the relays, tell them to each other over the links, and then send at the same moment. Each NAT
+ * public addresses from the relays, signal them to each other over the links, and then send at the same moment. Each NAT
  * takes the other side's packets for answers. RFC 5128 and libp2p's DCUtR describe the method.
  */
 
@@ -22,28 +22,28 @@ const messageSchema = z.discriminatedUnion("type", [
 ]);
 type Message = z.infer<typeof messageSchema>;
 
-export interface DirectPathOptions {
+export interface HolePunchOptions {
   readonly socket: TunnelSocket;
   /** The STUN addresses of the relays. */
-  readonly observers: () => readonly Endpoint[];
+  readonly stunServers: () => readonly Endpoint[];
   /** The tunnel's port at each address that the peer has announced. */
   readonly announced: () => readonly Endpoint[];
   /** Sends a message to the peer over the links. */
-  readonly tell: (message: Buffer) => void;
+  readonly signal: (message: Buffer) => void;
 }
 
 /** How long relays may take to answer. */
-const OBSERVE_MS = 300;
+const STUN_WAIT_MS = 300;
 const ASK_EVERY_MS = 100;
-const ASK_MOST = 25;
+const MAX_REQUESTS = 25;
 const OFFER_AGAIN_MS = { first: 5_000, longest: 60_000 } as const;
 const RENEW_EVERY_MS = 1_000;
 const PROVEN_MS = 5_000;
 /** A peer could otherwise make this host flood the addresses that it names. */
 const START_EVERY_MS = 1_000;
 
-export class DirectPath {
-  readonly #options: DirectPathOptions;
+export class HolePunch {
+  readonly #options: HolePunchOptions;
   readonly #name = randomBytes(12).toString("hex");
   #peerName = "";
   /** The peer's candidate addresses, by text. */
@@ -57,7 +57,7 @@ export class DirectPath {
   #offerAgainMs: number = OFFER_AGAIN_MS.first;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(options: DirectPathOptions) {
+  constructor(options: HolePunchOptions) {
     this.#options = options;
     // A NAT may give the peer another port for this path than for the way to a relay.
     options.socket.answer(this.#name, (from) => this.#add(from));
@@ -78,9 +78,9 @@ export class DirectPath {
     if (now < this.#offerAgainAt) return;
     this.#offerAgainAt = now + this.#offerAgainMs;
     this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, OFFER_AGAIN_MS.longest);
-    this.#locate((own) => {
+    this.#gatherCandidates((own) => {
       this.#offeredAt = performance.now();
-      this.#tell({ type: "offer", ...own });
+      this.#signal({ type: "offer", ...own });
     });
   }
 
@@ -88,14 +88,14 @@ export class DirectPath {
   receive(bytes: Buffer): void {
     const message = parse(bytes);
     if (message?.type === "offer") {
-      this.#meet(message);
+      this.#setCandidates(message);
       const askedAt = performance.now();
-      this.#locate((own) => this.#tell({ type: "answer", ...own, after_ms: performance.now() - askedAt }));
+      this.#gatherCandidates((own) => this.#signal({ type: "answer", ...own, after_ms: performance.now() - askedAt }));
     } else if (message?.type === "answer" && this.#offeredAt !== undefined) {
-      this.#meet(message);
+      this.#setCandidates(message);
       const roundTripMs = performance.now() - this.#offeredAt - message.after_ms;
       this.#offeredAt = undefined;
-      this.#tell({ type: "start" });
+      this.#signal({ type: "start" });
       this.#timer = setTimeout(() => this.#start(), Math.min(1000, Math.max(0, roundTripMs / 2)));
     } else if (message?.type === "start" && performance.now() - this.#startedAt > START_EVERY_MS) this.#start();
   }
@@ -105,11 +105,11 @@ export class DirectPath {
     this.#options.socket.answer(this.#name, undefined);
   }
 
-  #locate(take: (own: { name: string; endpoints: z.infer<typeof endpoint>[] }) => void): void {
+  #gatherCandidates(take: (own: { name: string; endpoints: z.infer<typeof endpoint>[] }) => void): void {
     const seenByText = new Map<string, Endpoint>();
-    const observers = this.#options.observers();
-    for (const observer of observers)
-      this.#options.socket.ask(observer, undefined, (seen) => void seenByText.set(formatEndpoint(seen), seen));
+    const stunServers = this.#options.stunServers();
+    for (const server of stunServers)
+      this.#options.socket.ask(server, undefined, (seen) => void seenByText.set(formatEndpoint(seen), seen));
     const finish = () => {
       const endpoints = [...seenByText.values()].map(({ address, port }) => ({
         address: formatAddress(address),
@@ -117,10 +117,10 @@ export class DirectPath {
       }));
       take({ name: this.#name, endpoints });
     };
-    setTimeout(finish, observers.length === 0 ? 0 : OBSERVE_MS).unref();
+    setTimeout(finish, stunServers.length === 0 ? 0 : STUN_WAIT_MS).unref();
   }
 
-  #meet({ name, endpoints }: Extract<Message, { type: "offer" | "answer" }>): void {
+  #setCandidates({ name, endpoints }: Extract<Message, { type: "offer" | "answer" }>): void {
     clearTimeout(this.#timer);
     this.#peerName = name;
     this.#candidates.clear();
@@ -141,7 +141,7 @@ export class DirectPath {
     this.#startedAt = startedAt;
     let asked = 0;
     const askAll = () => {
-      if (asked >= ASK_MOST || (this.#found?.answeredAt ?? 0) > startedAt) return;
+      if (asked >= MAX_REQUESTS || (this.#found?.answeredAt ?? 0) > startedAt) return;
       asked += 1;
       for (const candidate of this.#candidates.values()) this.#ask(candidate);
       this.#timer = setTimeout(askAll, ASK_EVERY_MS).unref();
@@ -162,8 +162,8 @@ export class DirectPath {
     });
   }
 
-  #tell(message: Message): void {
-    this.#options.tell(Buffer.from(JSON.stringify(message)));
+  #signal(message: Message): void {
+    this.#options.signal(Buffer.from(JSON.stringify(message)));
   }
 }
 

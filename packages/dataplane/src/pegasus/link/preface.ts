@@ -5,11 +5,11 @@ import { ProtocolError } from "../flows/frame.ts";
  */
 
 /** Sent by the side that dials. */
-export interface Hello {
+export interface Preface {
   /** Random. The side that dials chooses it once for each session. */
   readonly sessionId: string;
   /**
-   * The number of the worker that dials, or {@link RELAY_USER}. The other host serves it with the worker of that number
+   * The number of the worker that dials, or {@link RELAY_WORKER}. The other host serves it with the worker of that number
    * modulo its worker count.
    */
   readonly worker: number;
@@ -23,7 +23,7 @@ export interface Hello {
 }
 
 /** Sent by the side that was dialled. */
-export type Welcome =
+export type PrefaceReply =
   | { readonly type: "joined"; readonly received: number }
   /** Another worker serves this session. Dial again to reach it. */
   | { readonly type: "elsewhere" }
@@ -31,18 +31,18 @@ export type Welcome =
   | { readonly type: "lost" };
 
 /** The number for sessions with a relay. All workers of all hosts use it, so they meet in one worker of the relay. */
-export const RELAY_USER = 64;
+export const RELAY_WORKER = 64;
 
 export const SESSION_ID_BYTES = 16;
-export const HELLO_BYTES = SESSION_ID_BYTES + 9;
-export const WELCOME_BYTES = 7;
+export const PREFACE_BYTES = SESSION_ID_BYTES + 9;
+export const REPLY_BYTES = 7;
 /** The number of channels in a session. */
 export const MAX_CHANNELS = 8;
 
-const WELCOMES = ["joined", "elsewhere", "lost"] as const;
+const REPLY_TYPES = ["joined", "elsewhere", "lost"] as const;
 
-export function encodeHello({ sessionId, worker, channel, isResumed, received }: Hello): Buffer {
-  const bytes = Buffer.alloc(HELLO_BYTES);
+export function encodePreface({ sessionId, worker, channel, isResumed, received }: Preface): Buffer {
+  const bytes = Buffer.alloc(PREFACE_BYTES);
   bytes.write(sessionId, "hex");
   bytes.set([worker, channel, isResumed ? 1 : 0], SESSION_ID_BYTES);
   bytes.writeUIntBE(received, SESSION_ID_BYTES + 3, 6);
@@ -50,9 +50,9 @@ export function encodeHello({ sessionId, worker, channel, isResumed, received }:
 }
 
 /** @throws ProtocolError */
-export function decodeHello(bytes: Buffer): Hello {
+export function decodePreface(bytes: Buffer): Preface {
   const [worker = 0, channel = 0, resumed = 0] = bytes.subarray(SESSION_ID_BYTES);
-  if (channel >= MAX_CHANNELS || resumed > 1) throw new ProtocolError("a HELLO is malformed");
+  if (channel >= MAX_CHANNELS || resumed > 1) throw new ProtocolError("a preface is malformed");
   return {
     sessionId: bytes.toString("hex", 0, SESSION_ID_BYTES),
     worker,
@@ -62,16 +62,16 @@ export function decodeHello(bytes: Buffer): Hello {
   };
 }
 
-export function encodeWelcome(welcome: Welcome): Buffer {
-  const bytes = Buffer.alloc(WELCOME_BYTES);
-  bytes.writeUInt8(WELCOMES.indexOf(welcome.type), 0);
-  if (welcome.type === "joined") bytes.writeUIntBE(welcome.received, 1, 6);
+export function encodeReply(reply: PrefaceReply): Buffer {
+  const bytes = Buffer.alloc(REPLY_BYTES);
+  bytes.writeUInt8(REPLY_TYPES.indexOf(reply.type), 0);
+  if (reply.type === "joined") bytes.writeUIntBE(reply.received, 1, 6);
   return bytes;
 }
 
 /** @throws ProtocolError */
-export function decodeWelcome(bytes: Buffer): Welcome {
-  const type = WELCOMES[bytes.readUInt8(0)];
-  if (type === undefined) throw new ProtocolError("a WELCOME is malformed");
+export function decodeReply(bytes: Buffer): PrefaceReply {
+  const type = REPLY_TYPES[bytes.readUInt8(0)];
+  if (type === undefined) throw new ProtocolError("the reply to a preface is malformed");
   return type === "joined" ? { type, received: bytes.readUIntBE(1, 6) } : { type };
 }

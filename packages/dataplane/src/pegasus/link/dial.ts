@@ -18,13 +18,13 @@ export interface Dialled {
   readonly relayId?: string;
 }
 
-export interface LinkDial {
+export interface DialOptions {
   readonly identity: LinkIdentity;
   readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
   /** Other ways to the peer, for the case that no address answers soon. */
-  readonly detours?: readonly Attempt[];
+  readonly viaRelays?: readonly Attempt[];
   /** Whether to try them before the addresses. */
-  readonly isDetourFirst?: boolean;
+  readonly isRelayFirst?: boolean;
 }
 
 /**
@@ -33,7 +33,7 @@ export interface LinkDial {
  */
 export function dialPeer(
   peer: Pick<PegasusPeer, "addresses" | "port" | "tlsFingerprint">,
-  { identity, protocol = LINK_PROTOCOL, detours = [], isDetourFirst = false }: LinkDial,
+  { identity, protocol = LINK_PROTOCOL, viaRelays = [], isRelayFirst = false }: DialOptions,
   done: (result: Dialled | DialError) => void,
 ): () => void {
   const direct = peer.addresses.map(
@@ -46,8 +46,8 @@ export function dialPeer(
       },
     }),
   );
-  const attempts = isDetourFirst ? [...detours, ...direct] : [...direct, ...detours];
-  if (attempts.length > 0) return dialFirst(attempts, done);
+  const attempts = isRelayFirst ? [...viaRelays, ...direct] : [...direct, ...viaRelays];
+  if (attempts.length > 0) return raceAttempts(attempts, done);
   const timer = setTimeout(() => done({ error: "the peer has no known address" }));
   return () => clearTimeout(timer);
 }
@@ -111,7 +111,7 @@ export function isDialError(result: object): result is DialError {
  * Begins one attempt after the other, without waiting for answers, as RFC 8305 describes. Calls `done` once: with the
  * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
  */
-function dialFirst(attempts: readonly Attempt[], done: (result: Dialled | DialError) => void): () => void {
+function raceAttempts(attempts: readonly Attempt[], done: (result: Dialled | DialError) => void): () => void {
   const errors: string[] = [];
   const cancels = new Set<() => void>();
   let next = 0;
