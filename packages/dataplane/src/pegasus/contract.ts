@@ -45,7 +45,7 @@ export interface PegasusService {
   readonly interface?: {
     /** Entry only: the loopback port that receives the connections captured on this interface. */
     readonly capturePort?: number;
-    /** CIDRs of the interface's networks. The exit admits only sources in them, or any source if the list is empty. */
+    /** CIDRs of the interface's networks. The exit allows only sources in them, or any source if the list is empty. */
     readonly networks: readonly string[];
   };
   /** If set, Pegasus refuses all flows of this service and reports this text as the reason. */

@@ -90,7 +90,7 @@ const service = (role: PegasusService["role"], { peerId }: PegasusPeer): Pegasus
   ...{ serviceId: SERVICE_ID, role, peerId, fullyTransparent: false, limitBps: 0, routes: [] },
 });
 
-/** The same peer as a host knows it that has no address for it. */
+/** The same peer without any address. */
 const hidden = (peer: PegasusPeer): PegasusPeer => ({ ...peer, addresses: [] });
 const asRelay = (peer: PegasusPeer): PegasusPeer => ({ ...peer, isRelay: true });
 
@@ -157,7 +157,7 @@ describe("two hosts that cannot dial each other", () => {
     expect(flow.resets).toEqual([]);
   });
 
-  test("send much in many flows at once, without any fault on their links to the relay", async () => {
+  test("send bulk data in many flows at once, without errors on their links to the relay", async () => {
     const relay = await startHost("R");
     const { entry, exit } = await startHidden([relay]);
     const mux = await muxTo(entry, exit);
@@ -219,7 +219,7 @@ describe("two hosts that cannot dial each other", () => {
   });
 });
 
-test("the tunnel's packets travel over the links where UDP does not pass", async () => {
+test("the tunnel's packets travel over the links if UDP does not pass", async () => {
   const [entry, exit] = [await startHost("A"), await startHost("B")];
   const [atEntry, atExit] = [createSocket("udp4"), createSocket("udp4")];
   for (const socket of [atEntry, atExit]) {

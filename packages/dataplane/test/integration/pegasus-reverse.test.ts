@@ -60,7 +60,7 @@ test("an exit that cannot be dialled opens the links itself, and again after it 
   const { mux } = links;
   const offeredBefore = offered;
   for (const link of atExit.server.links) link.close("cut by the test");
-  // All four may be back before anybody sees them gone.
+  // All four may be back before the test sees them closed.
   await expect.poll(() => offered, { timeout: 30_000 }).toBeGreaterThanOrEqual(offeredBefore + 4);
   await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(4);
   // The session and its flows have survived.

@@ -119,7 +119,7 @@ describe("an accepted connection", () => {
   });
 });
 
-describeWhere(missing, "what a transparent listener accepts", () => {
+describeWhere(missing, "a connection to a transparent listener", () => {
   test("inherits TCP_NODELAY and keep-alive from its listener", async () => {
     const server = net.createServer({ pauseOnConnect: true });
     cleanUps.push(() => server.close());

@@ -168,7 +168,7 @@ describe("a splice", () => {
     expect(await end).toBe("ECONNRESET");
   });
 
-  test("resets a client that goes on writing after the server has answered and gone", async () => {
+  test("resets a client that keeps writing after the server has answered and gone", async () => {
     const { port, next } = await serve();
     const client = await connect(port);
     const server = await next();

@@ -328,7 +328,7 @@ for (const workers of [1, 2])
       },
     );
 
-    test("its workers exit if their parent is killed and does not return, or told to", async () => {
+    test("its workers exit if their parent is killed and does not return, or on request", async () => {
       expect(orphans.length).toBe(workers);
       await untilExited(orphans);
       const pids = workersOf(a.pid);

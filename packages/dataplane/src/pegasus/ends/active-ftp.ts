@@ -1,7 +1,7 @@
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 
 /**
- * Refuses active FTP by name. In that mode the server connects to the client, which needs a service in the other direction.
+ * Refuses active FTP explicitly. In that mode the server connects to the client, which needs a service in the other direction.
  * Without one, the client would wait for its file without any message (RFC 959, RFC 2428).
  */
 
@@ -15,7 +15,7 @@ const REFUSAL = Buffer.from(
 /** The same flow, but commands that ask the server for a connection are answered here. */
 export function refusingActiveFtp(flow: Flow): Flow {
   let handler: FlowHandler | undefined;
-  /** Bytes of refusals, which the flow does not know. */
+  /** Bytes of local refusals. They must not count toward the flow's credit. */
   let ownBytes = 0;
   return {
     request: flow.request,

@@ -28,7 +28,7 @@ export interface ConnectFirstOptions {
 }
 
 const MAX_PENDING = 4096;
-/** A client that scans a network must not take the places of all others. */
+/** A client that scans a network must not use up the limit for all others. */
 const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
 /** How long the client may take to answer once the exit has connected. */
 const ANSWER_MS = 5000;
@@ -42,7 +42,7 @@ export class ConnectFirst {
     this.#options = options;
   }
 
-  /** Connects by other exits what this service's exit has not connected yet. */
+  /** Moves this service's pending connections to their next exit. */
   failOver(serviceId: string): void {
     for (const pending of [...this.#pendingByClient.values()])
       if (pending.service?.serviceId === serviceId) pending.failOver();
@@ -52,7 +52,7 @@ export class ConnectFirst {
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
     const key = packet === undefined ? "" : keyOf(packet);
-    // The client repeats its packet until it gets an answer.
+    // The client retransmits its SYN until it gets an answer.
     if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MAX_PENDING) return;
     const source = formatAddress(packet.source.address);
     const count = this.#countBySource.get(source) ?? 0;
@@ -98,7 +98,7 @@ interface ExitAttempt {
   pending?: PendingFlow;
 }
 
-/** A connection that the client has begun and that nobody has accepted yet. */
+/** A connection that the client has begun and that this host has not accepted yet. */
 class PendingConnection {
   readonly #client: Client;
   readonly #options: ConnectFirstOptions;
@@ -187,7 +187,7 @@ const keyOf = ({ source, destination }: AcceptedEndpoints): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");
 
 /**
- * A flow whose client does not have a connection yet. It keeps what the server says first, until a splice takes over.
+ * A flow whose client does not have a connection yet. It buffers the server's first bytes until a splice takes over.
  */
 class PendingFlow implements FlowHandler {
   readonly flow: Flow<OpenRequest>;
@@ -222,7 +222,7 @@ class PendingFlow implements FlowHandler {
 
   writable(): void {}
 
-  /** Repeats the events for the handler of the splice, which the flow has already got. */
+  /** Replays the buffered events to the splice's handler, which must already be attached to the flow. */
   replayTo(handler: FlowHandler): void {
     handler.accepted();
     for (const piece of this.#pieces) handler.data(piece);

@@ -48,7 +48,7 @@ interface EntryFlow {
 const LINK_WAIT_MS = 5000;
 /** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
 const EXIT_DOWN_GRACE_MS = 10_000;
-/** How long an exit may take to answer that it is back. */
+/** How long a recovered exit may take to answer a PING. */
 const ANSWER_MS = 1000;
 const BACKLOG = 1024;
 type Take = (socket: net.Socket, endpoints: AcceptedEndpoints) => void;
@@ -61,11 +61,10 @@ export class Entry {
   readonly #flows = new Set<EntryFlow>();
   #servicesByPort = new Map<number, PegasusService>();
   #isStopped = false;
-  /** The services that `#match` was created from. */
   /** The services that end on this host. */
   #exits: readonly PegasusService[] = [];
   #match: (packet: Packet) => readonly RouteMatch<PegasusService>[] = () => [];
-  /** The timers of services whose exits are out. */
+  /** The timers of services whose exits are down. */
   readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
   readonly #connectFirst: ConnectFirst;
@@ -135,16 +134,16 @@ export class Entry {
     for (const flow of [...this.#flows]) flow.reset(code);
   }
 
-  /** If new flows use another exit, those of an exit that is out end: the unconnected ones at once, the others later. */
+  /** Resets the flows of exits that are down if another exit works: unconnected flows at once, the others later. */
   #failOver(services: readonly PegasusService[]): void {
-    const out = services.filter(({ isOut }) => isOut === true);
-    const downIds = new Set(out.map(({ serviceId }) => serviceId));
+    const down = services.filter(({ isOut }) => isOut === true);
+    const downIds = new Set(down.map(({ serviceId }) => serviceId));
     for (const [serviceId, timer] of this.#downTimers) {
       if (downIds.has(serviceId)) continue;
       clearInterval(timer);
       this.#downTimers.delete(serviceId);
     }
-    for (const service of out) {
+    for (const service of down) {
       const { serviceId } = service;
       if (this.#downTimers.has(serviceId)) continue;
       this.#connectFirst.failOver(serviceId);
@@ -156,7 +155,7 @@ export class Entry {
     }
   }
 
-  /** An exit that is back stays out until it has answered for a while. Its flows go on. Those of any other exit end. */
+  /** Pings the exit first: a recovered exit still counts as down for a few seconds, but it keeps its flows. */
   #resetUnlessRecovered({ serviceId, peerId }: PegasusService): void {
     const askedAt = performance.now();
     this.#options.linksOf(peerId)?.session?.mux.ping();

@@ -59,7 +59,7 @@ const AF_INET6 = 10;
 const sockets: { 4?: number; 6?: number } = {};
 
 /**
- * Sends the packet as it is. Its mark decides about its way. If that is to be refused, `sendto` fails with EPERM, as it should.
+ * Sends the packet unchanged. The mark selects its firewall rule. If that rule rejects it, `sendto` fails, as expected.
  * @throws SocketError EPERM without CAP_NET_RAW, or on a kernel before 5.17.
  */
 export function sendPacket({ bytes, destination }: FirstPacket, mark: number): void {

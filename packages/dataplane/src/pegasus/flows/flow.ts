@@ -38,7 +38,7 @@ export interface FlowHandler {
   writable(): void;
 }
 
-/** What a flow calls on its mux. */
+/** The mux's interface for its flows. */
 export interface FlowMux {
   /** The flow may have something to send. */
   wake(flow: MuxFlow): void;
@@ -57,7 +57,7 @@ export interface FlowMux {
   nowMs(): number;
 }
 
-/** Early data enlarges windows only while the mux holds less. A stalled link would otherwise inflate them all. */
+/** Out-of-order data enlarges windows only while the mux buffers less. A stalled link would otherwise inflate them all. */
 const OUT_OF_ORDER_GROWTH_BYTES = 16 * 1024 * 1024;
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
@@ -94,7 +94,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #receivedBytes = 0;
   /** Offset at which the other side ended its direction. */
   #endsAt: number | undefined;
-  /** Data that arrived too early, by offset. A flow can change channels, and one channel may be ahead of another. */
+  /** Data that arrived out of order, by offset. A flow can change channels, and one channel may be ahead of another. */
   #outOfOrder: Map<number, PooledBuffer> | undefined;
   #outOfOrderBytes = 0;
 
@@ -246,7 +246,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const { bytes } = piece;
     const isNew = offset >= this.#receivedBytes && this.#outOfOrder?.has(offset) !== true;
     if (!isNew || offset + bytes.length > (this.#endsAt ?? Number.POSITIVE_INFINITY))
-      throw new ProtocolError("DATA comes twice, or after the end");
+      throw new ProtocolError("DATA is repeated or follows FIN");
     this.#receiveWindow.receive(bytes.length);
     if (this.#isReset) return;
     this.#mux.buffered(bytes.length);
@@ -262,7 +262,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** @throws ProtocolError */
   receiveFin(offset: number, isBroken: boolean): void {
     if (this.#endsAt !== undefined || offset < this.#receivedBytes)
-      throw new ProtocolError("FIN comes twice, or too early");
+      throw new ProtocolError("FIN is repeated or lies before received data");
     this.#endsAt = offset;
     this.#isBrokenAtPeer = isBroken;
     // A flow that was reset no longer counts the received bytes.
@@ -270,7 +270,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     else this.#endIfComplete();
   }
 
-  /** Passes on a piece and the early pieces that follow it. The handler may reset the flow meanwhile. */
+  /** Passes on a piece and the out-of-order pieces that follow it. The handler may reset the flow meanwhile. */
   #passOn(first: PooledBuffer): void {
     for (let next: PooledBuffer | undefined = first; next !== undefined; next = this.#takeOutOfOrder()) {
       this.#receivedBytes += next.bytes.length;
@@ -300,7 +300,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.#handler?.reset(code);
   }
 
-  /** Drops the queued and the early data, and subtracts it from the mux's counts. */
+  /** Drops the queued and the out-of-order data, and subtracts it from the mux's counts. */
   #drop(): void {
     this.#mux.queued(-this.#queuedBytes);
     this.#mux.buffered(-this.#receiveWindow.buffered);

@@ -31,7 +31,7 @@ export interface OpenRequest {
 /** A flow between two hosts that carries no client's connection. Fingerprints are SHA-256 in lower-case hex. */
 export type PeerRequest =
   | RelayRequest
-  /** Carries the packets of the tunnel between the two hosts, where UDP cannot. */
+  /** Carries the packets of the tunnel between the two hosts if UDP is blocked. */
   | { readonly type: "packets" };
 
 /** A request to a relay. */

@@ -1,6 +1,6 @@
 /**
- * Counts the bytes that all sessions of a worker keep: those that wait, for slow readers or for a link, and those that they
- * have sent and the other side has not acknowledged.
+ * Limits the memory of all sessions of a worker. It counts received bytes that wait for slow readers, queued bytes that
+ * wait for a link, and sent bytes that are not acknowledged yet.
  */
 export class MemoryBudget {
   /** The sessions' muxes. */
@@ -30,12 +30,12 @@ export class MemoryBudget {
     return this.#receivedBytes > SHORT_BYTES;
   }
 
-  /** Each channel may keep only a little. */
+  /** Channels must keep fewer unacknowledged bytes. */
   get isSendingShort(): boolean {
     return this.#sentBytes > SHORT_BYTES;
   }
 
-  /** If the worker keeps too much, the holder with the most must reset a flow, whoever got the last bytes. */
+  /** If the worker is over its budget, resets the largest flow of the session that uses the most memory. */
   enforce(): void {
     if (this.#receivedBytes + this.#queuedBytes <= MAX_BYTES) return;
     const [largest] = [...this.users].sort((a, b) => b.waitingBytes - a.waitingBytes);
@@ -46,7 +46,7 @@ export class MemoryBudget {
 export interface MemoryUser {
   /** Bytes that wait for readers or for a link. */
   readonly waitingBytes: number;
-  /** Resets the flow with the most of them. */
+  /** Resets the flow with the most waiting bytes. */
   resetLargestFlow(): void;
 }
 

@@ -59,7 +59,7 @@ export interface MuxOptions {
   readonly onGoaway?: () => void;
   /** The services that end here, and whose networks this host cannot reach. */
   readonly lostServiceIds?: () => readonly string[];
-  /** Called with those of the other side, when it answers {@link Mux.ping}. */
+  /** Called with the other side's lost services when it answers {@link Mux.ping}. */
   readonly onPong?: (lostServiceIds: readonly string[]) => void;
   /** Called if too many control frames wait because the other side does not read them. The caller closes the session. */
   readonly onStuck: () => void;
@@ -139,7 +139,7 @@ export class Mux {
     return flow;
   }
 
-  /** Asks the other side to open further flows in a new session. Flows of this session go on. */
+  /** Asks the other side to open further flows in a new session. Flows of this session continue. */
   goAway(): void {
     this.#sendControl(encodeGoaway());
   }
@@ -159,7 +159,7 @@ export class Mux {
     else this.#receiveFlowFrame(frame);
   }
 
-  /** Sends what waits for a channel that has become ready again. */
+  /** Sends the data that waits for a channel that has become ready again. */
   resume(channel: MuxChannel): void {
     const hasData = this.#queueOf(channel).size > 0;
     if (hasData || (channel === this.#first && this.#isControlUrgent)) this.#pump(channel);
@@ -194,7 +194,7 @@ export class Mux {
     const flow = this.#flowsById.get(frame.flowId);
     if (flow === undefined) {
       if (frame.flowId <= this.#highestId) return;
-      throw new ProtocolError(`a frame names flow ${frame.flowId}, which nobody opened`);
+      throw new ProtocolError(`a frame names flow ${frame.flowId}, which was never opened`);
     }
     switch (frame.type) {
       case "accept":

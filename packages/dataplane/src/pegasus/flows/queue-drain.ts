@@ -20,7 +20,7 @@ export interface DrainSample {
 const QUEUE_SHARE = 0.25;
 /** Busy hosts cause shorter delays without any queue. */
 const MIN_QUEUE_MS = 4;
-/** A queue that lasts no longer comes from a burst, and goes away by itself. */
+/** A queue that lasts at most this long comes from a burst and drains by itself. */
 const BURST_MS = 40;
 /** Shorter than the ten round trips for which BBR remembers the bandwidth, so that a futile drain does not lower it. */
 const DRAIN_ROUND_TRIPS = 6;
@@ -33,9 +33,9 @@ interface Drain {
 }
 
 export class QueueDrain {
-  /** The round-trip time without a queue of this host's making. */
+  /** The round-trip time without the queue that this host causes. */
   #baseMs = Number.POSITIVE_INFINITY;
-  /** A long queue counts from this time on. */
+  /** When the queue was last short. */
   #shortAt = 0;
   #drain: Drain | undefined;
 
@@ -49,7 +49,7 @@ export class QueueDrain {
     } else if (this.#drain === undefined) {
       if (nowMs - this.#shortAt > BURST_MS) this.#drain = drainOf(sample, queueMs, nowMs);
     } else if (nowMs > this.#drain.endsAt) {
-      // Other senders fill the queue, or the path has changed. Giving way any longer would starve this link.
+      // Other senders fill the queue, or the path has changed. Slowing down any longer would starve this link.
       if (sample.roundTripMs >= this.#drain.fromMs) this.#baseMs = this.#drain.fromMs;
       // BBR must see the full rate again before the next drain.
       this.#shortAt = nowMs + sample.roundTripMs;

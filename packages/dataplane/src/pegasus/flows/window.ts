@@ -31,7 +31,7 @@ export class SendWindow {
 
   /** @throws ProtocolError if the credit would exceed the largest window. */
   grant(bytes: number): void {
-    if (this.#available + bytes > MAX_WINDOW_BYTES) throw new ProtocolError("a CREDIT passes the largest window");
+    if (this.#available + bytes > MAX_WINDOW_BYTES) throw new ProtocolError("a CREDIT exceeds the largest window");
     this.#available += bytes;
   }
 }
@@ -56,7 +56,7 @@ export class ReceiveWindow {
 
   /** @throws ProtocolError if the sender exceeds its credit. */
   receive(bytes: number): void {
-    if (bytes > this.#granted) throw new ProtocolError("DATA goes beyond its credit");
+    if (bytes > this.#granted) throw new ProtocolError("DATA exceeds its credit");
     this.#granted -= bytes;
     this.#buffered += bytes;
     this.#arrived += bytes;

@@ -87,7 +87,7 @@ export class Channel {
    */
   join(link: PegasusLink, received: number): void {
     if (received < this.#acknowledged || received > this.#written)
-      throw new ProtocolError("it resumes a channel where it cannot have stopped");
+      throw new ProtocolError("it resumes a channel at an impossible offset");
     this.leave("another link took its place");
     this.#acknowledge(received);
     this.#next = 0;

@@ -3,6 +3,8 @@ import type { PegasusPeer } from "../contract.ts";
 import type { LinkIdentity } from "./certificate.ts";
 import { LINK_PROTOCOL, LINK_TLS, provenFingerprint, type REVERSE_PROTOCOL } from "./link.ts";
 
+/** Opens a TLS connection to a peer, at one of its addresses or over a relay. */
+
 const HANDSHAKE_MS = 4000;
 /** The delay between attempts that RFC 8305 recommends. */
 const NEXT_ADDRESS_MS = 250;
@@ -21,7 +23,7 @@ export interface Dialled {
 export interface DialOptions {
   readonly identity: LinkIdentity;
   readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
-  /** Other ways to the peer, for the case that no address answers soon. */
+  /** One attempt for each relay, in case no address answers soon. */
   readonly viaRelays?: readonly Attempt[];
   /** Whether to try them before the addresses. */
   readonly isRelayFirst?: boolean;
@@ -108,7 +110,7 @@ export function isDialError(result: object): result is DialError {
 }
 
 /**
- * Begins one attempt after the other, without waiting for answers, as RFC 8305 describes. Calls `done` once: with the
+ * Begins one attempt after the other, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done` once: with the
  * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
  */
 function raceAttempts(attempts: readonly Attempt[], done: (result: Dialled | DialError) => void): () => void {

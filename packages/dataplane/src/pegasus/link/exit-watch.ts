@@ -2,7 +2,7 @@ import type { ExitReport } from "../../contract/exit-report.ts";
 import type { Session } from "./session.ts";
 
 /**
- * Notices within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to
+ * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to
  * exits that share networks with others. Any bytes from the exit count as an answer.
  */
 

@@ -52,13 +52,13 @@ export class LinkServer {
   readonly #options: LinkServerOptions;
   readonly #server: Server;
   readonly #links = new Set<PegasusLink>();
-  /** The links that the peer's own dial has opened, and no relay. */
+  /** The links that peers have dialled directly: neither reverse nor relayed. */
   readonly #directLinks = new WeakSet<PegasusLink>();
   /** By owner (the peer's fingerprint and the number of its worker) and session id. */
   readonly #sessionsByKey = new Map<string, Session>();
   #isRetired = false;
   readonly #unknownHandshakes = new HandshakeLimit(MAX_HANDSHAKES);
-  /** A separate limit for the addresses of peers, so that strangers cannot use it up. */
+  /** A separate limit for the addresses of peers, so that unknown hosts cannot use it up. */
   readonly #peerHandshakes = new HandshakeLimit(MAX_HANDSHAKES);
 
   private constructor(options: LinkServerOptions) {
@@ -238,8 +238,8 @@ export class LinkServer {
   }
 
   /**
-   * The peer's worker was replaced. It may still serve its open flows: then it opens its links again, maybe a little later than the
-   * new one. Otherwise its sessions end.
+   * Ends the sessions of a peer's replaced worker that stay without a link. If that worker still serves open flows, it
+   * dials again in time.
    */
   #endOrphans(owner: string): void {
     const isOrphan = ([key, session]: [string, Session]) => key.startsWith(owner) && !session.hasLink;

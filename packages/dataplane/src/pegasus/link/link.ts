@@ -37,7 +37,7 @@ const ADAPT_EVERY_MS = 10;
 /** The most bytes of one write. */
 const WRITE_BYTES = 256 * 1024;
 
-/** Shared by all direct links: each read is done with before the next one. It holds one TLS record. */
+/** Shared by all direct links: each read is processed before the next one. It holds one TLS record. */
 const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 
 /** A guess that lets receive windows grow enough for two long paths. */
@@ -47,7 +47,7 @@ export interface LinkOptions {
   readonly socket: TLSSocket;
   /** Fingerprint of the certificate that the other side proved. */
   readonly fingerprint: string;
-  /** Length of the other side's preface. */
+  /** Length of the other side's first message: the preface, or the reply to it. */
   readonly prefaceBytes: number;
   /** Returns the function that receives the bytes after the preface. @throws ProtocolError */
   readonly onPreface: (preface: Buffer, link: PegasusLink) => Receiver;
@@ -104,7 +104,7 @@ export class PegasusLink {
   }
 
   /**
-   * The most bytes to write now. Bulk data is striped over several links, and what waits in a slow one delays the data
+   * The most bytes to write now. Bulk data is striped over several links, and bytes queued in a slow one delay the data
    * of the others.
    */
   get writeBytes(): number {
@@ -146,7 +146,7 @@ export class PegasusLink {
     socket.on("error", (error) => this.close(error.message));
     socket.on("end", () => this.close("the other side closed it"));
     socket.on("close", () => this.close("it was closed"));
-    // What arrived before now comes as an event.
+    // Bytes that Node has already buffered still arrive as events.
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     // A relayed link reads while the link that carries it still uses the buffer.
     if (this.isRelayed) return;

@@ -22,7 +22,7 @@ export interface PeerLinksOptions {
   readonly memory: MemoryBudget;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
-  /** Other ways to the peer than its addresses: one over each relay. */
+  /** Returns one attempt to reach the peer over each relay. */
   readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
   /** Called when the last link is lost. */
   readonly onDown?: () => void;
@@ -34,23 +34,23 @@ const FIRST_DELAY_MS = 200;
 const LONGEST_DELAY_MS = 10_000;
 /** The longest delay while flows wait for a link. */
 const URGENT_DELAY_MS = 1000;
-/** How long to wait for WELCOME. Without it, the peer does not know this host's certificate. */
+/** How long to wait for the reply to a preface. Without one, the peer does not know this host's certificate. */
 const REPLY_TIMEOUT_MS = 4000;
-/** How often links that close after their last flow look for one. */
+/** How often {@link closeWhenIdle} checks for flows. */
 const IDLE_POLL_MS = 500;
 /** The most dials in a row that may reach a worker that does not serve this one. */
 const MAX_MISDIALS = 64;
 /** How often a peer that is reached over a relay is dialled directly. */
 const RENEW_EVERY_MS = 20_000;
 const RESERVE_KEEP_ALIVE_MS = 5_000;
-/** It may name each address of the peer, for each way to it. */
+/** An error may list every address and relay, so it is cut to this length. */
 const MAX_ERROR_LENGTH = 1_000;
 
 type Slot =
   | { state: "unused" }
   | { state: "sleeping"; timer: NodeJS.Timeout; wakesAt: number }
   | { state: "dialling"; cancel: () => void }
-  /** The peer has not answered preface yet. */
+  /** The peer has not answered the preface yet. */
   | { state: "joining"; link: PegasusLink }
   | { state: "up"; link: PegasusLink; dialled: Dialled; isOutdated: boolean };
 
@@ -236,7 +236,7 @@ export class PeerLinks {
     this.#slots[at] = { state: "dialling", cancel };
   }
 
-  /** The peer, with the address first that answered last. */
+  /** The peer, with its last working address first. */
   #dialledPeer(): PegasusPeer {
     const { addresses } = this.#peer;
     const first = this.#address;
@@ -257,7 +257,7 @@ export class PeerLinks {
     return true;
   }
 
-  /** Looks for a better path while links go on over a relay or to an address that the peer may have left. */
+  /** Looks for a better path while links run over a relay or to an address that the peer may have left. */
   #renew(): void {
     if (this.#isClosed || this.#renewal !== undefined || !this.#slots.some(isReplaceable)) return;
     const renewal = { cancel: (): void => {} };
@@ -284,7 +284,7 @@ export class PeerLinks {
     if (!this.#use(dialled)) dialled.socket.destroy();
   }
 
-  /** Sends preface for a channel. If the channel has a link, the new one takes its place. */
+  /** Sends the preface for a channel. If the channel has a link, the new one takes its place. */
   #sendPreface(at: number, dialled: Dialled): void {
     const session = this.#session;
     let hasReplied = false;

@@ -1,7 +1,8 @@
 import { ProtocolError } from "../flows/frame.ts";
 
 /**
- * The first bytes on a link, before the bytes of its channel. Each side says how much of the channel it has received.
+ * The first bytes on a link, like the connection preface of HTTP/2. They attach the link to a channel of a session.
+ * Each side reports how many bytes of that channel it has received.
  */
 
 /** Sent by the side that dials. */
@@ -30,7 +31,7 @@ export type PrefaceReply =
   /** The worker does not know the session. It was probably restarted. */
   | { readonly type: "lost" };
 
-/** The number for sessions with a relay. All workers of all hosts use it, so they meet in one worker of the relay. */
+/** The worker number for sessions with a relay. All workers of all hosts use it, so they meet in one worker of the relay. */
 export const RELAY_WORKER = 64;
 
 export const SESSION_ID_BYTES = 16;

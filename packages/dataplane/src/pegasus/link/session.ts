@@ -65,7 +65,7 @@ export class Session {
     return this.#receivedAt;
   }
 
-  /** The services whose networks the other side cannot reach, as it said last. */
+  /** The services whose networks the other side cannot reach, from its last PONG. */
   get lostServiceIds(): readonly string[] {
     return this.#lostServiceIds;
   }

@@ -124,7 +124,7 @@ export function tuneLinkSocket(socket: net.Socket, userTimeoutMs: number): void 
   if (fd === undefined) return;
   useBbr(fd);
   setLinkOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, userTimeoutMs);
-  // BBR takes a small receive window at the start for a slow path. Linux makes the buffer fit SO_RCVLOWAT, and still
+  // BBR mistakes a small receive window at the start for a slow path. Linux makes the buffer fit SO_RCVLOWAT, and still
   // enlarges it later, which it would not do after SO_RCVBUF.
   setLinkOption(fd, SOL_SOCKET, SO_RCVLOWAT, RECEIVE_BUFFER_BYTES);
   setLinkOption(fd, SOL_SOCKET, SO_RCVLOWAT, 1);
@@ -235,7 +235,7 @@ function documentationAddress(text: string): IpAddress {
   return address;
 }
 
-/** What a call is for. Its error names it. */
+/** The subject of a system call, for its error message. */
 type Purpose = Endpoint | string;
 
 function failureOf(call: string, what: Purpose): SocketError {

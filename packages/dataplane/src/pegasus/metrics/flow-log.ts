@@ -47,7 +47,7 @@ export class FlowLog {
     };
   }
 
-  /** Adds a connection that the client never got. */
+  /** Adds a connection that failed before the client was accepted. */
   addRefused(request: OpenRequest, reason: ResetCode, afterMs: number): void {
     this.#keep(request, { in: 0, out: 0 }, afterMs, reason);
   }

@@ -5,7 +5,7 @@ import type { ResetCode } from "../flows/frame.ts";
 /** A flow as a Node stream, so that TLS can run over it. Create it in the turn of the event loop that created the flow. */
 export class FlowStream extends Duplex {
   readonly #flow: Flow;
-  /** Received bytes that the reader has not asked for yet. The other side may not send more in their place. */
+  /** Received bytes that the reader has not asked for yet. The sender gets no credit for them. */
   #unreadBytes = 0;
 
   /** @param accepted called when the other side has accepted the flow. */

@@ -6,17 +6,17 @@ import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 
 /**
- * Looks for a direct path to a peer whose tunnel runs over the links, through the NATs between the two. Both sides learn their
- * public addresses from the relays, signal them to each other over the links, and then send at the same moment. Each NAT
- * takes the other side's packets for answers. RFC 5128 and libp2p's DCUtR describe the method.
+ * UDP hole punching (RFC 5128, libp2p's DCUtR): finds a direct path to a peer whose tunnel runs over the links. Both
+ * sides learn their public addresses from the relays, exchange them over the links, and then send at the same moment.
+ * Each NAT then treats the other side's packets as replies.
  */
 
 const endpoint = z.object({ address: z.string().max(45), port: z.int().min(1).max(65_535) });
-/** The name that requests to the sender must contain, and the addresses that relays have seen of it. */
+/** The sender's STUN username, and its addresses as the relays see them. */
 const located = { name: z.string().max(64), endpoints: z.array(endpoint).max(16) };
 const messageSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("offer"), ...located }),
-  /** `after_ms`: how long the sender needed for it. */
+  /** `after_ms`: how long the sender took to answer. */
   z.object({ type: z.literal("answer"), ...located, after_ms: z.number().min(0) }),
   z.object({ type: z.literal("start") }),
 ]);

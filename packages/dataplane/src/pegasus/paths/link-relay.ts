@@ -65,13 +65,13 @@ export class LinkRelay {
     else if (target !== undefined) setTimeout(() => this.#giveUp(fresh), CONNECT_MS).unref();
   }
 
-  /** Sends the waiting peers to the next data plane of this host. Connected ones go on. */
+  /** Sends the waiting peers to the next data plane of this host. Connected ones continue. */
   retire(): void {
     this.#isRetired = true;
     for (const leg of [...this.#flows]) if (leg.partner === undefined) this.#end(leg, "stopping");
   }
 
-  /** Ends the flows of a peer that has no link any more, so that the other ends look for another way. */
+  /** Ends the flows of a peer that has no link any more, so that the other ends look for another path. */
   lost(fingerprint: string): void {
     for (const leg of [...this.#flows]) if (leg.owner === fingerprint) this.#end(leg, "connect_unreachable");
   }

@@ -6,7 +6,7 @@ import type { TunnelSocket } from "./tunnel-socket.ts";
 import { UdpPort } from "./udp-port.ts";
 
 /**
- * Carries the tunnel's packets to one peer in a flow, where UDP does not pass between the two hosts. WireGuard sends them
+ * Carries the tunnel's packets to one peer in a flow, if UDP does not pass between the two hosts. WireGuard sends them
  * to a loopback port of this process and has encrypted them. If the flow is slow, packets are dropped as on any path.
  *
  * Meanwhile it looks for a direct path. When there is one, it sends the packets there. WireGuard then answers to the

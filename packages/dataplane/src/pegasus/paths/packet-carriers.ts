@@ -6,7 +6,7 @@ import type { PeerLinks } from "../link/peer-links.ts";
 import { PacketCarrier } from "./packet-carrier.ts";
 import { TunnelSocket } from "./tunnel-socket.ts";
 
-/** The tunnel's ways past WireGuard's own socket: one carrier for each peer, and the socket for STUN. */
+/** The tunnel's fallback for peers that WireGuard cannot reach by UDP: one carrier for each peer, and the socket for STUN. */
 
 const LINK_WAIT_MS = 5000;
 

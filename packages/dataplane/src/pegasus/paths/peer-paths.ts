@@ -189,7 +189,7 @@ export class PeerPaths {
   }
 }
 
-/** Closes what belongs to peers that have left the plan or have a new certificate. */
+/** Closes and removes the items of peers that have left the plan or have a new certificate. */
 function closeStale<T extends { close(reason: string): void }>(
   itemsByPeer: Map<string, T>,
   peersById: ReadonlyMap<string, PegasusPeer>,

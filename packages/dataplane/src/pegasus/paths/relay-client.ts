@@ -45,7 +45,7 @@ export class RelayClient {
     return this.#options.relay;
   }
 
-  /** A way to a peer over this relay. */
+  /** An attempt to reach a peer over this relay. */
   attemptTo(fingerprint: string): Attempt {
     const { links: linksTo, relay, identity } = this.#options;
     const where = `the relay ${relay.peerId}`;
@@ -102,7 +102,7 @@ export class RelayClient {
     });
   }
 
-  /** Ends everything that this relay carries, because it does not answer. The links look for another way. */
+  /** Ends everything that this relay carries, because it does not answer. The links look for another path. */
   lost(): void {
     for (const stream of [...this.#streams]) stream.destroy(new Error("the link to the relay was lost"));
   }

@@ -15,7 +15,7 @@ export class TunnelSocket {
   readonly #waitingById = new Map<string, (seen: Endpoint) => void>();
   readonly #askedByName = new Map<string, (from: Endpoint) => void>();
 
-  /** @param isRelay whether to tell all hosts that ask what address they have. */
+  /** @param isRelay whether to answer requests of any host, as a STUN server. */
   constructor(port: number, isRelay: () => boolean) {
     this.#isRelay = isRelay;
     const open = (address: string) =>
@@ -35,7 +35,7 @@ export class TunnelSocket {
     this.send(encodeStun(request, bytesFor(username)), to);
   }
 
-  /** Answers requests with this username, and calls `asked` for each. Undefined ends that. */
+  /** Answers requests with this username, and calls `asked` for each. `undefined` stops the answers. */
   answer(username: string, asked: ((from: Endpoint) => void) | undefined): void {
     if (asked === undefined) this.#askedByName.delete(username);
     else this.#askedByName.set(username, asked);

@@ -16,7 +16,7 @@ export interface SpliceJob {
   readonly end: SpliceEnd;
   readonly flow: Flow;
   readonly watcher: SpliceWatcher;
-  /** Limits how fast it reads the socket. Each host limits the bytes that enter its links. */
+  /** Limits how fast the splice reads the socket. Each host limits the bytes that enter its links. */
   readonly limit: Limiter;
 }
 
@@ -30,7 +30,7 @@ export type SpliceEnd =
       readonly timeoutMs: number;
       /**
        * Each function creates a socket bound to a source address and returns its descriptor. If that source is taken,
-       * it tries the next one. Absent: the kernel chooses the source.
+       * the splice tries the next one. Absent: the kernel chooses the source.
        */
       readonly sources?: readonly (() => number)[];
     };
@@ -200,13 +200,13 @@ export class Splice {
     for (const { bytes } of this.#gathered) this.#job.flow.consume(bytes.length);
     this.#gathered = [];
     this.#gatheredBytes = 0;
-    // The other side was told of an ordinary end. It learns of the reset when it has had time to read the last bytes.
+    // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
     if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), LAST_BYTES_MS).unref();
     this.#fromSocket.end();
     this.#finishIfBroken();
   }
 
-  /** After the last bytes of a broken connection nothing is left to do, if the other side has ended, too. */
+  /** Finishes a broken connection when its last bytes are passed on and the other side has ended. */
   #finishIfBroken(): void {
     if (this.#isBroken && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0) this.#finish("cancelled");
   }

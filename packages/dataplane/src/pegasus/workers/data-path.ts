@@ -40,7 +40,6 @@ const DRAIN_POLL_MS = 20;
 const RETIRED_IDLE_MS = 5000;
 const RETIRED_POLL_MS = 250;
 
-/** Connects the parts of one worker: the entry, the exit and the links between hosts. */
 export class DataPath {
   readonly #options: DataPathOptions;
   readonly #metrics = new FlowMetrics();
@@ -133,7 +132,7 @@ export class DataPath {
     return this.#flowLog?.take();
   }
 
-  /** Opens a flow to the peer only to see what becomes of it. */
+  /** Opens a test flow to the peer and returns its outcome. */
   probe(peerId: string, request: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
     return probeFlow(this.#paths?.linksTo(peerId), request, limitMs);
   }

@@ -118,7 +118,7 @@ export class WorkerPool {
     return { ...total, services };
   }
 
-  /** Lets the workers live on for the next data plane. */
+  /** Detaches from the workers, which keep running for the next data plane. */
   leave(): void {
     this.#stopControl();
     for (const worker of this.#running()) worker.leave();

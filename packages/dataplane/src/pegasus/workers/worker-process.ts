@@ -35,7 +35,6 @@ export class WorkerProcess {
   readonly #answersByRequest = new Map<number, (answer: Answer) => void>();
   readonly #nextMessageWaiters: ((message: FromWorker) => void)[] = [];
   #lastRequest = 0;
-  /** The last plan that was sent to the worker. */
   #stderr = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
   readonly #bytesByKey = new Map<string, number>();
@@ -108,7 +107,7 @@ export class WorkerProcess {
     return (await this.#ask((request) => ({ type: "count", request }))).counts;
   }
 
-  /** Opens a flow to the peer only to see what becomes of it. */
+  /** Opens a test flow to the peer and returns its outcome. */
   async probe(peerId: string, flow: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
     const { outcome, error } = await this.#ask((request) => ({ type: "probe", request, peerId, flow, limitMs }));
     return outcome ?? { type: "no_link", reason: `Pegasus did not try: ${error}` };
@@ -134,7 +133,7 @@ export class WorkerProcess {
     this.#send({ type: "former_workers_ended" });
   }
 
-  /** Lets the worker live on. It waits for the next data plane. */
+  /** Detaches from the worker, which keeps running and waits for the next data plane. */
   leave(): void {
     if (this.#child.connected) this.#child.disconnect();
     this.#child.stderr?.destroy();
@@ -235,6 +234,6 @@ export class WorkerProcess {
 function workerEnvironment(): Record<string, string> {
   const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" };
   const cache = getCompileCacheDir();
-  // Node keeps the compiled code in a folder per version below the one that it was told.
+  // Node keeps the compiled code in a folder per version below NODE_COMPILE_CACHE.
   return cache === undefined ? path : { ...path, NODE_COMPILE_CACHE: dirname(cache) };
 }

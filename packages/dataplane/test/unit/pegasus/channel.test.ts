@@ -130,7 +130,7 @@ describe("a channel", () => {
     return written;
   };
 
-  test("keeps less while the worker's sessions keep much, until it is closed", () => {
+  test("allows fewer unacknowledged bytes while the worker is short of memory, and frees them when closed", () => {
     const memory = new MemoryBudget();
     const channels = Array.from({ length: 100 }, () => createChannel(memory).channel);
     const kept = channels.map((channel) => {

@@ -51,7 +51,7 @@ test("exits share clients by weight, and a client keeps its exit while others co
   for (const [at, before] of all.entries()) if (before !== "b") expect(without[at]).toBe(before);
 });
 
-test("an exit that stops answering is out at once, and is used again when it has answered steadily", () => {
+test("an exit that stops answering counts as down at once, and is used again when it has answered steadily", () => {
   let now = 0;
   let receivedAt = 0;
   let pings = 0;
@@ -99,7 +99,7 @@ test("an exit that stops answering is out at once, and is used again when it has
   expect(reports).toHaveLength(3);
 });
 
-test("an exit without a carrier into a service's network says so", () => {
+test("an exit without a carrier into a service's network reports it", () => {
   const exits = plan([service("svc_1", "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }] })]);
   const lostBy = (...links: ReturnType<typeof link>[]) =>
     lostExits(exits, hostInfoFor(exits, { links: [...LINKS, ...links] }));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import { HandshakeLimit } from "../../../src/pegasus/link/handshake-limit.ts";
 
-/** Registers a handshake for each address in turn. Returns the indexes of those that were given up. */
+/** Registers a handshake for each address in turn. Returns the indexes of those that were aborted. */
 function givenUp(most: number, ...addresses: string[]): number[] {
   const handshakes = new HandshakeLimit(most);
   const gone: number[] = [];
@@ -17,11 +17,11 @@ function givenUp(most: number, ...addresses: string[]): number[] {
   return gone;
 }
 
-test("no handshake is given up below the limit", () => {
+test("no handshake is aborted below the limit", () => {
   expect(givenUp(3, "192.0.2.1", "192.0.2.1", "192.0.2.1")).toEqual([]);
 });
 
-test("at the limit, the oldest handshake of the busiest address is given up", () => {
+test("at the limit, the oldest handshake of the busiest address is aborted", () => {
   expect(givenUp(4, "192.0.2.9", "192.0.2.1", "192.0.2.1", "192.0.2.1", "192.0.2.7", "192.0.2.8")).toEqual([1, 2]);
 });
 

@@ -35,7 +35,7 @@ describe("a link that carries bulk data", () => {
     expect(link()({ roundTripMs: 200 }, 40).filter(Boolean)).toEqual([]);
   });
 
-  test("stops giving way if other senders keep the queue long", () => {
+  test("stops slowing down if other senders keep the queue long", () => {
     const see = link();
     expect(see({ roundTripMs: 200 }, 1000).at(-1)).toBeLessThan(RATE);
     expect(see({ roundTripMs: 200 }, 10_000).slice(100).filter(Boolean)).toEqual([]);

@@ -30,7 +30,7 @@ test("a session without a link ends after 10 minutes", () => {
   expect(reasons).toEqual([expect.stringContaining("no link for 10 minutes")]);
 });
 
-test("links that open and end again do not keep a session that serves nothing", () => {
+test("links that open and end again do not keep an unused session alive", () => {
   vi.useFakeTimers();
   const reasons: string[] = [];
   const session = new Session({
