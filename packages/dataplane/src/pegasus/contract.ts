@@ -45,11 +45,22 @@ export interface PegasusService {
   readonly interface?: {
     /** Entry only: the loopback port that receives the connections captured on this interface. */
     readonly capturePort?: number;
-    /** CIDRs of the interface's networks. The exit admits only sources in them, or any source if the list is empty. */
+    /** CIDRs of the interface's networks. The exit allows only sources in them, or any source if the list is empty. */
     readonly networks: readonly string[];
   };
   /** If set, Pegasus refuses all flows of this service and reports this text as the reason. */
   readonly refuse?: string;
+}
+
+/** One end of a service. Counters and rate limits belong to it. */
+export type ServiceEnd = Pick<PegasusService, "serviceId" | "role">;
+
+/** A service's end as the key of a map. */
+export const serviceKey = ({ role, serviceId }: ServiceEnd): string => `${role} ${serviceId}`;
+
+export function parseServiceKey(key: string): ServiceEnd {
+  const [role, serviceId = ""] = key.split(" ");
+  return { serviceId, role: role === "exit" ? "exit" : "entry" };
 }
 
 export interface PegasusPlan {
@@ -67,6 +78,8 @@ export interface PegasusPlan {
   readonly exitPolicy?: ExitPolicy;
 }
 
+export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
+
 export interface PegasusOptions {
   /** Folder (mode 0700) for the link key and certificate. The first start creates them. */
   readonly stateDir: string;
@@ -81,8 +94,7 @@ export interface PegasusOptions {
   readonly flowLog?: boolean;
   /** The log of connections' first packets. Without it, clients are accepted before the exit has connected. */
   readonly packetLog?: PacketLog;
-  /** Default: JSON lines on standard error. */
-  readonly log?: PegasusLog;
+  readonly log: PegasusLog;
   /** Called when the state of exits has changed, with all exits that share networks with others. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;
 }
@@ -94,9 +106,7 @@ export interface PegasusLog {
   error(fields: Readonly<Record<string, unknown>>, event: string): void;
 }
 
-export interface PegasusServiceCounters {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
+export interface PegasusServiceCounters extends ServiceEnd {
   readonly flowsOpen: number;
   readonly flowsTotal: number;
   /** From the client to the server. */
@@ -129,9 +139,7 @@ export interface PegasusCounters {
 }
 
 /** The TCP traffic of a service with a rate limit, summed over all workers. */
-export interface LimitedUse {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
+export interface LimitedUse extends ServiceEnd {
   /** Bytes that entered the links. */
   readonly bytes: number;
 }
@@ -145,6 +153,9 @@ export type ProbeOutcome =
   | { readonly type: "silent"; readonly afterMs: number }
   | { readonly type: "no_link"; readonly reason: string };
 
+/** How Pegasus copies bytes. The log and the API report it as `relay_engine`. */
+export const RELAY_ENGINE = "node-onread";
+
 export interface Pegasus {
   /** SHA-256 of the link certificate, in lower-case hex. */
   readonly tlsFingerprint: string;
@@ -155,7 +166,7 @@ export interface Pegasus {
   /** Returns the use of each service with a rate limit since the last call. */
   takeUse(): readonly LimitedUse[];
   /** Changes the rate limit of a service, in bits per second, until the next plan. */
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void;
+  setRate(service: ServiceEnd, bitsPerSecond: number): void;
   /**
    * Ends the control of the workers. They continue for half a minute. If the next data plane starts within this time,
    * it takes the new flows, and the open ones end by themselves. If open flows may not outlive this data plane, it does

@@ -3,11 +3,11 @@ import { formatAddress } from "../../addresses/cidr.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
+import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { AcceptedEndpoints } from "./accepted-endpoints.ts";
+import type { AcceptedEndpoints } from "../link/socket.ts";
 import { type FirstPacket, readFirstPacket, sendPacket } from "./first-packet.ts";
-import { PendingFlow } from "./pending-flow.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and
@@ -22,14 +22,14 @@ export interface ConnectFirstOptions {
   /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
-  splice(socket: net.Socket, service: PegasusService, held: PendingFlow): void;
+  splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
   /** Counts an attempt that has failed after this time. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
 }
 
-const MOST_PENDING = 4096;
-/** A client that scans a network must not take the places of all others. */
-const MOST_PENDING_OF_CLIENT = MOST_PENDING / 4;
+const MAX_PENDING = 4096;
+/** A client that scans a network must not use up the limit for all others. */
+const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
 /** How long the client may take to answer once the exit has connected. */
 const ANSWER_MS = 5000;
 
@@ -42,21 +42,21 @@ export class ConnectFirst {
     this.#options = options;
   }
 
-  /** Connects by other exits what this service's exit has not connected yet. */
-  leaveExitOf(serviceId: string): void {
+  /** Moves this service's pending connections to their next exit. */
+  failOver(serviceId: string): void {
     for (const pending of [...this.#pendingByClient.values()])
-      if (pending.service?.serviceId === serviceId) pending.moveOn();
+      if (pending.service?.serviceId === serviceId) pending.failOver();
   }
 
   /** Takes a client's first packet. The rule's prefix is the port that captures the connection. */
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
     const key = packet === undefined ? "" : keyOf(packet);
-    // The client repeats its packet until it gets an answer.
-    if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MOST_PENDING) return;
+    // The client retransmits its SYN until it gets an answer.
+    if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MAX_PENDING) return;
     const source = formatAddress(packet.source.address);
     const count = this.#countBySource.get(source) ?? 0;
-    if (count >= MOST_PENDING_OF_CLIENT) return;
+    if (count >= MAX_PENDING_PER_CLIENT) return;
     const [service, ...others] = this.#options.servicesFor(packet, Number(prefix));
     if (service === undefined) {
       sendPacket(packet, REFUSED_MARK);
@@ -71,7 +71,7 @@ export class ConnectFirst {
     const pending = new PendingConnection({ packet, mark, capturePort: Number(prefix), onOver }, this.#options);
     this.#pendingByClient.set(key, pending);
     this.#countBySource.set(source, count + 1);
-    pending.connectBy(service, others);
+    pending.connectVia(service, others);
   }
 
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
@@ -90,19 +90,19 @@ interface Client {
   readonly onOver: () => void;
 }
 
-interface Exit {
+interface ExitAttempt {
   readonly service: PegasusService;
   readonly request: OpenRequest;
   readonly others: readonly PegasusService[];
   readonly startedAt: number;
-  held?: PendingFlow;
+  pending?: PendingFlow;
 }
 
-/** A connection that the client has begun and that nobody has accepted yet. */
+/** A connection that the client has begun and that this host has not accepted yet. */
 class PendingConnection {
   readonly #client: Client;
   readonly #options: ConnectFirstOptions;
-  #exit: Exit | undefined;
+  #exit: ExitAttempt | undefined;
   #answerTimer: NodeJS.Timeout | undefined;
 
   constructor(client: Client, options: ConnectFirstOptions) {
@@ -116,9 +116,9 @@ class PendingConnection {
   }
 
   /** @param others to try if this exit cannot connect. */
-  connectBy(service: PegasusService, others: readonly PegasusService[]): void {
+  connectVia(service: PegasusService, others: readonly PegasusService[]): void {
     const request = this.#options.requestFor(service, this.#client.packet, this.#client.capturePort);
-    const exit: Exit = { service, request, others, startedAt: performance.now() };
+    const exit: ExitAttempt = { service, request, others, startedAt: performance.now() };
     this.#exit = exit;
     const ifCurrent = (act: () => void) => {
       if (this.#exit === exit) act();
@@ -129,7 +129,7 @@ class PendingConnection {
           this.#fail("link_lost");
           return;
         }
-        exit.held = new PendingFlow(
+        exit.pending = new PendingFlow(
           mux.open(request),
           () => ifCurrent(() => this.#answer()),
           (code) => ifCurrent(() => this.#fail(code)),
@@ -139,24 +139,24 @@ class PendingConnection {
   }
 
   /** Leaves the present exit and tries the next one, if there is one. */
-  moveOn(): void {
+  failOver(): void {
     if (this.#exit === undefined || this.#exit.others.length === 0 || this.#answerTimer !== undefined) return;
-    this.#exit.held?.flow.reset("cancelled");
+    this.#exit.pending?.flow.reset("cancelled");
     this.#fail("link_lost");
   }
 
   take(socket: net.Socket): void {
     const exit = this.#exit;
     this.#end();
-    if (exit?.held === undefined) socket.resetAndDestroy();
-    else this.#options.splice(socket, exit.service, exit.held);
+    if (exit?.pending === undefined) socket.resetAndDestroy();
+    else this.#options.splice(socket, exit.service, exit.pending);
   }
 
   #answer(): void {
     const { packet, mark } = this.#client;
     sendPacket(packet, mark);
     this.#answerTimer = setTimeout(() => {
-      this.#exit?.held?.flow.reset("cancelled");
+      this.#exit?.pending?.flow.reset("cancelled");
       this.#end();
     }, ANSWER_MS);
   }
@@ -168,7 +168,7 @@ class PendingConnection {
     const [next, ...others] = exit.others;
     // The destination itself has refused, so another exit would change nothing.
     if (code !== "connect_refused" && this.#answerTimer === undefined && next !== undefined) {
-      this.connectBy(next, others);
+      this.connectVia(next, others);
       return;
     }
     this.#end();
@@ -185,3 +185,47 @@ class PendingConnection {
 
 const keyOf = ({ source, destination }: AcceptedEndpoints): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");
+
+/**
+ * A flow whose client does not have a connection yet. It buffers the server's first bytes until a splice takes over.
+ */
+class PendingFlow implements FlowHandler {
+  readonly flow: Flow<OpenRequest>;
+  readonly #onAccepted: () => void;
+  readonly #onReset: (code: ResetCode) => void;
+  readonly #pieces: Buffer[] = [];
+  #end: { readonly isBroken: boolean } | undefined;
+
+  /** Call it in the turn of the event loop that created the flow. */
+  constructor(flow: Flow<OpenRequest>, onAccepted: () => void, onReset: (code: ResetCode) => void) {
+    this.flow = flow;
+    this.#onAccepted = onAccepted;
+    this.#onReset = onReset;
+    flow.attach(this);
+  }
+
+  accepted(): void {
+    this.#onAccepted();
+  }
+
+  data(bytes: Buffer): void {
+    this.#pieces.push(bytes);
+  }
+
+  ended(isBroken: boolean): void {
+    this.#end = { isBroken };
+  }
+
+  reset(code: ResetCode): void {
+    this.#onReset(code);
+  }
+
+  writable(): void {}
+
+  /** Replays the buffered events to the splice's handler, which must already be attached to the flow. */
+  replayTo(handler: FlowHandler): void {
+    handler.accepted();
+    for (const piece of this.#pieces) handler.data(piece);
+    if (this.#end !== undefined) handler.ended(this.#end.isBroken);
+  }
+}

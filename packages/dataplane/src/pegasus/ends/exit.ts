@@ -1,22 +1,21 @@
 import { formatAddress } from "../../addresses/cidr.ts";
-import type { PegasusPlan, PegasusService } from "../contract.ts";
+import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
-import { bindTransparent } from "../link/socket.ts";
+import { bindTransparent, describeEndpoint } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import type { Splice, SpliceEnd, SpliceEngine } from "../splice/splice-engine.ts";
-import { admit } from "./admission.ts";
+import { Splice, type SpliceEnd } from "../splice/splice.ts";
+import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
 /** Connects the flows that arrive from other hosts to their destinations. */
 
 export interface ExitOptions {
-  readonly engine: SpliceEngine;
   readonly metrics: FlowMetrics;
   readonly host: HostAddresses;
-  limitOf(serviceId: string): Limiter;
+  limitOf(service: ServiceEnd): Limiter;
 }
 
 interface ExitFlow {
@@ -26,33 +25,33 @@ interface ExitFlow {
 }
 
 const CONNECT_MS = 10_000;
-const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class Exit {
   readonly #options: ExitOptions;
   readonly #flows = new Set<ExitFlow>();
   /** By the fingerprint of the peer that opened them. */
   readonly #countByPeer = new Map<string, number>();
-  #plan = NO_PLAN;
+  #filter: FlowFilter;
   #isStopping = false;
 
   constructor(options: ExitOptions) {
     this.#options = options;
+    this.#filter = createFlowFilter(NO_PLAN, options.host);
   }
 
   get flowCount(): number {
     return this.#flows.size;
   }
 
-  /** Applies a plan. Resets the open flows that it does not admit. */
+  /** Applies a plan. Resets the open flows that it does not allow. */
   apply(plan: PegasusPlan): void {
-    this.#plan = plan;
+    this.#filter = createFlowFilter(plan, this.#options.host);
     for (const flow of [...this.#flows]) {
-      if (this.#checkAdmission(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
+      if (this.#filter(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
     }
   }
 
-  stopTaking(): void {
+  stopAccepting(): void {
     this.#isStopping = true;
   }
 
@@ -61,7 +60,7 @@ export class Exit {
   }
 
   /**
-   * Connects a flow to its destination, or resets it if the plan does not admit it.
+   * Connects a flow to its destination, or resets it if the plan does not allow it.
    * @param linkFingerprint of the certificate that the peer proved.
    */
   open(flow: Flow, request: OpenRequest, linkFingerprint: string): void {
@@ -74,50 +73,35 @@ export class Exit {
       flow.reset("overloaded");
       return;
     }
-    const admission = this.#checkAdmission(request, linkFingerprint);
-    if (admission.type === "admitted") {
-      this.#splice(flow, request, linkFingerprint, admission.service);
+    const verdict = this.#filter(request, linkFingerprint);
+    if (verdict.type === "allowed") {
+      this.#splice(flow, request, linkFingerprint, verdict.service);
       return;
     }
     const { metrics } = this.#options;
-    if (admission.service === undefined) metrics.refuseUnmatched(admission.reason);
+    if (verdict.service === undefined) metrics.refuseUnmatched(verdict.reason);
     else {
-      metrics.refuse(admission.service, admission.reason);
-      metrics.countConnect(admission.service, "not_admitted");
+      metrics.refuse(verdict.service, verdict.reason);
+      metrics.countConnect(verdict.service, "not_admitted");
     }
     flow.reset("not_admitted");
   }
 
-  #checkAdmission(request: OpenRequest, linkFingerprint: string) {
-    return admit(request, { plan: this.#plan, linkFingerprint, host: this.#options.host });
-  }
-
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {
-    const counts = this.#options.metrics.of(service);
-    counts.flowsOpen += 1;
-    counts.flowsTotal += 1;
-    const attempt = this.#options.metrics.attempt(service);
     let open: ExitFlow | undefined;
-    const splice = this.#options.engine.splice({
+    const splice = new Splice({
       end: dialFor(request),
       flow,
-      limit: this.#options.limitOf(service.serviceId),
-      watcher: {
-        connected: attempt.connected,
-        fromSocket: (bytes) => {
-          counts.bytesOut += bytes;
-        },
-        toSocket: (bytes) => {
-          counts.bytesIn += bytes;
-        },
+      limit: this.#options.limitOf(service),
+      watcher: this.#options.metrics.countFlow(service, {
+        connected: () => {},
         finished: (reason) => {
-          counts.flowsOpen -= 1;
-          attempt.finished(reason);
           const failure = reason === undefined ? undefined : CONNECT_FAILURES.get(reason);
-          if (failure !== undefined) this.#options.metrics.refuse(service, `${describe(request)} ${failure}`);
+          if (failure !== undefined)
+            this.#options.metrics.refuse(service, `${describeEndpoint(request.destination)} ${failure}`);
           if (open !== undefined && this.#flows.delete(open)) this.#count(linkFingerprint, -1);
         },
-      },
+      }),
     });
     open = { request, linkFingerprint, splice };
     this.#flows.add(open);
@@ -137,10 +121,6 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
   ["connect_timeout", `did not answer within ${CONNECT_MS / 1000} s`],
   ["connect_failed", "could not be connected to"],
 ]);
-
-function describe({ destination }: OpenRequest): string {
-  return `${formatAddress(destination.address)} port ${destination.port}`;
-}
 
 /** A transparent flow connects from the client's own address, and from its port unless that is taken. */
 function dialFor(request: OpenRequest): SpliceEnd {

@@ -1,4 +1,4 @@
-import { addressFromBytes, addressToBytes, type IpAddress } from "../../addresses/cidr.ts";
+import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import { buffers, type PooledBuffer } from "./buffer-pool.ts";
 
 /**
@@ -9,6 +9,11 @@ import { buffers, type PooledBuffer } from "./buffer-pool.ts";
 export interface Endpoint {
   readonly address: IpAddress;
   readonly port: number;
+}
+
+/** `192.0.2.1:80` or `[2001:db8::1]:80`. */
+export function formatEndpoint({ address, port }: Endpoint): string {
+  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }
 
 /** The entry's request that the exit carries a flow. */
@@ -26,7 +31,7 @@ export interface OpenRequest {
 /** A flow between two hosts that carries no client's connection. Fingerprints are SHA-256 in lower-case hex. */
 export type PeerRequest =
   | RelayRequest
-  /** Carries the packets of the tunnel between the two hosts, where UDP cannot. */
+  /** Carries the packets of the tunnel between the two hosts if UDP is blocked. */
   | { readonly type: "packets" };
 
 /** A request to a relay. */
@@ -95,7 +100,7 @@ const TYPES = {
   ...{ ping: 9, pong: 10 },
 } as const;
 /** The types of frames that name no flow. */
-const OF_SESSION: ReadonlySet<number> = new Set([TYPES.ack, TYPES.goaway, TYPES.ping, TYPES.pong]);
+const SESSION_TYPES: ReadonlySet<number> = new Set([TYPES.ack, TYPES.goaway, TYPES.ping, TYPES.pong]);
 const FLAG_TRANSPARENT = 1;
 const FLAG_BY_INTERFACE = 2;
 const SERVICE_ID = /^svc_[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
@@ -256,7 +261,8 @@ const decodeOffset = (payload: Buffer): number => payload.readUIntBE(0, OFFSET_B
 
 /** Checks the header before the payload arrives, so that the decoder does not buffer a frame that it will refuse. */
 function checkHeader(type: number, length: number, flowId: number): void {
-  if ((flowId === 0) !== OF_SESSION.has(type)) throw new ProtocolError(`a frame of type ${type} names flow ${flowId}`);
+  if ((flowId === 0) !== SESSION_TYPES.has(type))
+    throw new ProtocolError(`a frame of type ${type} names flow ${flowId}`);
   const [least, most] = payloadBounds(type);
   if (length < least || length > most) throw new ProtocolError(`a frame of type ${type} is ${length} bytes long`);
 }

@@ -1,9 +1,8 @@
 import type { TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { isDialError } from "./dial-first.ts";
+import { dialPeer, isDialError } from "./dial.ts";
 import { REVERSE_PROTOCOL } from "./link.ts";
-import { dialPeer } from "./link-dial.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
@@ -12,8 +11,6 @@ import { dialPeer } from "./link-dial.ts";
 
 export interface ReverseDialerOptions {
   readonly identity: LinkIdentity;
-  /** Returns a number from 0 up to 1, for the jitter of the delays. */
-  readonly random: () => number;
   /** Whether the peer has a direct link that it dialled itself. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
@@ -44,9 +41,9 @@ export class ReverseDialer {
 
   /** Applies the peer's new record. */
   update(peer: PegasusPeer): void {
-    const isElsewhere = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
+    const hasMoved = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
     this.#peer = peer;
-    if (isElsewhere) this.lost();
+    if (hasMoved) this.lost();
   }
 
   /** Dials again soon: a link of the peer was lost, or its addresses have changed. */
@@ -70,7 +67,7 @@ export class ReverseDialer {
   #dialAgain(): void {
     const fullMs = Math.min(LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 10);
-    this.#dialIn(fullMs * (0.5 + this.#options.random() / 2));
+    this.#dialIn(fullMs * (0.5 + Math.random() / 2));
   }
 
   #dial(): void {

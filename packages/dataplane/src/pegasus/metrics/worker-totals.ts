@@ -1,6 +1,6 @@
-import type { PegasusCounters } from "../contract.ts";
-import { sumOfConnects } from "./connect-counts.ts";
-import type { LastError, WorkerCounts } from "./worker-counts.ts";
+import { CONNECT_OUTCOMES, type ConnectOutcome, type Connects } from "../../contract/connect-outcomes.ts";
+import { type PegasusCounters, serviceKey } from "../contract.ts";
+import type { LastError, ServiceCounts, WorkerCounts } from "./worker-counts.ts";
 
 /** Sums the counts of all workers. The counts of a worker that died remain, except its open flows and links. */
 
@@ -45,7 +45,7 @@ function sumCounts(all: readonly WorkerCounts[]): WorkerCounts {
   return {
     services: sumBy(
       all.flatMap(({ services }) => services),
-      ({ role, serviceId }) => `${role} ${serviceId}`,
+      serviceKey,
       addServices,
     ),
     links: sumBy(
@@ -66,8 +66,6 @@ function sumBy<T>(values: readonly T[], keyOf: (value: T) => string, add: (a: T,
   return [...sumByKey.values()];
 }
 
-type ServiceCounts = WorkerCounts["services"][number];
-
 function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
   const lastRefusal = latestOf(a.lastRefusal, b.lastRefusal);
   return {
@@ -78,7 +76,7 @@ function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
     flowsRefused: a.flowsRefused + b.flowsRefused,
     bytesIn: a.bytesIn + b.bytesIn,
     bytesOut: a.bytesOut + b.bytesOut,
-    connects: sumOfConnects(a.connects, b.connects),
+    connects: addConnects(a.connects, b.connects),
     ...(lastRefusal === undefined ? {} : { lastRefusal }),
   };
 }
@@ -107,4 +105,13 @@ type Unmatched = WorkerCounts["unmatched"];
 function addUnmatched(a: Unmatched, b: Unmatched): Unmatched {
   const last = latestOf(a.last, b.last);
   return { flows: a.flows + b.flows, ...(last === undefined ? {} : { last }) };
+}
+
+function addConnects(a: Connects, b: Connects): Connects {
+  const sum: Partial<Record<ConnectOutcome, number>> = { ...a };
+  for (const outcome of CONNECT_OUTCOMES) {
+    const count = b[outcome];
+    if (count !== undefined) sum[outcome] = (sum[outcome] ?? 0) + count;
+  }
+  return sum;
 }

@@ -1,22 +1,21 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { contested } from "../../contract/match.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type { PegasusPlan, ProbeOutcome } from "../contract.ts";
+import { type PegasusPlan, type ProbeOutcome, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import { HeldMemory } from "../flows/held-memory.ts";
+import { MemoryBudget } from "../flows/memory-budget.ts";
 import type { LinkIdentity } from "../link/certificate.ts";
 import { ExitWatch } from "../link/exit-watch.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { PeerPaths } from "../paths/peer-paths.ts";
-import { Limiter, type LimiterClock } from "../splice/limiter.ts";
-import { socketEngine } from "../splice/socket-engine.ts";
-import type { SpliceEngine } from "../splice/splice-engine.ts";
+import { Limiter } from "../splice/limiter.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
 /** The data path of one worker: the entry, the exit, the links to peers, and the counters. */
@@ -36,22 +35,18 @@ export interface DataPathOptions {
   readonly onExits: (reports: readonly ExitReport[]) => void;
 }
 
-/** Copies bytes between sockets and flows. */
-export const ENGINE: SpliceEngine = socketEngine;
-
-const DRAIN_LOOK_MS = 20;
+const DRAIN_POLL_MS = 20;
 /** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */
 const RETIRED_IDLE_MS = 5000;
-const RETIRED_LOOK_MS = 250;
+const RETIRED_POLL_MS = 250;
 
-/** Connects the parts of one worker: the entry, the exit and the links between hosts. */
 export class DataPath {
   readonly #options: DataPathOptions;
-  readonly #metrics = new FlowMetrics(() => Date.now());
+  readonly #metrics = new FlowMetrics();
   readonly #entry: Entry;
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
-  readonly #memory = new HeldMemory();
+  readonly #memory = new MemoryBudget();
   #paths: PeerPaths | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
@@ -69,17 +64,15 @@ export class DataPath {
     this.#entry = new Entry({
       capturePort: options.capturePort,
       packetLog: options.packetLog,
-      engine: ENGINE,
       metrics: this.#metrics,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#paths?.linksTo(peerId),
-      limitOf: (serviceId) => this.#limitOf("entry", serviceId),
+      limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
-      engine: ENGINE,
       metrics: this.#metrics,
       host: createHostAddresses(() => performance.now()),
-      limitOf: (serviceId) => this.#limitOf("exit", serviceId),
+      limitOf: (service) => this.#limitOf(service),
     });
   }
 
@@ -100,7 +93,7 @@ export class DataPath {
   /** Applies a plan. Its limits must already be reduced to this worker's share. */
   async apply(plan: PegasusPlan): Promise<void> {
     this.#exit.apply(plan);
-    for (const { serviceId, role, limitBps } of plan.services) this.#limitOf(role, serviceId).setRate(limitBps);
+    for (const service of plan.services) this.#limitOf(service).setRate(service.limitBps);
     this.#paths?.apply(plan);
     this.#watchExits(plan);
     await this.#entry.apply(plan);
@@ -121,18 +114,15 @@ export class DataPath {
     this.#useTakenAt = now;
     return [...this.#limitersByKey].flatMap(([key, limiter]) => {
       if (limiter.isUnlimited) return [];
-      const [role, serviceId] = key.split(" ");
       const use = limiter.takeUse();
-      return role === "entry" || role === "exit"
-        ? [{ serviceId: serviceId ?? "", role, ...use, bitsPerSecond: (use.bytes * 8) / seconds }]
-        : [];
+      return [{ ...parseServiceKey(key), ...use, bitsPerSecond: (use.bytes * 8) / seconds }];
     });
   }
 
   /** Sets this worker's share of each limit, in bits per second, until the next plan. */
   setRates(rates: readonly ServiceRate[]): void {
-    for (const { serviceId, role, bitsPerSecond } of rates) {
-      const limiter = this.#limitersByKey.get(`${role} ${serviceId}`);
+    for (const { bitsPerSecond, ...service } of rates) {
+      const limiter = this.#limitersByKey.get(serviceKey(service));
       if (limiter !== undefined && !limiter.isUnlimited && bitsPerSecond > 0) limiter.setRate(bitsPerSecond);
     }
   }
@@ -142,7 +132,7 @@ export class DataPath {
     return this.#flowLog?.take();
   }
 
-  /** Opens a flow to the peer only to see what becomes of it. */
+  /** Opens a test flow to the peer and returns its outcome. */
   probe(peerId: string, request: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
     return probeFlow(this.#paths?.linksTo(peerId), request, limitMs);
   }
@@ -157,7 +147,7 @@ export class DataPath {
     const until = performance.now() + limitMs;
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
-      await new Promise((resolve) => setTimeout(resolve, RETIRED_LOOK_MS));
+      await sleep(RETIRED_POLL_MS);
       if (this.#flowCount > 0) idleSince = performance.now();
     }
     await this.stop(0);
@@ -167,16 +157,16 @@ export class DataPath {
   async stop(drainMs: number): Promise<void> {
     this.#exitWatch.stop();
     this.#entry.stopListening();
-    this.#exit.stopTaking();
+    this.#exit.stopAccepting();
     this.#paths?.stopListening();
     const until = performance.now() + drainMs;
     while (this.#flowCount > 0 && performance.now() < until) {
-      await new Promise((resolve) => setTimeout(resolve, DRAIN_LOOK_MS));
+      await sleep(DRAIN_POLL_MS);
     }
     this.#entry.resetAll("cancelled");
     this.#exit.resetAll();
     // Wait, so that the resets are still sent.
-    await new Promise((resolve) => setTimeout(resolve, DRAIN_LOOK_MS));
+    await sleep(DRAIN_POLL_MS);
     this.#paths?.close("this host is stopping");
   }
 
@@ -191,20 +181,12 @@ export class DataPath {
     this.#exitWatch.watch(new Set([...watched].map(({ peerId }) => peerId)));
   }
 
-  #limitOf(role: "entry" | "exit", serviceId: string): Limiter {
-    const key = `${role} ${serviceId}`;
+  #limitOf(service: ServiceEnd): Limiter {
+    const key = serviceKey(service);
     const found = this.#limitersByKey.get(key);
     if (found !== undefined) return found;
-    const fresh = new Limiter(CLOCK);
+    const fresh = new Limiter();
     this.#limitersByKey.set(key, fresh);
     return fresh;
   }
 }
-
-const CLOCK: LimiterClock = {
-  nowMs: () => performance.now(),
-  after: (delayMs, task) => {
-    const timer = setTimeout(task, Math.ceil(delayMs));
-    return () => clearTimeout(timer);
-  },
-};

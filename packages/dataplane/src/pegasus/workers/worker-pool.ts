@@ -1,15 +1,18 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type {
-  LimitedUse,
-  PegasusCounters,
-  PegasusLog,
-  PegasusPlan,
-  PegasusService,
-  PegasusServiceCounters,
-  ProbeOutcome,
+import {
+  type LimitedUse,
+  NO_PLAN,
+  type PegasusCounters,
+  type PegasusLog,
+  type PegasusPlan,
+  type PegasusService,
+  type ProbeOutcome,
+  type ServiceEnd,
+  serviceKey,
 } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
+import { zeroCounts } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
 import { rightsToTry, type WorkerRights, workerCommand } from "./worker-command.ts";
@@ -47,12 +50,11 @@ const FIRST_RESTART_MS = 100;
 const LONGEST_RESTART_MS = 5000;
 const STEADY_MS = 10_000;
 const STOP_GRACE_MS = 2000;
-const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
   readonly #slots: readonly WorkerSlot[];
-  readonly #rights: WorkerRights;
+  readonly rights: WorkerRights;
   readonly #limits = new WorkerRates(() => this.#running());
   #plan = NO_PLAN;
   #countTimer: NodeJS.Timeout | undefined;
@@ -60,7 +62,7 @@ export class WorkerPool {
 
   private constructor(options: WorkerPoolOptions, rights: WorkerRights) {
     this.#options = options;
-    this.#rights = rights;
+    this.rights = rights;
     this.#slots = Array.from({ length: options.workers }, () => ({
       worker: undefined,
       totals: NO_TOTALS,
@@ -83,18 +85,10 @@ export class WorkerPool {
       throw error;
     }
     options.former.onAllEnded = () => {
-      for (const running of pool.#running()) running.tellFormerWorkersEnded();
+      for (const running of pool.#running()) running.notifyFormerWorkersEnded();
     };
     pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
     return pool;
-  }
-
-  get engine(): string {
-    return this.#slots.find(({ worker }) => worker !== undefined)?.worker?.engine ?? "";
-  }
-
-  get rights(): WorkerRights {
-    return this.#rights;
   }
 
   /** Resolves when every running worker has applied the plan. Workers that start later start with it. */
@@ -109,7 +103,7 @@ export class WorkerPool {
     return this.#limits.takeUse();
   }
 
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void {
+  setRate(service: ServiceEnd, bitsPerSecond: number): void {
     this.#limits.setRate(service, bitsPerSecond);
   }
 
@@ -119,12 +113,12 @@ export class WorkerPool {
       throw new Error(`none of its workers runs: ${this.#slots[0]?.fault}`);
     await this.#count();
     const total = totalOf([...this.#slots.map(({ totals }) => totals), ...this.#options.former.totals]);
-    const countsByKey = new Map(total.services.map((counts) => [keyOf(counts), counts]));
-    const services = this.#plan.services.map((service) => countsByKey.get(keyOf(service)) ?? noCountsOf(service));
+    const countsByKey = new Map(total.services.map((counts) => [serviceKey(counts), counts]));
+    const services = this.#plan.services.map((service) => countsByKey.get(serviceKey(service)) ?? zeroCounts(service));
     return { ...total, services };
   }
 
-  /** Lets the workers live on for the next data plane. */
+  /** Detaches from the workers, which keep running for the next data plane. */
   leave(): void {
     this.#stopControl();
     for (const worker of this.#running()) worker.leave();
@@ -172,7 +166,7 @@ export class WorkerPool {
 
   async #startWorker(slot: WorkerSlot): Promise<void> {
     const { workerPath, folder } = this.#options;
-    const command = workerCommand(this.#rights, process.execPath, workerPath);
+    const command = workerCommand(this.rights, process.execPath, workerPath);
     const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
     const worker = await WorkerProcess.start(command, newSocketPath(folder), packetLogFd);
     if (this.#state === "stopping") worker.kill();
@@ -187,7 +181,7 @@ export class WorkerPool {
     };
     worker.onExits = this.#options.onExits;
     const startedAt = performance.now();
-    void worker.exited.then(({ reason }) => this.#handleExit(slot, reason, performance.now() - startedAt));
+    void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));
     const plan = this.#plan;
     const { settings, workers, former, packetLog } = this.#options;
     const number = this.#slots.indexOf(slot);
@@ -199,7 +193,7 @@ export class WorkerPool {
       ...{ worker: number, workers, hasFormerWorkers, packetLogGroup, plan: this.#share() },
     });
     slot.fault = undefined;
-    if (hasFormerWorkers && !former.isServing) worker.tellFormerWorkersEnded();
+    if (hasFormerWorkers && !former.isServing) worker.notifyFormerWorkersEnded();
     if (plan !== this.#plan) await this.#applyTo(worker);
   }
 
@@ -269,16 +263,6 @@ async function firstWorker(options: WorkerPoolOptions): Promise<{ rights: Worker
     }
   }
   throw new Error(`Pegasus cannot start a worker: ${lastReason}. It needs CAP_NET_RAW; run it as root`);
-}
-
-type ServiceKey = Pick<PegasusServiceCounters, "serviceId" | "role">;
-
-function keyOf({ serviceId, role }: ServiceKey): string {
-  return `${role} ${serviceId}`;
-}
-
-function noCountsOf({ serviceId, role }: PegasusService): PegasusServiceCounters {
-  return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
 }
 
 function messageOf(error: unknown): string {

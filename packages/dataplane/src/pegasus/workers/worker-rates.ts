@@ -1,5 +1,4 @@
-import type { LimitedUse, PegasusService } from "../contract.ts";
-import { sharesOf, type WorkerUse } from "./rate-shares.ts";
+import { type LimitedUse, type PegasusService, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
 const EVERY_MS = 100;
@@ -7,7 +6,10 @@ const EVERY_MS = 100;
 const SLACK = 0.01;
 const NO_USE: WorkerUse = { bitsPerSecond: 0, waiting: 0 };
 
-/** Splits the rate limit of each service among the workers ten times a second, by their use. */
+/**
+ * Splits the rate limit of each service among the workers ten times a second, by their use. The kernel chooses the
+ * worker of each connection, so their load differs.
+ */
 export class WorkerRates {
   readonly #workers: () => readonly WorkerProcess[];
   #limitByKey = new Map<string, number>();
@@ -22,7 +24,7 @@ export class WorkerRates {
   /** Applies the limits of a plan. Each worker starts with an equal share. */
   setPlan(services: readonly PegasusService[]): void {
     const limited = services.filter(({ limitBps }) => limitBps > 0);
-    this.#limitByKey = new Map(limited.map((service) => [keyOf(service), service.limitBps]));
+    this.#limitByKey = new Map(limited.map((service) => [serviceKey(service), service.limitBps]));
     for (const worker of this.#workers()) this.#sharesByWorker.delete(worker);
     for (const key of this.#bytesByKey.keys()) if (!this.#limitByKey.has(key)) this.#bytesByKey.delete(key);
     if (limited.length === 0) this.stop();
@@ -30,8 +32,8 @@ export class WorkerRates {
   }
 
   /** Sets the limit of a service for all workers together, in bits per second, until the next plan. */
-  setRate(service: Pick<PegasusService, "serviceId" | "role">, bitsPerSecond: number): void {
-    if (this.#limitByKey.has(keyOf(service))) this.#limitByKey.set(keyOf(service), bitsPerSecond);
+  setRate(service: ServiceEnd, bitsPerSecond: number): void {
+    if (this.#limitByKey.has(serviceKey(service))) this.#limitByKey.set(serviceKey(service), bitsPerSecond);
   }
 
   /** Returns the use of each service with a limit since the last call. */
@@ -39,7 +41,7 @@ export class WorkerRates {
     return [...this.#limitByKey.keys()].map((key) => {
       const bytes = this.#bytesByKey.get(key) ?? 0;
       this.#bytesByKey.delete(key);
-      return { ...serviceOf(key), bytes };
+      return { ...parseServiceKey(key), bytes };
     });
   }
 
@@ -59,26 +61,53 @@ export class WorkerRates {
         return [key, sharesOf(limit, uses)];
       }),
     );
-    for (const [at, worker] of workers.entries()) this.#tell(worker, at, sharesByKey);
+    for (const [at, worker] of workers.entries()) this.#sendShares(worker, at, sharesByKey);
   }
 
-  #tell(worker: WorkerProcess, at: number, sharesByKey: ReadonlyMap<string, readonly number[]>): void {
-    const told = this.#sharesByWorker.get(worker) ?? new Map<string, number>();
-    this.#sharesByWorker.set(worker, told);
+  #sendShares(worker: WorkerProcess, at: number, sharesByKey: ReadonlyMap<string, readonly number[]>): void {
+    const sent = this.#sharesByWorker.get(worker) ?? new Map<string, number>();
+    this.#sharesByWorker.set(worker, sent);
     const rates = [...sharesByKey].flatMap(([key, shares]) => {
       const bitsPerSecond = shares[at] ?? 0;
-      const before = told.get(key) ?? 0;
+      const before = sent.get(key) ?? 0;
       if (Math.abs(bitsPerSecond - before) <= before * SLACK) return [];
-      told.set(key, bitsPerSecond);
-      return [{ ...serviceOf(key), bitsPerSecond }];
+      sent.set(key, bitsPerSecond);
+      return [{ ...parseServiceKey(key), bitsPerSecond }];
     });
     if (rates.length > 0) worker.setRates(rates);
   }
 }
 
-const keyOf = ({ role, serviceId }: Pick<PegasusService, "serviceId" | "role">): string => `${role} ${serviceId}`;
+interface WorkerUse {
+  /** Rate of the bytes that the worker let through. */
+  readonly bitsPerSecond: number;
+  /** Flows that wait for the limit. */
+  readonly waiting: number;
+}
 
-function serviceOf(key: string): Pick<PegasusService, "serviceId" | "role"> {
-  const [role, serviceId = ""] = key.split(" ");
-  return { serviceId, role: role === "exit" ? "exit" : "entry" };
+/** The least share of a worker, as a part of the limit. A new flow can use it until the next split. */
+const MIN_SHARE = 0.05;
+/** If no flow of a worker waits, its share is its current rate times this factor, so that the rate can grow. */
+const HEADROOM = 1.25;
+
+/**
+ * Returns each worker's share of a limit, in bits per second. Workers without waiting flows get what they use. The
+ * waiting flows share the rest equally, on whichever worker they are.
+ */
+export function sharesOf(limit: number, uses: readonly WorkerUse[]): number[] {
+  if (uses.length === 1) return [limit];
+  const waiting = uses.reduce((sum, use) => sum + use.waiting, 0);
+  const floor = limit * MIN_SHARE;
+  if (waiting === 0) {
+    const used = uses.reduce((sum, use) => sum + use.bitsPerSecond, 0);
+    const spare = Math.max(0, limit - used) / uses.length;
+    return uses.map((use) => Math.min(limit, Math.max(floor, use.bitsPerSecond + spare)));
+  }
+  const unthrottled = uses.reduce((sum, use) => sum + (use.waiting === 0 ? use.bitsPerSecond : 0), 0);
+  const left = Math.max(0, limit - unthrottled);
+  return uses.map((use) =>
+    use.waiting === 0
+      ? Math.min(limit, Math.max(floor, use.bitsPerSecond * HEADROOM))
+      : Math.max(floor, (left * use.waiting) / waiting),
+  );
 }

@@ -2,17 +2,17 @@ import { once } from "node:events";
 import net from "node:net";
 import { parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { createLinkIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
-import { Limiter, type LimiterClock } from "../../../src/pegasus/splice/limiter.ts";
-import type { SpliceEngine, SpliceWatcher } from "../../../src/pegasus/splice/splice-engine.ts";
+import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
+import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
 
 /**
  * A splice over real sockets on loopback, without root: client - entry - link - exit - server. It leaves out capture,
- * matching, admission and transparent sources, which the system tests cover.
+ * matching, the flow filter and transparent sources, which the system tests cover.
  */
 
 export interface Side {
@@ -39,24 +39,16 @@ export interface SpliceWorld {
   close(): Promise<void>;
 }
 
-export const CLOCK: LimiterClock = {
-  nowMs: () => performance.now(),
-  after: (delayMs, task) => {
-    const timer = setTimeout(task, Math.ceil(delayMs));
-    return () => clearTimeout(timer);
-  },
-};
-
-export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWorld> {
+export async function createSpliceWorld(): Promise<SpliceWorld> {
   const identities = { entry: createLinkIdentity(new Date()), exit: createLinkIdentity(new Date()) };
   const linkPort = await freePort();
   const entry: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
   const exit: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
-  const limits = { entry: new Limiter(CLOCK), exit: new Limiter(CLOCK) };
+  const limits = { entry: new Limiter(), exit: new Limiter() };
   const server = await LinkServer.listen({
     identity: identities.exit,
     port: linkPort,
-    ...{ worker: 0, workers: 1, memory: new HeldMemory(), hasFormerWorkers: () => false },
+    ...{ worker: 0, workers: 1, memory: new MemoryBudget(), hasFormerWorkers: () => false },
     isKnown: (fingerprint) => fingerprint === identities.entry.tlsFingerprint,
     isPeerAddress: () => true,
     onReverse: (socket) => socket.destroy(),
@@ -64,7 +56,7 @@ export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWor
     onOpen: (flow) => {
       if ("type" in flow.request) throw new Error("the flow carries no connection");
       const { port } = flow.request.destination;
-      engine.splice({
+      new Splice({
         end: { type: "dial", host: "127.0.0.1", port, timeoutMs: 5000 },
         flow,
         limit: limits.exit,
@@ -80,7 +72,7 @@ export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWor
   };
   const links = new PeerLinks(peer, {
     identity: identities.entry,
-    ...{ worker: 0, memory: new HeldMemory(), random: Math.random },
+    ...{ worker: 0, memory: new MemoryBudget() },
   });
   await new Promise<void>((resolve, reject) =>
     links.whenUp(5000, (mux) => (mux === undefined ? reject(new Error(links.lastError)) : resolve())),
@@ -97,7 +89,7 @@ export async function createSpliceWorld(engine: SpliceEngine): Promise<SpliceWor
       transparent: false,
       byInterface: false,
     });
-    engine.splice({ end: { type: "accepted", socket }, flow, limit: limits.entry, watcher: watcherOf(entry) });
+    new Splice({ end: { type: "accepted", socket }, flow, limit: limits.entry, watcher: watcherOf(entry) });
   });
   const capturePort = await listen(capture);
   return {

@@ -1,28 +1,53 @@
 import type { Socket } from "node:net";
 import { SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
-import type { FlowHandler } from "../flows/flow.ts";
+import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
-import {
-  adoptAccepted,
-  hasUnacknowledged,
-  KEEP_ALIVE,
-  type OnRead,
-  plainSocket,
-  resetSocket,
-  socketFromFd,
-} from "../link/socket.ts";
-import { Pacer } from "./pacer.ts";
-import type { Splice, SpliceEnd, SpliceEngine, SpliceJob } from "./splice-engine.ts";
+import { adoptAccepted, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import { hasUnacknowledged, KEEP_ALIVE, resetSocket } from "../link/socket.ts";
+import { type Limiter, Pacer } from "./limiter.ts";
 
 /**
- * Splices through Node sockets that all read into one buffer of the worker. Each read is copied before the next one. An
- * idle flow therefore needs no buffer, and a busy one is read in large pieces.
+ * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
+ * before the next one. An idle flow therefore needs no buffer, and a busy one is read in large pieces.
  */
-export const socketEngine: SpliceEngine = {
-  name: "node-onread",
-  splice: (job) => new OnreadSplice(job),
-};
+
+export interface SpliceJob {
+  readonly end: SpliceEnd;
+  readonly flow: Flow;
+  readonly watcher: SpliceWatcher;
+  /** Limits how fast the splice reads the socket. Each host limits the bytes that enter its links. */
+  readonly limit: Limiter;
+}
+
+export type SpliceEnd =
+  /** An accepted, paused socket that nothing has read from. Its TCP options come from its listener. */
+  | { readonly type: "accepted"; readonly socket: Socket }
+  | {
+      readonly type: "dial";
+      readonly host: string;
+      readonly port: number;
+      readonly timeoutMs: number;
+      /**
+       * Each function creates a socket bound to a source address and returns its descriptor. If that source is taken,
+       * the splice tries the next one. Absent: the kernel chooses the source.
+       */
+      readonly sources?: readonly (() => number)[];
+    };
+
+export interface SpliceWatcher {
+  /** The connection to the destination is established. */
+  connected(): void;
+  /** Bytes read from the socket. */
+  fromSocket(bytes: number): void;
+  /** Bytes that the kernel accepted for the socket. */
+  toSocket(bytes: number): void;
+  /**
+   * Called once, when the flow was reset for this reason, or both directions ended (`undefined`). No other call
+   * follows.
+   */
+  finished(reason: ResetCode | undefined): void;
+}
 
 /** One read fills one write of a link. */
 const READ_BYTES = 4 * SENT_DATA_BYTES;
@@ -31,16 +56,17 @@ const GATHER_BYTES = 256 * 1024;
 
 /** How long to wait until the other side has the last bytes before a reset. */
 const LAST_BYTES_MS = 5000;
-const LAST_BYTES_LOOK_MS = 5;
+const LAST_BYTES_POLL_MS = 5;
 
 type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 
 /** Errors of a source address and port that another connection to the same destination still uses. */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL"]);
 
-let sharedBuffer: Buffer | undefined;
+const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-class OnreadSplice implements Splice {
+export class Splice {
+  /** Handles the events of the flow. */
   readonly handler: FlowHandler;
   readonly #job: SpliceJob;
   #socket: Socket;
@@ -69,6 +95,7 @@ class OnreadSplice implements Splice {
     flow.attach(this.handler);
   }
 
+  /** Resets both the TCP connection and the flow. */
   reset(code: ResetCode): void {
     if (this.#state === "finished") return;
     this.#job.flow.reset(code);
@@ -127,7 +154,7 @@ class OnreadSplice implements Splice {
   }
 
   #onRead(): OnRead {
-    return { buffer: readBuffer(), callback: (length, buffer) => this.#read(length, buffer) };
+    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer) };
   }
 
   /**
@@ -142,7 +169,7 @@ class OnreadSplice implements Splice {
       if (this.#state === "connecting") this.reset(connectCodeOf(error));
       else this.#break();
     });
-    socket.on("end", () => this.#socketEnded());
+    socket.on("end", () => this.#fromSocket.end());
     socket.on("close", () => {
       if (isOurs) this.#socketClosed();
     });
@@ -173,13 +200,13 @@ class OnreadSplice implements Splice {
     for (const { bytes } of this.#gathered) this.#job.flow.consume(bytes.length);
     this.#gathered = [];
     this.#gatheredBytes = 0;
-    // The other side was told of an ordinary end. It learns of the reset when it has had time to read the last bytes.
+    // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
     if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), LAST_BYTES_MS).unref();
     this.#fromSocket.end();
     this.#finishIfBroken();
   }
 
-  /** After the last bytes of a broken connection nothing is left to do, if the other side has ended, too. */
+  /** Finishes a broken connection when its last bytes are passed on and the other side has ended. */
   #finishIfBroken(): void {
     if (this.#isBroken && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0) this.#finish("cancelled");
   }
@@ -187,10 +214,6 @@ class OnreadSplice implements Splice {
   #passEnd(): void {
     this.#job.flow.end(this.#isBroken);
     this.#finishIfBroken();
-  }
-
-  #socketEnded(): void {
-    this.#fromSocket.end();
   }
 
   #socketClosed(): void {
@@ -260,7 +283,7 @@ class OnreadSplice implements Splice {
     this.#writeGathered();
     const isWaiting =
       this.#state === "connecting" || this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
-    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_LOOK_MS);
+    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
     else this.reset("cancelled");
   }
 
@@ -297,9 +320,4 @@ function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
       return "connect_unreachable";
   }
   return "connect_failed";
-}
-
-function readBuffer(): Buffer {
-  sharedBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES);
-  return sharedBuffer;
 }

@@ -1,10 +1,10 @@
 /**
- * Counts the bytes that all sessions of a worker keep: those that wait, for slow readers or for a link, and those that they
- * have sent and the other side has not acknowledged.
+ * Limits the memory of all sessions of a worker. It counts received bytes that wait for slow readers, queued bytes that
+ * wait for a link, and sent bytes that are not acknowledged yet.
  */
-export class HeldMemory {
+export class MemoryBudget {
   /** The sessions' muxes. */
-  readonly holders = new Set<MemoryHolder>();
+  readonly users = new Set<MemoryUser>();
   #receivedBytes = 0;
   #queuedBytes = 0;
   #sentBytes = 0;
@@ -17,7 +17,7 @@ export class HeldMemory {
   /** @param bytes negative if they were sent. */
   addQueued(bytes: number): void {
     this.#queuedBytes += bytes;
-    if (bytes > 0) this.relieve();
+    if (bytes > 0) this.enforce();
   }
 
   /** @param bytes negative if they were acknowledged. */
@@ -30,25 +30,25 @@ export class HeldMemory {
     return this.#receivedBytes > SHORT_BYTES;
   }
 
-  /** Each channel may keep only a little. */
+  /** Channels must keep fewer unacknowledged bytes. */
   get isSendingShort(): boolean {
     return this.#sentBytes > SHORT_BYTES;
   }
 
-  /** If the worker keeps too much, the holder with the most must reset a flow, whoever got the last bytes. */
-  relieve(): void {
-    if (this.#receivedBytes + this.#queuedBytes <= MOST_BYTES) return;
-    const [heaviest] = [...this.holders].sort((a, b) => b.waitingBytes - a.waitingBytes);
-    heaviest?.giveUpHeaviest();
+  /** If the worker is over its budget, resets the largest flow of the session that uses the most memory. */
+  enforce(): void {
+    if (this.#receivedBytes + this.#queuedBytes <= MAX_BYTES) return;
+    const [largest] = [...this.users].sort((a, b) => b.waitingBytes - a.waitingBytes);
+    largest?.resetLargestFlow();
   }
 }
 
-export interface MemoryHolder {
+export interface MemoryUser {
   /** Bytes that wait for readers or for a link. */
   readonly waitingBytes: number;
-  /** Resets the flow with the most of them. */
-  giveUpHeaviest(): void;
+  /** Resets the flow with the most waiting bytes. */
+  resetLargestFlow(): void;
 }
 
 const SHORT_BYTES = 128 * 1024 * 1024;
-const MOST_BYTES = 512 * 1024 * 1024;
+const MAX_BYTES = 512 * 1024 * 1024;

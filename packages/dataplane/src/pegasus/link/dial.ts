@@ -1,8 +1,9 @@
 import { connect, type TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { LinkIdentity } from "./certificate.ts";
-import { type Attempt, type DialError, dialFirst } from "./dial-first.ts";
 import { LINK_PROTOCOL, LINK_TLS, provenFingerprint, type REVERSE_PROTOCOL } from "./link.ts";
+
+/** Opens a TLS connection to a peer, at one of its addresses or over a relay. */
 
 const HANDSHAKE_MS = 4000;
 /** The delay between attempts that RFC 8305 recommends. */
@@ -19,13 +20,13 @@ export interface Dialled {
   readonly relayId?: string;
 }
 
-export interface LinkDial {
+export interface DialOptions {
   readonly identity: LinkIdentity;
   readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
-  /** Other ways to the peer, for the case that no address answers soon. */
-  readonly detours?: readonly Attempt<Dialled>[];
+  /** One attempt for each relay, in case no address answers soon. */
+  readonly viaRelays?: readonly Attempt[];
   /** Whether to try them before the addresses. */
-  readonly isDetourFirst?: boolean;
+  readonly isRelayFirst?: boolean;
 }
 
 /**
@@ -34,11 +35,11 @@ export interface LinkDial {
  */
 export function dialPeer(
   peer: Pick<PegasusPeer, "addresses" | "port" | "tlsFingerprint">,
-  { identity, protocol = LINK_PROTOCOL, detours = [], isDetourFirst = false }: LinkDial,
+  { identity, protocol = LINK_PROTOCOL, viaRelays = [], isRelayFirst = false }: DialOptions,
   done: (result: Dialled | DialError) => void,
 ): () => void {
   const direct = peer.addresses.map(
-    (address): Attempt<Dialled> => ({
+    (address): Attempt => ({
       afterMs: NEXT_ADDRESS_MS,
       begin: (dialled) => {
         const socket = connect({ ...tlsOptions(identity, protocol), host: address, port: peer.port });
@@ -47,8 +48,8 @@ export function dialPeer(
       },
     }),
   );
-  const attempts = isDetourFirst ? [...detours, ...direct] : [...direct, ...detours];
-  if (attempts.length > 0) return dialFirst(attempts, done);
+  const attempts = isRelayFirst ? [...viaRelays, ...direct] : [...direct, ...viaRelays];
+  if (attempts.length > 0) return raceAttempts(attempts, done);
   const timer = setTimeout(() => done({ error: "the peer has no known address" }));
   return () => clearTimeout(timer);
 }
@@ -90,4 +91,59 @@ export function awaitHandshake(
     clearTimeout(timer);
     socket.destroy();
   };
+}
+
+/** One of several ways to open the same connection. */
+export interface Attempt {
+  /** How long to wait for the attempts before this one, unless they all fail sooner. */
+  readonly afterMs: number;
+  /** Calls `done` once, and not synchronously. Returns a function that cancels the attempt; `done` is then not called. */
+  readonly begin: (done: (result: Dialled | DialError) => void) => () => void;
+}
+
+export interface DialError {
+  readonly error: string;
+}
+
+export function isDialError(result: object): result is DialError {
+  return "error" in result;
+}
+
+/**
+ * Begins one attempt after the other, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done` once: with the
+ * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
+ */
+function raceAttempts(attempts: readonly Attempt[], done: (result: Dialled | DialError) => void): () => void {
+  const errors: string[] = [];
+  const cancels = new Set<() => void>();
+  let next = 0;
+  let timer: NodeJS.Timeout | undefined;
+  const cancelAll = (): void => {
+    clearTimeout(timer);
+    next = attempts.length;
+    for (const cancel of cancels) cancel();
+    cancels.clear();
+  };
+  const beginNext = (): void => {
+    clearTimeout(timer);
+    const attempt = attempts[next];
+    if (attempt === undefined) return;
+    next += 1;
+    const cancel = attempt.begin((result) => {
+      cancels.delete(cancel);
+      if (!isDialError(result)) {
+        cancelAll();
+        done(result);
+        return;
+      }
+      errors.push(result.error);
+      if (errors.length === attempts.length) done({ error: errors.join("; ") });
+      else if (cancels.size === 0) beginNext();
+    });
+    cancels.add(cancel);
+    const following = attempts[next];
+    if (following !== undefined) timer = setTimeout(beginNext, following.afterMs);
+  };
+  beginNext();
+  return cancelAll;
 }
