@@ -75,9 +75,7 @@ function sectionOf(words: string, { summary = "", description = "", args, flags,
     ...Object.values(flags)
       .filter((flag) => !isCommon(flag))
       .flatMap(flagEntry),
-    ...literal(
-      examples.map((text) => text.replaceAll("<%= config.bin %>", "arctic").replaceAll("<%= command.id %>", words)),
-    ),
+    ...literal(examples),
   ];
 }
 

@@ -8,9 +8,9 @@ export default class Autocomplete extends BaseCommand {
     "Load it in the start file of your shell. It completes commands, flags, and the names of peers and services. Those names " +
     "come from a cache, which arctic peers list, arctic services list and arctic cache refresh update.";
   static override examples = [
-    `echo 'eval "$(<%= config.bin %> <%= command.id %> bash)"' >> ~/.bashrc`,
-    `echo 'eval "$(<%= config.bin %> <%= command.id %> zsh)"' >> ~/.zshrc`,
-    "<%= config.bin %> <%= command.id %> fish > ~/.config/fish/completions/arctic.fish",
+    `echo 'eval "$(arctic autocomplete bash)"' >> ~/.bashrc`,
+    `echo 'eval "$(arctic autocomplete zsh)"' >> ~/.zshrc`,
+    "arctic autocomplete fish > ~/.config/fish/completions/arctic.fish",
   ];
   static override args = {
     shell: Args.string({

@@ -19,9 +19,9 @@ export default class BootstrapCommand extends ClusterCommand {
     "fingerprint of the agent's certificate. To let the host join an existing cluster instead, name a peer of that cluster with " +
     "--accept-key. Within one hour, run arctic peers add there. --reopen does the same for a host that is a peer already.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.1:8080 --license-file license.json --name alpha",
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.2:8080 --license-file license.json --name beta --accept-key KEY",
-    "<%= config.bin %> <%= command.id %> --reopen --url https://10.0.0.2:8080 --accept-key KEY",
+    "arctic bootstrap --url https://10.0.0.1:8080 --license-file license.json --name alpha",
+    "arctic bootstrap --url https://10.0.0.2:8080 --license-file license.json --name beta --accept-key KEY",
+    "arctic bootstrap --reopen --url https://10.0.0.2:8080 --accept-key KEY",
   ];
   static override flags = {
     "license-file": Flags.string({

@@ -12,10 +12,7 @@ export default class Bugreport extends ClusterCommand {
   static override description =
     "It has versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
     "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the scope admin.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --only gamma --out gamma.txt",
-  ];
+  static override examples = ["arctic bugreport", "arctic bugreport --only gamma --out gamma.txt"];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: arctic-bugreport-TIME.txt." }),
     only: Flags.string({ helpValue: "PEER", summary: "Name or id of the only peer to report on." }),

@@ -9,10 +9,7 @@ export default class Dashboard extends ClusterCommand {
     "Every agent serves the dashboard. The link works once, within 5 minutes, and signs one browser in for 12 hours. The agent gets " +
     "your client's secret and keeps it in memory, so choose one that you trust with --url. The browser warns about the agent's " +
     "certificate, which no public authority has signed.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --read-only --url https://10.0.0.1:8080",
-  ];
+  static override examples = ["arctic dashboard", "arctic dashboard --read-only --url https://10.0.0.1:8080"];
   static override flags = {
     "read-only": Flags.boolean({ summary: "The browser may look at everything and change nothing." }),
   };

@@ -10,7 +10,7 @@ export default class Doctor extends ClusterCommand {
   static override description =
     "Every peer checks itself and its host: links, clock, license, disk, firewalls, routing and the path to other peers. Exit codes: " +
     "0 nothing has to be done, 1 something is wrong, 6 some peers did not answer.";
-  static override examples = ["<%= config.bin %> <%= command.id %>", "<%= config.bin %> <%= command.id %> --json"];
+  static override examples = ["arctic doctor", "arctic doctor --json"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Doctor);

@@ -30,10 +30,7 @@ export default class Health extends ClusterCommand {
   static override description =
     "Asks all endpoints of the current cluster, or the agent at --url. It needs no credentials. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.1:8080",
-    "<%= config.bin %> <%= command.id %> --readyz --all-contexts",
-  ];
+  static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
     readyz: Flags.boolean({ summary: "Show the readiness checks." }),
     "all-contexts": Flags.boolean({ summary: "Check the agents of all configured clusters.", exclusive: ["url"] }),

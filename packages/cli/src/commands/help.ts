@@ -3,10 +3,7 @@ import { Help } from "@oclif/core/help";
 
 export default class HelpCommand extends Command {
   static override summary = "Show the help of arctic, a topic or a command.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> peers",
-    "<%= config.bin %> <%= command.id %> peers add",
-  ];
+  static override examples = ["arctic help peers", "arctic help peers add"];
   static override strict = false;
 
   async run(): Promise<void> {

@@ -24,7 +24,7 @@ export default class Init extends BaseCommand {
     "Run it as root on a host where arctic-agent runs. It creates your own license root and a license that never expires and " +
     "has no limits, saves the operator's secret in the configuration, and prints a ticket for the next host. If you have a " +
     "license from a vendor, use arctic bootstrap instead.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --name site-a"];
+  static override examples = ["arctic init --name site-a"];
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
     "license-key": Flags.string({

@@ -24,10 +24,7 @@ export default class Join extends BaseCommand {
   static override description =
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
     "is interrupted, run it again: within the hour, the ticket still works on this host.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> arctic1:7Qk… --name site-b",
-    "<%= config.bin %> <%= command.id %> - --name site-b < ticket",
-  ];
+  static override examples = ["arctic join arctic1:7Qk… --name site-b", "arctic join - --name site-b < ticket"];
   static override args = {
     ticket: Args.string({ required: true, ignoreStdin: true, description: "The ticket, or - to read it from stdin." }),
   };

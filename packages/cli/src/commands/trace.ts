@@ -24,9 +24,9 @@ export default class Trace extends ClusterCommand {
     "that is the client's gateway. The command says which service takes the connection and by which route, tries the way over both " +
     "peers to the destination, and names the first hop that fails. With a port it tries TCP, else ICMP.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> 10.71.3.5:443",
-    "<%= config.bin %> <%= command.id %> 10.71.1.20 10.71.3.5:443",
-    "<%= config.bin %> <%= command.id %> alpha [fd71:3::5]:53 --protocol udp",
+    "arctic trace 10.71.3.5:443",
+    "arctic trace 10.71.1.20 10.71.3.5:443",
+    "arctic trace alpha [fd71:3::5]:53 --protocol udp",
   ];
   static override args = {
     address: Args.string({

@@ -3,7 +3,7 @@ import { BaseCommand } from "../oclif/base-command.ts";
 
 export default class Version extends BaseCommand {
   static override summary = "Show the versions of arctic and Node.";
-  static override examples = ["<%= config.bin %> <%= command.id %>", "<%= config.bin %> <%= command.id %> --json"];
+  static override examples = ["arctic version", "arctic version --json"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Version);

@@ -88,7 +88,7 @@ function commandText(
     [summary, description].filter((text) => text !== undefined).join(" "),
     code([`arctic ${words}${Object.values(args).map(argText).join("")}${own.map(flagText).join("")}`]),
     ...(rows.length === 0 ? [] : [table(rows)]),
-    code([examples].flat().map((example) => filled(String(example), words))),
+    code([examples].flat().map(String)),
   ].join("\n\n");
 }
 
@@ -125,10 +125,6 @@ function flagRow(flag: Flag): string {
 function valueText(flag: Flag): string {
   if (flag.type !== "option") return "";
   return ` ${typeof flag.helpValue === "string" ? flag.helpValue : flag.name.toUpperCase()}`;
-}
-
-function filled(example: string, words: string): string {
-  return example.replaceAll("<%= config.bin %>", "arctic").replaceAll("<%= command.id %>", words);
 }
 
 function code(lines: readonly string[]): string {

@@ -6,6 +6,7 @@ const { commands } = await loadConfig();
 test.each(commands.map((command) => [command.id, command] as const))("%s describes itself", (_, command) => {
   expect(command.summary).toMatch(/^[A-Z].*\.$/);
   expect(command.examples?.length).toBeGreaterThan(0);
+  for (const example of command.examples ?? []) expect(example).toContain(`arctic ${command.id.replace(":", " ")}`);
   for (const flag of Object.values(command.flags)) expect(flag.summary).toMatch(/\.$/);
 });
 

@@ -7,7 +7,7 @@ import { countText } from "../../view/format.ts";
 
 export default class CacheRefresh extends ClusterCommand {
   static override summary = "Update the names that shell completion offers.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cache refresh"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CacheRefresh);

@@ -11,7 +11,7 @@ export default class CacheStatus extends BaseCommand {
   static override description =
     "arctic peers list and arctic services list update the names when they are older than cache_ttl (default: 3600 s). " +
     "arctic cache refresh updates them at once.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cache status"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CacheStatus);

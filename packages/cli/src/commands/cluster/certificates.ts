@@ -10,7 +10,7 @@ export default class ClusterCertificates extends ClusterCommand {
   static override description =
     "Each certificate is compared with the signed record of its peer. Prometheus, curl and others can verify the agents with the output " +
     "as their CA file, under the name arctic-agent or the host's own names and addresses.";
-  static override examples = ["<%= config.bin %> <%= command.id %> > ca.pem"];
+  static override examples = ["arctic cluster certificates > ca.pem"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterCertificates);

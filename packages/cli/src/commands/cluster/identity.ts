@@ -5,10 +5,7 @@ export default class ClusterIdentity extends ClusterCommand {
   static override summary = "Show the peer, cluster, license and certificate of an agent.";
   static override description =
     "This needs no credentials, so it also works for an agent that is not in the configuration yet.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.2:8080",
-  ];
+  static override examples = ["arctic cluster identity", "arctic cluster identity --url https://10.0.0.2:8080"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterIdentity);

@@ -12,10 +12,7 @@ export default class ClusterInit extends ClusterCommand {
     "It fails if the peer has connected to others. With --force the peer gets a new cluster id and a new client, and all earlier " +
     "clients lose access. The configuration then has the new cluster. If the cluster is not configured, the new secret is " +
     "printed once.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --force --yes",
-  ];
+  static override examples = ["arctic cluster init", "arctic cluster init --force --yes"];
   static override flags = {
     force: Flags.boolean({ summary: "Replace the existing cluster and revoke its clients." }),
   };

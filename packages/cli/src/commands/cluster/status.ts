@@ -5,9 +5,9 @@ import { statusText } from "../../view/status.ts";
 export default class ClusterStatus extends ClusterCommand {
   static override summary = "Show the state of the cluster, as one peer sees it.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --watch",
-    "<%= config.bin %> <%= command.id %> --peer beta --json",
+    "arctic cluster status",
+    "arctic cluster status --watch",
+    "arctic cluster status --peer beta --json",
   ];
   static override flags = { ...watchFlags };
 

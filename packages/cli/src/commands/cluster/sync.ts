@@ -3,7 +3,7 @@ import { countText } from "../../view/format.ts";
 
 export default class ClusterSync extends ClusterCommand {
   static override summary = "Start a gossip round with all connected peers now.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cluster sync"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterSync);

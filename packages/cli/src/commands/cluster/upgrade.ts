@@ -20,7 +20,7 @@ export default class ClusterUpgrade extends BaseCommand {
   static override description =
     "Run it once, after all agents are upgraded. Since version 0.2, operators sign the list of members. This command signs it " +
     "for all configured peers. Traffic continues meanwhile. If a peer was not reached, run it again.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cluster upgrade"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterUpgrade);

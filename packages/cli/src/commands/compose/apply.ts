@@ -33,9 +33,9 @@ export default class ComposeApply extends ClusterCommand {
     `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --save-config",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --license-file license.json --credentials-file credentials.yaml",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --prune --dry-run",
+    "arctic compose apply -f cluster.yaml --save-config",
+    "arctic compose apply -f cluster.yaml --license-file license.json --credentials-file credentials.yaml",
+    "arctic compose apply -f cluster.yaml --prune --dry-run",
   ];
   static override flags = {
     file: fileFlag,

@@ -19,7 +19,7 @@ export default class ComposeDiff extends ClusterCommand {
   static override summary = "Show what arctic compose apply would change.";
   static override description =
     "Changes nothing. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
-  static override examples = ["<%= config.bin %> <%= command.id %> -f cluster.yaml"];
+  static override examples = ["arctic compose diff -f cluster.yaml"];
   static override flags = {
     file: fileFlag,
     "credentials-file": credentialsFileFlag,

@@ -10,8 +10,8 @@ export default class ComposeExport extends ClusterCommand {
   static override description =
     "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> > cluster.yaml",
-    "<%= config.bin %> <%= command.id %> --license-file license.json --out cluster.yaml",
+    "arctic compose export > cluster.yaml",
+    "arctic compose export --license-file license.json --out cluster.yaml",
   ];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: stdout." }),

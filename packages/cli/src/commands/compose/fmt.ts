@@ -11,10 +11,7 @@ export default class ComposeFmt extends BaseCommand {
   static override description =
     "Orders fields and sets spaces; comments and values stay. The result goes to stdout, or into the file with --write. With " +
     "--check nothing is written, and the exit code is 1 if the file is not formatted.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --write",
-  ];
+  static override examples = ["arctic compose fmt -f cluster.yaml", "arctic compose fmt -f cluster.yaml --write"];
   static override flags = {
     file: fileFlag,
     write: Flags.boolean({ char: "w", summary: "Change the file.", exclusive: ["check"] }),

@@ -6,7 +6,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 export default class ComposeInit extends BaseCommand {
   static override summary = "Create an example compose file.";
   static override description = "It never replaces an existing file.";
-  static override examples = ["<%= config.bin %> <%= command.id %>", "<%= config.bin %> <%= command.id %> -f lab.yaml"];
+  static override examples = ["arctic compose init", "arctic compose init -f lab.yaml"];
   static override flags = { file: fileFlag };
 
   async run(): Promise<void> {

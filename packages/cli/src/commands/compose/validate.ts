@@ -8,7 +8,7 @@ export default class ComposeValidate extends BaseCommand {
   static override summary = "Check a compose file without contacting any agent.";
   static override description =
     "Reports every mistake with its line, column and path in the file. Exits with 3 if there are any.";
-  static override examples = ["<%= config.bin %> <%= command.id %> -f cluster.yaml"];
+  static override examples = ["arctic compose validate -f cluster.yaml"];
   static override flags = { file: fileFlag, ...readingFlags };
 
   async run(): Promise<void> {

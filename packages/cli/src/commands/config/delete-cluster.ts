@@ -8,7 +8,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 export default class ConfigDeleteCluster extends BaseCommand {
   static override summary = "Remove a cluster and its secret from the configuration.";
   static override description = "The cluster itself does not change.";
-  static override examples = ["<%= config.bin %> <%= command.id %> test --yes"];
+  static override examples = ["arctic config delete-cluster test --yes"];
   static override args = {
     cluster: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the cluster." }),
   };

@@ -10,7 +10,7 @@ export default class ConfigDeletePeer extends BaseCommand {
   static override summary = "Remove a peer from the configuration.";
   static override description =
     "The cluster itself does not change. To remove a peer from the cluster, use arctic peers delete.";
-  static override examples = ["<%= config.bin %> <%= command.id %> gamma"];
+  static override examples = ["arctic config delete-peer gamma"];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
   };

@@ -5,7 +5,7 @@ import { table } from "../../view/table.ts";
 
 export default class ConfigList extends BaseCommand {
   static override summary = "List the configured clusters.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic config list"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ConfigList);

@@ -12,9 +12,9 @@ export default class ConfigSet extends BaseCommand {
     "Preferences: output_format (table, json, yaml), timeout and cache_ttl (seconds), color (auto, never). Fields of the " +
     "current cluster: name, default_peer (name or id of a configured peer). For another cluster, write CLUSTER.name.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> output_format json",
-    "<%= config.bin %> <%= command.id %> name production",
-    "<%= config.bin %> <%= command.id %> production.default_peer alpha",
+    "arctic config set output_format json",
+    "arctic config set name production",
+    "arctic config set production.default_peer alpha",
   ];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true, description: "The setting to change." }),

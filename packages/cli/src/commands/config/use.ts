@@ -5,7 +5,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ConfigUse extends BaseCommand {
   static override summary = "Choose the current cluster.";
-  static override examples = ["<%= config.bin %> <%= command.id %> production"];
+  static override examples = ["arctic config use production"];
   static override args = {
     cluster: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the cluster." }),
   };

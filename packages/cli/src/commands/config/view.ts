@@ -6,10 +6,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ConfigView extends BaseCommand {
   static override summary = "Show the configuration.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --show-secrets",
-  ];
+  static override examples = ["arctic config view", "arctic config view --show-secrets"];
   static override flags = { "show-secrets": Flags.boolean({ summary: "Show the secrets of the clients." }) };
 
   async run(): Promise<void> {

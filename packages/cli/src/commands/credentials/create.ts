@@ -11,8 +11,8 @@ export default class CredentialsCreate extends ClusterCommand {
   static override description =
     "It gets at most the scopes of the client that creates it. The secret is printed once and cannot be recovered.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --scopes peers.read,services.read",
-    "<%= config.bin %> <%= command.id %> --json > monitoring.json",
+    "arctic credentials create --scopes peers.read,services.read",
+    "arctic credentials create --json > monitoring.json",
   ];
   static override flags = {
     scopes: Flags.string({

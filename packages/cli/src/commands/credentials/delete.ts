@@ -12,8 +12,8 @@ export default class CredentialsDelete extends ClusterCommand {
     "secret was safe: everything that the client added later is revoked too. A client can be revoked by the client that created " +
     "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> cli_01JD0000000000000000000000 --yes",
-    "<%= config.bin %> <%= command.id %> cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
+    "arctic credentials delete cli_01JD0000000000000000000000 --yes",
+    "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
     client: Args.string({ required: true, ignoreStdin: true, description: "Id of the client." }),

@@ -6,10 +6,7 @@ import { credentialsTable } from "../../view/credentials.ts";
 export default class CredentialsList extends ClusterCommand {
   static override summary = "List the clients of the cluster.";
   static override description = "An asterisk marks the client that you use. Secrets are never shown.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --all --json",
-  ];
+  static override examples = ["arctic credentials list", "arctic credentials list --all --json"];
   static override flags = { all: Flags.boolean({ summary: "Include revoked clients." }), ...watchFlags };
 
   async run(): Promise<void> {

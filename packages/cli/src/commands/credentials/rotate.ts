@@ -15,8 +15,8 @@ export default class CredentialsRotate extends ClusterCommand {
     "previous secret then ends at once. Check arctic peers list and arctic credentials list for changes that you did not make. If " +
     "someone else has already replaced the secret, recover the cluster with its license: arctic license operator-key.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --update-config",
-    "<%= config.bin %> <%= command.id %> --update-config --now --yes",
+    "arctic credentials rotate --update-config",
+    "arctic credentials rotate --update-config --now --yes",
   ];
   static override flags = {
     now: Flags.boolean({ summary: "End the previous secret at once instead of after 24 hours." }),

@@ -12,8 +12,8 @@ export default class LicenseIssue extends BaseCommand {
     "A license allows the hosts of one customer to form a cluster, and sets how many peers and services it may have. The " +
     "customer defaults to that of the license root. The license goes to stdout, or to a new file with --out.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --key root.key --max-nodes 10 --max-services 100 --expires 365d --out license.json",
-    "<%= config.bin %> <%= command.id %> --key root.key --customer cust_01JD0000000000000000000000 --max-nodes 3 --max-services 10 --expires 2030-01-31T00:00:00Z --out license.json",
+    "arctic license issue --key root.key --max-nodes 10 --max-services 100 --expires 365d --out license.json",
+    "arctic license issue --key root.key --customer cust_01JD0000000000000000000000 --max-nodes 3 --max-services 10 --expires 2030-01-31T00:00:00Z --out license.json",
   ];
   static override flags = {
     key: Flags.string({ required: true, helpValue: "FILE", summary: "Key file of the license root." }),

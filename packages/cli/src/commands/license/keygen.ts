@@ -14,8 +14,8 @@ export default class LicenseKeygen extends BaseCommand {
     "ARCTIC_LICENSE_ROOTS to its path. The root signs for one customer, unless --any-customer is given. Existing files are never " +
     "replaced.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --out root.key --roots roots.json",
-    "<%= config.bin %> <%= command.id %> --out root.key --roots roots.json --customer cust_01JD0000000000000000000000",
+    "arctic license keygen --out root.key --roots roots.json",
+    "arctic license keygen --out root.key --roots roots.json --customer cust_01JD0000000000000000000000",
   ];
   static override flags = {
     out: Flags.string({ required: true, helpValue: "FILE", summary: "Key file to create, with mode 0600." }),

@@ -13,7 +13,7 @@ export default class LicenseOperatorKey extends BaseCommand {
     "Use it if the first secret of a cluster was lost or stolen. Put the key into a license with arctic license renew " +
     "--operator-key, and install it with arctic license update. The configuration then uses the new operator. The secret is " +
     "printed once and saved in the configuration.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic license operator-key"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(LicenseOperatorKey);

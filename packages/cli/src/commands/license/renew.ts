@@ -16,9 +16,9 @@ export default class LicenseRenew extends BaseCommand {
     "stay, unless you change them. --end revokes peers and clients, whatever the operators decided. --operator-key adds an operator " +
     "above all others. Use both to recover a cluster whose first secret was stolen.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --key root.key --license license.json --expires 365d --out license-2.json",
-    "<%= config.bin %> <%= command.id %> --key root.key --license license.json --expires 365d --max-nodes 50 --out license-2.json",
-    "<%= config.bin %> <%= command.id %> --key root.key --license license.json --expires 365d --operator-key KEY --end cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z --out license-2.json",
+    "arctic license renew --key root.key --license license.json --expires 365d --out license-2.json",
+    "arctic license renew --key root.key --license license.json --expires 365d --max-nodes 50 --out license-2.json",
+    "arctic license renew --key root.key --license license.json --expires 365d --operator-key KEY --end cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z --out license-2.json",
   ];
   static override flags = {
     key: Flags.string({ required: true, helpValue: "FILE", summary: "Key file of the license root." }),

@@ -5,10 +5,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 export default class LicenseShow extends ClusterCommand {
   static override summary = "Show a license: from a file, or from the cluster.";
   static override description = "A file is not verified: use arctic license verify for that.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> license.json",
-    "<%= config.bin %> <%= command.id %> --json > license.json",
-  ];
+  static override examples = ["arctic license show license.json", "arctic license show --json > license.json"];
   static override args = {
     license: Args.string({ ignoreStdin: true, description: "License file. Default: the license of the cluster." }),
   };

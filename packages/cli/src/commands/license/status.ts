@@ -4,7 +4,7 @@ import { fields } from "../../view/table.ts";
 
 export default class LicenseStatus extends ClusterCommand {
   static override summary = "Show the state, expiry and limits of the cluster's license.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic license status"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(LicenseStatus);

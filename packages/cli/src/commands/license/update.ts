@@ -15,8 +15,8 @@ export default class LicenseUpdate extends ClusterCommand {
     "It reaches all peers within a heartbeat. If the license names the operator key from arctic license operator-key, the " +
     "configuration uses that operator from then on. If no client's secret works any more, use the recovery token of a host.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> license-2.json",
-    "<%= config.bin %> <%= command.id %> license-2.json --url https://10.0.0.1:8080 --recovery-token-file recovery.token",
+    "arctic license update license-2.json",
+    "arctic license update license-2.json --url https://10.0.0.1:8080 --recovery-token-file recovery.token",
   ];
   static override args = {
     license: Args.string({ required: true, ignoreStdin: true, description: "License file." }),

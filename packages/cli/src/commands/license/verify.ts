@@ -10,7 +10,7 @@ export default class LicenseVerify extends BaseCommand {
   static override summary = "Verify the signature of a license.";
   static override description =
     "Checks the license as an agent does, without contacting one. Exits with 1 if the license is not valid.";
-  static override examples = ["<%= config.bin %> <%= command.id %> license.json --roots roots.json"];
+  static override examples = ["arctic license verify license.json --roots roots.json"];
   static override args = {
     license: Args.string({ required: true, ignoreStdin: true, description: "License file." }),
   };

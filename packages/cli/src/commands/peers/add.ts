@@ -16,8 +16,8 @@ export default class PeersAdd extends ClusterCommand {
     "client from its bootstrap loses access. If this configuration has the host's key, it must match. If not, the command " +
     "shows the key and asks for a confirmation. For a new host, arctic peers invite is simpler.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> 10.0.0.2:8080 --name beta",
-    "<%= config.bin %> <%= command.id %> [fd00::2]:8080 --expect-key KEY",
+    "arctic peers add 10.0.0.2:8080 --name beta",
+    "arctic peers add [fd00::2]:8080 --expect-key KEY",
   ];
   static override args = {
     address: Args.string({ required: true, ignoreStdin: true, description: "Address of the agent, as HOST:PORT." }),

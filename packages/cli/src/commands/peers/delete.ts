@@ -11,8 +11,8 @@ export default class PeersDelete extends ClusterCommand {
     "Closes its connections, ends its services and blocks its id. The host can only come back as a new peer. All peers see the reason, " +
     "and so does the revoked one. To let a peer leave by itself, use arctic peers remove-self.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> gamma --yes",
-    "<%= config.bin %> <%= command.id %> gamma --reason 'stolen from rack 4'",
+    "arctic peers delete gamma --yes",
+    "arctic peers delete gamma --reason 'stolen from rack 4'",
   ];
   static override flags = {
     reason: Flags.string({ helpValue: "TEXT", summary: "Reason, visible to all peers." }),

@@ -5,7 +5,7 @@ import { peerFields } from "../../view/peers.ts";
 
 export default class PeersGet extends ClusterCommand {
   static override summary = "Show one peer.";
-  static override examples = ["<%= config.bin %> <%= command.id %> alpha"];
+  static override examples = ["arctic peers get alpha"];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
   };

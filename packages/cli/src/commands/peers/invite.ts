@@ -7,7 +7,7 @@ export default class PeersInvite extends ClusterCommand {
     "Run arctic join with the ticket on the new host. It must be able to reach the answering peer. The ticket works once, within " +
     "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that the answering peer " +
     "announces. To change them, use arctic peers update --address.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic peers invite"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersInvite);

@@ -9,11 +9,7 @@ import { peersTable } from "../../view/peers.ts";
 export default class PeersList extends ClusterCommand {
   static override summary = "List the peers of the cluster.";
   static override description = "An asterisk marks the peer that answers.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --remote --json",
-    "<%= config.bin %> <%= command.id %> --watch",
-  ];
+  static override examples = ["arctic peers list", "arctic peers list --remote --json", "arctic peers list --watch"];
   static override flags = {
     local: Flags.boolean({ summary: "Show only the peer that answers.", exclusive: ["remote"] }),
     remote: Flags.boolean({ summary: "Show only the other peers." }),

@@ -5,7 +5,7 @@ export default class PeersRemoveSelf extends ClusterCommand {
   static override summary = "Remove the answering peer from the cluster, permanently.";
   static override description =
     "Its services end, and its id cannot be used again. Choose the peer with --peer or --url.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --peer gamma --yes"];
+  static override examples = ["arctic peers remove-self --peer gamma --yes"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersRemoveSelf);

@@ -10,8 +10,8 @@ export default class PeersUpdate extends ClusterCommand {
   static override summary = "Change the name, addresses or settings of a peer.";
   static override description = "The request is relayed to the peer, because only a peer can change its own record.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> beta --name beta-2 --description 'rack 4'",
-    "<%= config.bin %> <%= command.id %> beta --address 10.0.0.2:8080 --address [fd00::2]:8080",
+    "arctic peers update beta --name beta-2 --description 'rack 4'",
+    "arctic peers update beta --address 10.0.0.2:8080 --address [fd00::2]:8080",
   ];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),

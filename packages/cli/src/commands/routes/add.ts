@@ -8,8 +8,8 @@ export default class RoutesAdd extends ClusterCommand {
   static override description =
     "The service carries traffic from the source network to the destination network. Give one of them or both.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --service lan --dest-cidr 10.1.0.0/16",
-    "<%= config.bin %> <%= command.id %> --service lan --source-cidr 10.0.0.0/24 --dest-cidr 10.2.0.0/16 --priority 10",
+    "arctic routes add --service lan --dest-cidr 10.1.0.0/16",
+    "arctic routes add --service lan --source-cidr 10.0.0.0/24 --dest-cidr 10.2.0.0/16 --priority 10",
   ];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),

@@ -5,7 +5,7 @@ import { pickRoute, pickService } from "../../session/pick.ts";
 
 export default class RoutesDelete extends ClusterCommand {
   static override summary = "Delete a route of a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --service lan --route 2 --yes"];
+  static override examples = ["arctic routes delete --service lan --route 2 --yes"];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     route: Flags.integer({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),

@@ -6,7 +6,7 @@ import { routesTable } from "../../view/services.ts";
 
 export default class RoutesList extends ClusterCommand {
   static override summary = "List the routes of a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --service web"];
+  static override examples = ["arctic routes list --service web"];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     ...watchFlags,

@@ -8,8 +8,8 @@ export default class RoutesUpdate extends ClusterCommand {
   static override summary = "Change a route of a service.";
   static override description = "Fields that you do not give stay as they are. Use `any` to remove a network.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --service lan --route 2 --dest-cidr 10.2.0.0/16",
-    "<%= config.bin %> <%= command.id %> --service lan --route 2 --source-cidr any",
+    "arctic routes update --service lan --route 2 --dest-cidr 10.2.0.0/16",
+    "arctic routes update --service lan --route 2 --source-cidr any",
   ];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),

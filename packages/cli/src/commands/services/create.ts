@@ -15,8 +15,8 @@ export default class ServicesCreate extends ClusterCommand {
     "address in the source peer's LAN, and carries everything that clients send through that address as their gateway. The default " +
     "name is that of the target peer, such as to-gamma.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --target-peer gamma --dest-cidr 192.168.3.0/24",
-    "<%= config.bin %> <%= command.id %> --source-peer alpha --target-peer gamma --requires-interface --desired-ipv4 10.0.0.9/24 --fully-transparent --name web",
+    "arctic services create --target-peer gamma --dest-cidr 192.168.3.0/24",
+    "arctic services create --source-peer alpha --target-peer gamma --requires-interface --desired-ipv4 10.0.0.9/24 --fully-transparent --name web",
   ];
   static override flags = {
     "target-peer": Flags.string({

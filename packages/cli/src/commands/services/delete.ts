@@ -5,7 +5,7 @@ import { pickService } from "../../session/pick.ts";
 
 export default class ServicesDelete extends ClusterCommand {
   static override summary = "Delete a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> web --yes"];
+  static override examples = ["arctic services delete web --yes"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
   };

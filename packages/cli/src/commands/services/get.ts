@@ -7,10 +7,7 @@ export default class ServicesGet extends ClusterCommand {
   static override summary = "Show a service with its routes, state and traffic.";
   static override description =
     "The source peer and the target peer each report their own side. Use --peer to ask the other one.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> web",
-    "<%= config.bin %> <%= command.id %> web --peer gamma --json",
-  ];
+  static override examples = ["arctic services get web", "arctic services get web --peer gamma --json"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
   };

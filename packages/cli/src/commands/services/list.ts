@@ -9,10 +9,7 @@ export default class ServicesList extends ClusterCommand {
   static override summary = "List the services of the cluster.";
   static override description =
     "The state is that of the answering peer's side. `not here` means that this peer is neither the source nor the target.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --source-peer alpha --json",
-  ];
+  static override examples = ["arctic services list", "arctic services list --source-peer alpha --json"];
   static override flags = {
     "source-peer": Flags.string({ helpValue: "PEER", summary: "Show only services with this source peer." }),
     "target-peer": Flags.string({ helpValue: "PEER", summary: "Show only services with this target peer." }),

@@ -11,8 +11,8 @@ export default class ServicesUpdate extends ClusterCommand {
   static override description =
     "Fields that you do not give stay as they are. The source peer cannot change: create a new service instead.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> web --bandwidth-limit 100",
-    "<%= config.bin %> <%= command.id %> web --target-peer beta --no-fully-transparent",
+    "arctic services update web --bandwidth-limit 100",
+    "arctic services update web --target-peer beta --no-fully-transparent",
   ];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
