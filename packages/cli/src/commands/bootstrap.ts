@@ -52,18 +52,17 @@ export default class BootstrapCommand extends ClusterCommand {
     await (flags["license-file"] === undefined ? this.#reopen(flags) : this.#bootstrap(flags, flags["license-file"]));
   }
 
-  #reopen(flags: BootstrapFlags): Promise<void> {
+  async #reopen(flags: BootstrapFlags): Promise<void> {
     const accepted = acceptedBy(flags);
     if (Object.keys(accepted).length === 0)
       throw usageFailure(
         "--reopen needs the cluster that may add the peer.",
         "Add --accept-key KEY, with the public key of a peer in that cluster. arctic cluster identity shows it there.",
       );
-    return this.withSession(flags, async (session) => {
-      const reply = await session.client.reopen(accepted);
-      this.print(flags, reply, () => fields([["open until", reply.open_until]]));
-      say(nextStep(flags, session.client.currentEndpoint()));
-    });
+    const { client } = await this.connect(flags);
+    const reply = await client.reopen(accepted);
+    this.print(flags, reply, () => fields([["open until", reply.open_until]]));
+    say(nextStep(flags, client.currentEndpoint()));
   }
 
   async #bootstrap(flags: BootstrapFlags, licenseFile: string): Promise<void> {

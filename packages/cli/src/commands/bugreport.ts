@@ -20,24 +20,23 @@ export default class Bugreport extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Bugreport);
-    await this.withSession(flags, async ({ client }) => {
-      const all = await client.allPeers();
-      const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
-      const answers = await askMembers(client, peers, factsFrom);
-      const text = reportText(answers, [
-        { name: "peers", text: JSON.stringify(all, null, 1) },
-        { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
-      ]);
-      const out = flags.out ?? `arctic-bugreport-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.txt`;
-      writeNew(out, redact(text), 0o600, "the report");
-      const missing = answers.flatMap(({ type, peer }) => (type === "silent" ? [peer.name] : []));
-      this.print(flags, { file: out, peers: answers.length - missing.length, missing }, () =>
-        [
-          `Wrote ${out}. It has no secrets, but names and addresses: look through it before you pass it on.`,
-          ...(missing.length === 0 ? [] : [`These peers did not answer: ${missing.join(", ")}`]),
-        ].join("\n"),
-      );
-    });
+    const { client } = await this.connect(flags);
+    const all = await client.allPeers();
+    const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
+    const answers = await askMembers(client, peers, factsFrom);
+    const text = reportText(answers, [
+      { name: "peers", text: JSON.stringify(all, null, 1) },
+      { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
+    ]);
+    const out = flags.out ?? `arctic-bugreport-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.txt`;
+    writeNew(out, redact(text), 0o600, "the report");
+    const missing = answers.flatMap(({ type, peer }) => (type === "silent" ? [peer.name] : []));
+    this.print(flags, { file: out, peers: answers.length - missing.length, missing }, () =>
+      [
+        `Wrote ${out}. It has no secrets, but names and addresses: look through it before you pass it on.`,
+        ...(missing.length === 0 ? [] : [`These peers did not answer: ${missing.join(", ")}`]),
+      ].join("\n"),
+    );
   }
 }
 

@@ -16,11 +16,10 @@ export default class Dashboard extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Dashboard);
-    await this.withSession(flags, async ({ client, cluster }) => {
-      const link = await client.createDashboardLink(flags["read-only"]);
-      const fingerprints = cluster === undefined ? [] : fingerprintsOf(cluster);
-      this.print(flags, link, () => [link.url, ...hintsFor(link.url, fingerprints)].join("\n"));
-    });
+    const { client, cluster } = await this.connect(flags);
+    const link = await client.createDashboardLink(flags["read-only"]);
+    const fingerprints = cluster === undefined ? [] : fingerprintsOf(cluster);
+    this.print(flags, link, () => [link.url, ...hintsFor(link.url, fingerprints)].join("\n"));
   }
 }
 

@@ -14,14 +14,13 @@ export default class Doctor extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Doctor);
-    await this.withSession(flags, async ({ client }) => {
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      const answers = await askMembers(client, peers, (member) => member.getReport("host"));
-      const diagnoses = diagnose(answers, services);
-      this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
-      if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
-      else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const answers = await askMembers(client, peers, (member) => member.getReport("host"));
+    const diagnoses = diagnose(answers, services);
+    this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
+    if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
+    else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
 }
 

@@ -1,11 +1,12 @@
-import { createClient, fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
+import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { endpointsOf, fingerprintsOf } from "../config/config.ts";
+import { endpointsOf } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
+import { openClient, pinned, trustIn } from "../session/clients.ts";
 import { checkedEndpoint, currentCluster, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { table } from "../view/table.ts";
 
@@ -63,7 +64,7 @@ function agentsToAsk(flags: GlobalFlags, isEveryContext: boolean): Asked[] {
     endpointsOf(cluster).map((endpoint) => ({
       context: cluster.name ?? cluster.cluster_id,
       endpoint: checkedEndpoint(endpoint).text,
-      trust: givenTrust(flags) ?? { type: "fingerprints", sha256: fingerprintsOf(cluster) },
+      trust: givenTrust(flags) ?? trustIn(cluster),
     })),
   );
 }
@@ -72,14 +73,10 @@ async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promi
   const { context, endpoint } = agent;
   try {
     const trust = agent.trust ?? (await firstSeen(endpoint, timeoutMs));
-    const client = createClient({ endpoints: [endpoint], timeoutMs, ...(trust === undefined ? {} : { trust }) });
-    try {
-      if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
-      const { status, checks } = await client.getReady();
-      return { context, endpoint, status, checks };
-    } finally {
-      client.close();
-    }
+    const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
+    if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
+    const { status, checks } = await client.getReady();
+    return { context, endpoint, status, checks };
   } catch (error) {
     const failure = failureFromClient(error);
     if (!(failure instanceof Failure)) throw error;
@@ -89,7 +86,7 @@ async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promi
 
 async function firstSeen(endpoint: string, timeoutMs: number): Promise<Trust | undefined> {
   if (!checkedEndpoint(endpoint).isTls) return undefined;
-  return { type: "fingerprints", sha256: [await fetchTlsFingerprint(endpoint, timeoutMs)] };
+  return pinned(await fetchTlsFingerprint(endpoint, timeoutMs));
 }
 
 function answersTable(answers: readonly Answer[]): string {

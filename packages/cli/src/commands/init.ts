@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
-import { type ClusterIdentity, createClient } from "@arctic/agent/client";
+import type { ClusterIdentity } from "@arctic/agent/client";
 import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { type KnownCluster, withCluster } from "../config/config.ts";
@@ -10,15 +10,15 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
-import { BaseCommand } from "../oclif/base-command.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { clusterFrom } from "../session/bootstrap.ts";
-import { failureFromClient } from "../session/client-failure.ts";
+import { credentialsOf, openClient, pinned } from "../session/clients.ts";
 import { type LocalAgent, openLocalAgent, requireStanding } from "../session/local-agent.ts";
 import { invite, invitedText } from "../ticket/invite.ts";
 import { NO_END, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
 
-export default class Init extends BaseCommand {
+export default class Init extends ClusterCommand {
   static override summary = "Create a cluster with this host as its first peer.";
   static override description =
     "Run it as root on a host where arctic-agent runs. It creates your own license root and a license that never expires and " +
@@ -41,34 +41,28 @@ export default class Init extends BaseCommand {
     const { flags } = await this.parse(Init);
     const configPath = configPathOf(flags);
     const local = await openLocalAgent(flags);
-    try {
-      const { identity } = local;
-      if (identity !== undefined) await requireStanding(local);
-      if (identity !== undefined && !flags.force) {
-        const { peer_id, cluster_id } = identity;
-        const isKnown = Object.hasOwn(readConfig(configPath).clusters, cluster_id);
-        this.print(flags, { cluster_id, peer_id, created: false }, () => memberText(identity, isKnown));
-        return;
-      }
-      checkClock();
-      requireWritable(configPath);
-      const name = flags.name ?? hostname();
-      const cluster =
-        identity === undefined
-          ? await found(local, keyAt(flags["license-key"]), name)
-          : await foundNewCluster(local, identity, name);
-      save(configPath, cluster);
-      const invited = await inviteTo(cluster, local);
-      const { cluster_id, default_peer: peer_id } = cluster;
-      const { ticket, expires_at } = invited;
-      const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
-      this.print(flags, shown, () => `Cluster created. ${invitedText(invited)}`);
-      say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
-    } catch (error) {
-      throw failureFromClient(error);
-    } finally {
-      local.client.close();
+    const { identity } = local;
+    if (identity !== undefined) await requireStanding(local);
+    if (identity !== undefined && !flags.force) {
+      const { peer_id, cluster_id } = identity;
+      const isKnown = Object.hasOwn(readConfig(configPath).clusters, cluster_id);
+      this.print(flags, { cluster_id, peer_id, created: false }, () => memberText(identity, isKnown));
+      return;
     }
+    checkClock();
+    requireWritable(configPath);
+    const name = flags.name ?? hostname();
+    const cluster =
+      identity === undefined
+        ? await found(local, keyAt(flags["license-key"]), name)
+        : await foundNewCluster(local, identity, name);
+    save(configPath, cluster);
+    const invited = await inviteTo(cluster, local);
+    const { cluster_id, default_peer: peer_id } = cluster;
+    const { ticket, expires_at } = invited;
+    const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
+    this.print(flags, shown, () => `Cluster created. ${invitedText(invited)}`);
+    say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
   }
 }
 
@@ -154,14 +148,6 @@ function save(path: string, cluster: KnownCluster): void {
 }
 
 async function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
-  const client = createClient({
-    endpoints: [url],
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
-    auth: { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret },
-  });
-  try {
-    return await invite(client, cluster);
-  } finally {
-    client.close();
-  }
+  const client = openClient({ endpoints: [url], trust: pinned(tlsFingerprint), auth: credentialsOf(cluster) });
+  return await invite(client, cluster);
 }

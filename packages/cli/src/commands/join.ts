@@ -5,8 +5,7 @@ import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
-import { BaseCommand } from "../oclif/base-command.ts";
-import { failureFromClient } from "../session/client-failure.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireStanding } from "../session/local-agent.ts";
 import { isEnded } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
@@ -19,7 +18,7 @@ const POLL_MS = 500;
 /** For each address of the inviting host. It may have some that only its own site can reach. */
 const ADDRESS_LIMIT_SECONDS = 8;
 
-export default class Join extends BaseCommand {
+export default class Join extends ClusterCommand {
   static override summary = "Add this host to a cluster, with a ticket.";
   static override description =
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
@@ -38,17 +37,11 @@ export default class Join extends BaseCommand {
     process.title = "arctic join";
     const ticket = ticketFrom((args.ticket === "-" ? readFileSync(0, "utf8") : args.ticket).trim());
     const local = await openLocalAgent(flags);
-    try {
-      if (local.identity !== undefined) await requireStanding(local);
-      if (local.identity === undefined) await joinBy(ticket, local, flags);
-      else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
-      const status = await connectedStatus(local);
-      this.print(flags, status, () => joinedText(status, local.identity !== undefined));
-    } catch (error) {
-      throw failureFromClient(error);
-    } finally {
-      local.client.close();
-    }
+    if (local.identity !== undefined) await requireStanding(local);
+    if (local.identity === undefined) await joinBy(ticket, local, flags);
+    else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
+    const status = await connectedStatus(local);
+    this.print(flags, status, () => joinedText(status, local.identity !== undefined));
   }
 }
 

@@ -50,23 +50,22 @@ export default class Trace extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Trace);
     const target = targetFrom(args, flags.protocol);
-    await this.withSession(flags, async ({ client }) => {
-      const peers = await client.allPeers();
-      const entry = await entryPeer(client, peers, target, flags.peer);
-      const service = flags.service === undefined ? undefined : pickService(await client.allServices(), flags.service);
-      const { source } = target;
-      const request = {
-        ...target.request,
-        ...(source.type === "address" ? { source: source.address } : {}),
-        ...(service === undefined ? {} : { service_id: service.id }),
-      };
-      const near = await client.viaPeer(entry.id).trace(request);
-      const far = await farSide(client, peers, request, near);
-      const hops = joinHops(near.hops, far);
-      const value = { entry: entry.name, source: near.source, ...target.request, hops };
-      this.print(flags, value, (paint) => traceText(value, paint));
-      if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
-    });
+    const { client } = await this.connect(flags);
+    const peers = await client.allPeers();
+    const entry = await entryPeer(client, peers, target, flags.peer);
+    const service = flags.service === undefined ? undefined : pickService(await client.allServices(), flags.service);
+    const { source } = target;
+    const request = {
+      ...target.request,
+      ...(source.type === "address" ? { source: source.address } : {}),
+      ...(service === undefined ? {} : { service_id: service.id }),
+    };
+    const near = await client.viaPeer(entry.id).trace(request);
+    const far = await farSide(client, peers, request, near);
+    const hops = joinHops(near.hops, far);
+    const value = { entry: entry.name, source: near.source, ...target.request, hops };
+    this.print(flags, value, (paint) => traceText(value, paint));
+    if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
   }
 }
 

@@ -1,11 +1,11 @@
-import { ApiError, ConnectionError, createClient, type Peer, type Service } from "@arctic/agent/client";
+import { ApiError, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
-import { failureFromClient } from "../session/client-failure.ts";
+import { credentialsOf, openClient, pinned, trustIn } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/save-peers.ts";
-import { type Access, addressOf, credentialsOf, type Hub, isKnownIn, trustIn } from "./observe.ts";
+import { type Access, addressOf, type Hub, isKnownIn } from "./observe.ts";
 import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import type { Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
@@ -34,13 +34,8 @@ export interface Applied {
 const SETTLE_LIMIT_MS = 60_000;
 
 /** Carries out the plan. If it is interrupted, the next run continues from there. */
-export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
-  const run = new Run(prepared, options);
-  try {
-    return await run.all();
-  } finally {
-    run.close();
-  }
+export function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
+  return new Run(prepared, options).all();
 }
 
 class Run {
@@ -82,11 +77,6 @@ class Run {
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
   }
 
-  close(): void {
-    this.#views?.close();
-    this.#hub?.client.close();
-  }
-
   async #attempt(step: Step): Promise<void> {
     const startedAt = Date.now();
     const text = stepText(step);
@@ -96,7 +86,7 @@ class Run {
     } catch (error) {
       if (!this.#options.isIgnoringUnreachable || !isReachability(error)) {
         this.#options.report(`  ✗  ${text}`);
-        throw failureFromClient(error);
+        throw error;
       }
       this.#failed.push({ text, reason: error.message });
       this.#options.report(`  ✗  ${text}: ${error.message}`);
@@ -149,7 +139,7 @@ class Run {
         addresses: [step.address],
         ...(step.role === "joiner" ? { accept_key: this.#lead().publicKey } : {}),
       },
-      trust: access.trust ?? (shown === undefined ? undefined : { type: "fingerprints", sha256: [shown] }),
+      trust: access.trust ?? (shown === undefined ? undefined : pinned(shown)),
       auth: access.given?.type === "recovery" ? access.given : { type: "none" },
       timeoutMs: access.timeoutMs,
     });
@@ -158,13 +148,13 @@ class Run {
     this.#keyByName.set(step.peer, reply.peer_public_key);
     if (step.role === "joiner") return;
     this.#idByName.set(step.peer, reply.peer_id);
-    const auth = { type: "credentials", clientId: reply.client_id, clientSecret: reply.client_secret } as const;
-    const trust = access.trust ?? { type: "fingerprints", sha256: [reply.tls_fingerprint] };
+    const auth = credentialsOf(cluster);
+    const trust = access.trust ?? pinned(reply.tls_fingerprint);
     this.#hub = {
       name: step.peer,
       publicKey: reply.peer_public_key,
       peerId: reply.peer_id,
-      client: createClient({ endpoints: [step.address], trust, auth, timeoutMs: access.timeoutMs }),
+      client: openClient({ endpoints: [step.address], trust, auth, timeoutMs: access.timeoutMs }),
       auth,
       cluster,
     };
@@ -189,12 +179,8 @@ class Run {
     if (probe?.type !== "peer") return;
     const own = store.clusters().find((cluster) => isKnownIn(cluster, probe.identity));
     if (own?.peers.length !== 1) return;
-    const client = createClient({ endpoints: [address], trust: trustIn(own), auth: credentialsOf(own), timeoutMs });
-    try {
-      await client.reopen({ accept_key: this.#lead().publicKey });
-    } finally {
-      client.close();
-    }
+    const client = openClient({ endpoints: [address], trust: trustIn(own), auth: credentialsOf(own), timeoutMs });
+    await client.reopen({ accept_key: this.#lead().publicKey });
   }
 
   /** The peers that do not know all others yet. */
@@ -247,9 +233,7 @@ class Run {
   async #wait(what: string, missing: () => Promise<readonly string[]>): Promise<void> {
     const startedAt = Date.now();
     this.#options.begin(`waiting until ${what}`);
-    await waitUntil(`the wait until ${what}`, SETTLE_LIMIT_MS, missing).catch((error: unknown) => {
-      throw failureFromClient(error);
-    });
+    await waitUntil(`the wait until ${what}`, SETTLE_LIMIT_MS, missing);
     this.#options.report(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
   }
 

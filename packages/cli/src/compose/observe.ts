@@ -4,16 +4,16 @@ import {
   type ClientAuth,
   type ClusterIdentity,
   ConnectionError,
-  createClient,
   fetchTlsFingerprint,
   type Peer,
   type Service,
   TlsMismatchError,
   type Trust,
 } from "@arctic/agent/client";
-import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
+import type { KnownCluster } from "../config/config.ts";
 import type { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
+import { credentialsOf, identityOf, openClient, pinned, trustIn } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { firstPeers, type Observed, type ObservedPeer } from "./plan.ts";
 import { addressWithPort, type Compose } from "./schema.ts";
@@ -66,7 +66,7 @@ export function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, ac
     const auth = access.given ?? (cluster === undefined ? undefined : credentialsOf(cluster));
     if (trust === undefined || auth === undefined) continue;
     const address = addressOf(compose, name);
-    const client = createClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
+    const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
     return { name, publicKey: seen.identity.public_key, peerId: seen.identity.peer_id, client, auth, cluster };
   }
   if (peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
@@ -98,19 +98,9 @@ export function addressOf(compose: Compose, name: string): string {
 async function probe(address: string, timeoutMs: number): Promise<Probe> {
   try {
     const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
-    const client = createClient({
-      endpoints: [address],
-      trust: { type: "fingerprints", sha256: [fingerprint] },
-      timeoutMs,
-    });
-    try {
-      return { type: "peer", fingerprint, identity: await client.getIdentity() };
-    } catch (error) {
-      if (error instanceof ApiError && error.code === "NOT_BOOTSTRAPPED") return { type: "blank", fingerprint };
-      throw error;
-    } finally {
-      client.close();
-    }
+    const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
+    const identity = await identityOf(client);
+    return identity === undefined ? { type: "blank", fingerprint } : { type: "peer", fingerprint, identity };
   } catch (error) {
     if (error instanceof ConnectionError || error instanceof TlsMismatchError || error instanceof ApiError) {
       return { type: "silent", reason: error.message };
@@ -150,14 +140,6 @@ function observedPeer(name: string, address: string, seen: Probe | undefined, me
 /** Whether the peer is in this configured cluster. */
 export function isKnownIn({ cluster_id, peers }: KnownCluster, identity: ClusterIdentity): boolean {
   return identity.cluster_id === cluster_id && peers.some(({ peer_id }) => peer_id === identity.peer_id);
-}
-
-export function trustIn(cluster: KnownCluster): Trust {
-  return { type: "fingerprints", sha256: fingerprintsOf(cluster) };
-}
-
-export function credentialsOf(cluster: KnownCluster): ClientAuth {
-  return { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret };
 }
 
 function noCredentials(names: readonly string[]): Failure {

@@ -12,7 +12,7 @@ export interface Prepared {
   readonly plan: Plan;
 }
 
-/** Reads the state of all hosts and makes a plan. The caller closes the hub's client. */
+/** Reads the state of all hosts and makes a plan. */
 export async function prepare(
   compose: Compose,
   access: Access,
@@ -20,16 +20,11 @@ export async function prepare(
 ): Promise<Prepared> {
   const probes = await probePeers(compose, access.timeoutMs);
   const hub = findHub(compose, probes, access);
-  try {
-    const observed = await observe(compose, probes, hub);
-    const plan = composePlan(compose, observed, { isPruning: options.isPruning });
-    if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
-    if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
-    return { compose, probes, hub, observed, plan };
-  } catch (error) {
-    hub?.client.close();
-    throw error;
-  }
+  const observed = await observe(compose, probes, hub);
+  const plan = composePlan(compose, observed, { isPruning: options.isPruning });
+  if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
+  if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
+  return { compose, probes, hub, observed, plan };
 }
 
 function unreachable({ unreachable: peers }: Plan): Failure {

@@ -1,6 +1,6 @@
-import { type Client, createClient, type Peer } from "@arctic/agent/client";
-import type { Hub, Probe } from "./observe.ts";
-import { addressOf } from "./observe.ts";
+import type { Client, Peer } from "@arctic/agent/client";
+import { openClient, pinned } from "../session/clients.ts";
+import { addressOf, type Hub, type Probe } from "./observe.ts";
 import type { Compose } from "./schema.ts";
 
 /** Clients for the peers in the file. A peer that cannot be called directly is called through the hub. */
@@ -29,10 +29,6 @@ export class Views {
     return client;
   }
 
-  close(): void {
-    for (const client of this.#clientByPeer.values()) client.close();
-  }
-
   #open(name: string, peer: Peer): Client {
     const { auth, client } = this.#hub;
     const isDirect =
@@ -42,9 +38,9 @@ export class Views {
       // A recovery token works on one host only.
       auth.type !== "recovery";
     if (!isDirect || peer.tls_fingerprint === undefined) return client.viaPeer(peer.id);
-    return createClient({
+    return openClient({
       endpoints: [addressOf(this.#compose, name)],
-      trust: { type: "fingerprints", sha256: [peer.tls_fingerprint] },
+      trust: pinned(peer.tls_fingerprint),
       auth,
       timeoutMs: this.#timeoutMs,
     });

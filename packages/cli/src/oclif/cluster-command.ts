@@ -1,24 +1,20 @@
 import { failureFromClient } from "../session/client-failure.ts";
+import { closeClients } from "../session/clients.ts";
 import { openSession, type Session } from "../session/session.ts";
 import { BaseCommand, type GlobalFlags } from "./base-command.ts";
 
-/** The base of commands that call an agent. */
+/** The base of commands that call an agent. It translates the errors of API clients, and closes the clients at the end. */
 export abstract class ClusterCommand extends BaseCommand {
-  /** Opens the client that flags, environment and configuration describe, and closes it afterwards. */
-  protected async withSession<T>(
-    flags: GlobalFlags,
-    act: (session: Session) => Promise<T>,
-    kind: "authenticated" | "public" = "authenticated",
-  ): Promise<T> {
-    const session = await openSession(flags, kind);
-    try {
-      return await act(session);
-    } finally {
-      session.client.close();
-    }
+  /** Opens the client that flags, environment and configuration describe. See `openSession`. */
+  protected connect(flags: GlobalFlags, kind: "authenticated" | "public" = "authenticated"): Promise<Session> {
+    return openSession(flags, kind);
   }
 
   protected override async catch(error: Error): Promise<never> {
     throw failureFromClient(error);
+  }
+
+  protected override async finally(): Promise<void> {
+    closeClients();
   }
 }

@@ -2,12 +2,12 @@ import {
   type Bootstrap,
   type Bootstrapped,
   type ClientAuth,
-  createClient,
   fetchTlsFingerprint,
   type Trust,
 } from "@arctic/agent/client";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+import { openClient, pinned } from "./clients.ts";
 import { checkedEndpoint } from "./session.ts";
 
 export interface BootstrapRequest {
@@ -29,29 +29,20 @@ export interface Founded {
 export async function bootstrapHost(request: BootstrapRequest): Promise<Founded> {
   const endpoint = checkedEndpoint(request.url);
   const shown = endpoint.isTls ? await fetchTlsFingerprint(endpoint.text, request.timeoutMs) : undefined;
-  const trust = request.trust ?? (shown === undefined ? undefined : { type: "fingerprints" as const, sha256: [shown] });
-  const client = createClient({
-    endpoints: [endpoint.text],
-    auth: request.auth,
-    timeoutMs: request.timeoutMs,
-    ...(trust === undefined ? {} : { trust }),
-  });
-  try {
-    const reply = await client.bootstrap(request.body);
-    if (shown !== undefined && shown !== reply.tls_fingerprint) {
-      throw new Failure(
-        EXIT.authentication,
-        "TLS_FINGERPRINT",
-        `${endpoint.text} presented the certificate ${shown}, but the agent's certificate is ${reply.tls_fingerprint}.`,
-        {
-          next: "Someone may have intercepted the connection and the new client's secret. Bootstrap the host again over another path.",
-        },
-      );
-    }
-    return { reply, cluster: clusterFrom(reply, request.body.name, endpoint.text) };
-  } finally {
-    client.close();
+  const trust = request.trust ?? (shown === undefined ? undefined : pinned(shown));
+  const client = openClient({ endpoints: [endpoint.text], auth: request.auth, timeoutMs: request.timeoutMs, trust });
+  const reply = await client.bootstrap(request.body);
+  if (shown !== undefined && shown !== reply.tls_fingerprint) {
+    throw new Failure(
+      EXIT.authentication,
+      "TLS_FINGERPRINT",
+      `${endpoint.text} presented the certificate ${shown}, but the agent's certificate is ${reply.tls_fingerprint}.`,
+      {
+        next: "Someone may have intercepted the connection and the new client's secret. Bootstrap the host again over another path.",
+      },
+    );
   }
+  return { reply, cluster: clusterFrom(reply, request.body.name, endpoint.text) };
 }
 
 /** The configuration entry for a cluster of one peer. */

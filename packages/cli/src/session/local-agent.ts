@@ -1,16 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants } from "node:fs";
 import { dirname, join } from "node:path";
-import {
-  ApiError,
-  type Client,
-  type ClusterIdentity,
-  ConnectionError,
-  createClient,
-  TlsMismatchError,
-} from "@arctic/agent/client";
+import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } from "@arctic/agent/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
+import { identityOf, openClient, pinned } from "./clients.ts";
 
 const DEFAULT_URL = "https://127.0.0.1:8080";
 const DEFAULT_TOKEN_FILE = "/var/lib/arctic/agent/recovery.token";
@@ -61,9 +55,9 @@ function readAccess(flags: LocalFlags): LocalAccess {
 /** Throws a Failure that says how to get the agent to answer. */
 export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
   const { url, token, tls, tlsFingerprint } = readAccess(flags);
-  const client = createClient({
+  const client = openClient({
     endpoints: [url],
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
+    trust: pinned(tlsFingerprint),
     auth: { type: "recovery", token },
     ...(flags.timeout === undefined ? {} : { timeoutMs: flags.timeout * 1000 }),
   });
@@ -71,7 +65,6 @@ export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
     const identity = await identityOf(client);
     return { client, url, tlsFingerprint, hostKey: Buffer.from(tls), identity };
   } catch (error) {
-    client.close();
     throw failureOf(error, url);
   }
 }
@@ -104,15 +97,6 @@ function readState(path: string): string {
     });
   }
   return readPrivate(path, "the agent's file") ?? "";
-}
-
-async function identityOf(client: Client): Promise<ClusterIdentity | undefined> {
-  try {
-    return await client.getIdentity();
-  } catch (error) {
-    if (error instanceof ApiError && error.code === "NOT_BOOTSTRAPPED") return undefined;
-    throw error;
-  }
 }
 
 function failureOf(error: unknown, url: string): unknown {

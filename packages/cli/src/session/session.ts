@@ -1,25 +1,11 @@
-import {
-  type Client,
-  type ClientAuth,
-  createClient,
-  fetchTlsFingerprint,
-  parseEndpoint,
-  type Trust,
-} from "@arctic/agent/client";
+import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/agent/client";
 import { isId, type PeerId } from "@arctic/core";
-import {
-  type Config,
-  clusterAt,
-  DEFAULT_TIMEOUT_SECONDS,
-  endpointsOf,
-  fingerprintsOf,
-  type KnownCluster,
-} from "../config/config.ts";
+import { type Config, clusterAt, DEFAULT_TIMEOUT_SECONDS, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
 import { configFailure, EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
-import { failureFromClient } from "./client-failure.ts";
+import { credentialsOf, openClient, pinned, trustIn } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
 import { pickPeer } from "./pick.ts";
 
@@ -49,10 +35,7 @@ export interface Session {
  * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
  * reaches this host's own agent. A `public` session sends no secret, so it accepts an unknown certificate.
  */
-export async function openSession(
-  given: SessionFlags,
-  kind: "authenticated" | "public" = "authenticated",
-): Promise<Session> {
+export async function openSession(given: SessionFlags, kind: "authenticated" | "public"): Promise<Session> {
   const configPath = configPathOf(given);
   const config = readConfig(configPath);
   const current = currentCluster(config);
@@ -63,7 +46,7 @@ export async function openSession(
   const timeoutMs = timeoutMsOf(flags, config);
   const auth: ClientAuth = kind === "public" ? { type: "none" } : authOf(flags, cluster);
   const trust = await trustOf(flags, cluster, endpoints, timeoutMs, kind);
-  const client = createClient({ endpoints, auth, timeoutMs, ...(trust === undefined ? {} : { trust }) });
+  const client = openClient({ endpoints, auth, timeoutMs, trust });
   const answering = flags.peer === undefined ? undefined : await peerNamed(client, flags.peer);
   return {
     client: client.viaPeer(answering),
@@ -110,7 +93,7 @@ export function givenTrust(flags: SessionFlags): Trust | undefined {
   const sha256 = text.toLowerCase().replaceAll(":", "");
   if (!/^[0-9a-f]{64}$/.test(sha256))
     throw usageFailure("--tls-fingerprint is not a SHA-256 fingerprint.", "It has 64 hex digits. Colons are allowed.");
-  return { type: "fingerprints", sha256: [sha256] };
+  return pinned(sha256);
 }
 
 /** Throws a usage failure if the text is not the address of an agent. */
@@ -126,7 +109,7 @@ function authOf(flags: SessionFlags, cluster: KnownCluster | undefined): ClientA
   const given = givenAuth(flags);
   if (given !== undefined) return given;
   if (cluster === undefined) return { type: "none" };
-  return { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret };
+  return credentialsOf(cluster);
 }
 
 /** Secrets are sent only to a verified server, or over plain HTTP on loopback. */
@@ -141,13 +124,11 @@ async function trustOf(
   const given = givenTrust(flags);
   if (given !== undefined) return given;
   const isPublicElsewhere = kind === "public" && flags.url !== undefined;
-  if (cluster !== undefined && !isPublicElsewhere) return { type: "fingerprints", sha256: fingerprintsOf(cluster) };
+  if (cluster !== undefined && !isPublicElsewhere) return trustIn(cluster);
   const [first] = parsed;
   if (first === undefined || parsed.every((endpoint) => !endpoint.isTls)) return undefined;
-  const shown = await fetchTlsFingerprint(first.text, timeoutMs).catch((error: unknown) => {
-    throw failureFromClient(error);
-  });
-  if (kind === "public") return { type: "fingerprints", sha256: [shown] };
+  const shown = await fetchTlsFingerprint(first.text, timeoutMs);
+  if (kind === "public") return pinned(shown);
   throw new Failure(
     EXIT.configuration,
     "TLS_UNKNOWN",
@@ -181,10 +162,5 @@ function recoveryTokenIn(path: string | undefined): string | undefined {
 
 async function peerNamed(client: Client, text: string): Promise<PeerId> {
   if (isId("peer", text)) return text;
-  try {
-    return pickPeer(await client.allPeers(), text).id;
-  } catch (error) {
-    client.close();
-    throw failureFromClient(error);
-  }
+  return pickPeer(await client.allPeers(), text).id;
 }

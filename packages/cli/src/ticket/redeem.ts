@@ -1,12 +1,12 @@
-import { ApiError, ConnectionError, createClient, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
+import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
-import { failureFromClient } from "../session/client-failure.ts";
+import { openClient, pinned } from "../session/clients.ts";
 import { hostOf, proofOf, type Ticket } from "./ticket.ts";
 
 /**
  * Asks the inviting agent for what the ticket promises. The same host may ask again, also after an answer that was lost.
- * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure.
+ * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure or an ApiError.
  */
 export async function redeem(
   ticket: Ticket,
@@ -14,9 +14,9 @@ export async function redeem(
   timeoutMs: number,
 ): Promise<{ redeemed: Redeemed; address: string }> {
   const { secret, addresses, tlsFingerprint } = ticket;
-  const client = createClient({
+  const client = openClient({
     endpoints: addresses.map((address) => `https://${address}`),
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
+    trust: pinned(tlsFingerprint),
     timeoutMs,
   });
   try {
@@ -31,8 +31,6 @@ export async function redeem(
     return { redeemed, address: client.currentEndpoint().replace("https://", "") };
   } catch (error) {
     throw failureOf(error, ticket);
-  } finally {
-    client.close();
   }
 }
 
@@ -75,7 +73,7 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
         next: "Set it (timedatectl set-ntp true), then run the same command again. The ticket is unused.",
       },
     );
-  return failureFromClient(error);
+  return error;
 }
 
 function usedElsewhere({ details }: ApiError): Failure {

@@ -12,33 +12,32 @@ export default class CacheRefresh extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CacheRefresh);
     const { cacheDirectory } = environmentOf();
-    await this.withSession(flags, async (session) => {
-      const { client, cluster } = session;
-      if (cluster === undefined) {
-        throw configFailure(
-          "completion uses configured clusters only, and --url was given.",
-          "Run the command without --url.",
-        );
-      }
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      savePeers(session, peers);
-      const names = {
-        cluster_id: cluster.cluster_id,
-        refreshed_at: new Date().toISOString(),
-        peers: namedPeers(peers),
-        services: namedServices(services),
-      };
-      try {
-        writeNames(cacheDirectory, names);
-      } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
-        throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${why}.`);
-      }
-      this.print(
-        flags,
-        names,
-        () => `${countText(names.peers.length, "peer")} and ${countText(names.services.length, "service")} cached.`,
+    const session = await this.connect(flags);
+    const { client, cluster } = session;
+    if (cluster === undefined) {
+      throw configFailure(
+        "completion uses configured clusters only, and --url was given.",
+        "Run the command without --url.",
       );
-    });
+    }
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    savePeers(session, peers);
+    const names = {
+      cluster_id: cluster.cluster_id,
+      refreshed_at: new Date().toISOString(),
+      peers: namedPeers(peers),
+      services: namedServices(services),
+    };
+    try {
+      writeNames(cacheDirectory, names);
+    } catch (error) {
+      const why = error instanceof Error ? error.message : String(error);
+      throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${why}.`);
+    }
+    this.print(
+      flags,
+      names,
+      () => `${countText(names.peers.length, "peer")} and ${countText(names.services.length, "service")} cached.`,
+    );
   }
 }

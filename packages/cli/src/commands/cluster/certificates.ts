@@ -14,22 +14,21 @@ export default class ClusterCertificates extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterCertificates);
-    await this.withSession(flags, async ({ client, config }) => {
-      const timeoutMs = Math.min(timeoutMsOf(flags, config), 5_000);
-      const members = (await client.allPeers()).filter((peer) => !isEnded(peer));
-      const found = await Promise.all(
-        members.map(async ({ name, ...peer }) => ({ name, certificate: await certificateOf(peer, timeoutMs) })),
-      );
-      this.print(flags, { certificates: found }, () =>
-        found
-          .flatMap(({ name, certificate }) => (certificate === undefined ? [] : [`# ${name}`, certificate.trimEnd()]))
-          .join("\n"),
-      );
-      const missing = found.filter(({ certificate }) => certificate === undefined).map(({ name }) => name);
-      if (missing.length === 0) return;
-      say(`No agent with the right certificate answered for ${missing.join(", ")}.`);
-      process.exitCode = EXIT.partial;
-    });
+    const { client, config } = await this.connect(flags);
+    const timeoutMs = Math.min(timeoutMsOf(flags, config), 5_000);
+    const members = (await client.allPeers()).filter((peer) => !isEnded(peer));
+    const found = await Promise.all(
+      members.map(async ({ name, ...peer }) => ({ name, certificate: await certificateOf(peer, timeoutMs) })),
+    );
+    this.print(flags, { certificates: found }, () =>
+      found
+        .flatMap(({ name, certificate }) => (certificate === undefined ? [] : [`# ${name}`, certificate.trimEnd()]))
+        .join("\n"),
+    );
+    const missing = found.filter(({ certificate }) => certificate === undefined).map(({ name }) => name);
+    if (missing.length === 0) return;
+    say(`No agent with the right certificate answered for ${missing.join(", ")}.`);
+    process.exitCode = EXIT.partial;
   }
 }
 

@@ -9,22 +9,17 @@ export default class ClusterIdentity extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterIdentity);
-    await this.withSession(
-      flags,
-      async (session) => {
-        const identity = await session.client.getIdentity();
-        this.print(flags, identity, () =>
-          fields([
-            ["peer", identity.peer_id],
-            ["public key", identity.public_key],
-            ["cluster", identity.cluster_id],
-            ["license", identity.license_id],
-            ["certificate", `SHA-256 ${identity.tls_fingerprint}`],
-            ["agent", identity.version],
-          ]),
-        );
-      },
-      "public",
+    const { client } = await this.connect(flags, "public");
+    const identity = await client.getIdentity();
+    this.print(flags, identity, () =>
+      fields([
+        ["peer", identity.peer_id],
+        ["public key", identity.public_key],
+        ["cluster", identity.cluster_id],
+        ["license", identity.license_id],
+        ["certificate", `SHA-256 ${identity.tls_fingerprint}`],
+        ["agent", identity.version],
+      ]),
     );
   }
 }

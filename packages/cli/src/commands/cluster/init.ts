@@ -19,22 +19,21 @@ export default class ClusterInit extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterInit);
-    await this.withSession(flags, async (session) => {
-      if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
-      if (flags.force) await confirm("Replace the cluster of this peer? All its clients lose access.", flags);
-      const made = await session.client.initCluster(flags.force ? { force: true } : {});
-      const { cluster_id, client_id, client_secret } = made;
-      const isSaved = client_secret !== undefined && session.cluster !== undefined;
-      if (isSaved) replaceCluster(session, (cluster) => ({ ...cluster, cluster_id, client_id, client_secret }));
-      const shown = isSaved ? { cluster_id, client_id, config: session.configPath } : made;
-      this.print(flags, shown, () =>
-        fields([
-          ["cluster", cluster_id],
-          ["client", client_id],
-          ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
-        ]),
-      );
-      if (client_secret !== undefined && !isSaved) say("Save the secret now: it is not shown again.");
-    });
+    const session = await this.connect(flags);
+    if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
+    if (flags.force) await confirm("Replace the cluster of this peer? All its clients lose access.", flags);
+    const made = await session.client.initCluster(flags.force ? { force: true } : {});
+    const { cluster_id, client_id, client_secret } = made;
+    const isSaved = client_secret !== undefined && session.cluster !== undefined;
+    if (isSaved) replaceCluster(session, (cluster) => ({ ...cluster, cluster_id, client_id, client_secret }));
+    const shown = isSaved ? { cluster_id, client_id, config: session.configPath } : made;
+    this.print(flags, shown, () =>
+      fields([
+        ["cluster", cluster_id],
+        ["client", client_id],
+        ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+      ]),
+    );
+    if (client_secret !== undefined && !isSaved) say("Save the secret now: it is not shown again.");
   }
 }

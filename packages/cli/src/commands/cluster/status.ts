@@ -13,11 +13,10 @@ export default class ClusterStatus extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterStatus);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const status = await session.client.getStatus();
-        this.print(flags, status, (paint) => statusText(status, Date.now(), paint));
-      }),
-    );
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const status = await client.getStatus();
+      this.print(flags, status, (paint) => statusText(status, Date.now(), paint));
+    });
   }
 }

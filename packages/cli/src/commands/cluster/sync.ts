@@ -7,9 +7,8 @@ export default class ClusterSync extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterSync);
-    await this.withSession(flags, async (session) => {
-      const reply = await session.client.sync();
-      this.print(flags, reply, () => `Started a gossip round with ${countText(reply.linked_peers, "connected peer")}.`);
-    });
+    const { client } = await this.connect(flags);
+    const reply = await client.sync();
+    this.print(flags, reply, () => `Started a gossip round with ${countText(reply.linked_peers, "connected peer")}.`);
   }
 }

@@ -1,9 +1,10 @@
-import { ApiError, ConnectionError, createClient, upgradedClientId } from "@arctic/agent/client";
+import { ApiError, ConnectionError, upgradedClientId } from "@arctic/agent/client";
 import { type ClusterId, founderOf } from "@arctic/core";
 import { type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
 import { configFailure, EXIT } from "../../host/failure.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
+import { openClient, pinned } from "../../session/clients.ts";
 import { currentCluster, timeoutMsOf } from "../../session/session.ts";
 import { table } from "../../view/table.ts";
 
@@ -56,8 +57,8 @@ export default class ClusterUpgrade extends BaseCommand {
 }
 
 async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number): Promise<Outcome> {
-  const trust = { type: "fingerprints", sha256: [peer.tls_fingerprint] } as const;
-  const client = createClient({ endpoints: peer.endpoints, trust, timeoutMs });
+  const trust = pinned(peer.tls_fingerprint);
+  const client = openClient({ endpoints: peer.endpoints, trust, timeoutMs });
   const members = cluster.peers.map(({ peer_id }) => peer_id);
   try {
     const state = await client.upgradeCluster(oldClient(cluster), members).then(
@@ -72,8 +73,6 @@ async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     return { peer: peer.name, state: error instanceof ConnectionError ? "not reached" : "refused", reason };
-  } finally {
-    client.close();
   }
 }
 

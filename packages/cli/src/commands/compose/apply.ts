@@ -63,32 +63,26 @@ export default class ComposeApply extends ClusterCommand {
     });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const prepared = await prepare(compose, access, options);
-    try {
-      const { plan } = prepared;
-      if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
-      if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
+    const { plan } = prepared;
+    if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
+    if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
 
-      const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
-      if (isBootstrapping && !access.store.canSave) {
-        throw usageFailure(
-          "this bootstraps a host, and there is no place to save the secret of the new client.",
-          "Add --save-config or --credentials-file FILE. Nothing was changed.",
-        );
-      }
-      const license = isBootstrapping
-        ? readLicense(licensePath(compose, flags.file, flags["license-file"]))
-        : undefined;
-      if (isValidating) await checkLicense(prepared, license);
-      if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
-      const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
-      if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
-      if (isBootstrapping) access.store.requireWritable();
-      const applied = await applyPlan(prepared, { access, license, ...options, report: say, begin: sayMeanwhile });
-      this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
-      if (applied.failed.length > 0) process.exitCode = EXIT.partial;
-    } finally {
-      prepared.hub?.client.close();
+    const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
+    if (isBootstrapping && !access.store.canSave) {
+      throw usageFailure(
+        "this bootstraps a host, and there is no place to save the secret of the new client.",
+        "Add --save-config or --credentials-file FILE. Nothing was changed.",
+      );
     }
+    const license = isBootstrapping ? readLicense(licensePath(compose, flags.file, flags["license-file"])) : undefined;
+    if (isValidating) await checkLicense(prepared, license);
+    if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
+    const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
+    if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
+    if (isBootstrapping) access.store.requireWritable();
+    const applied = await applyPlan(prepared, { access, license, ...options, report: say, begin: sayMeanwhile });
+    this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
+    if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }
 

@@ -34,8 +34,7 @@ export default class ComposeDiff extends ClusterCommand {
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
-    const { plan, hub } = await prepare(compose, access, options);
-    hub?.client.close();
+    const { plan } = await prepare(compose, access, options);
     this.print(flags, planValue(plan), () => planText(plan));
     if (plan.steps.length > 0) process.exitCode = DIFFERENT;
   }

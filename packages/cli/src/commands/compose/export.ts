@@ -20,12 +20,11 @@ export default class ComposeExport extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeExport);
-    await this.withSession(flags, async ({ client }) => {
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      const value = composeFrom(peers, services, flags["license-file"]);
-      const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
-      if (flags.out === undefined) process.stdout.write(text);
-      else writeNew(flags.out, text, 0o644, "the compose file");
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const value = composeFrom(peers, services, flags["license-file"]);
+    const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
+    if (flags.out === undefined) process.stdout.write(text);
+    else writeNew(flags.out, text, 0o644, "the compose file");
   }
 }

@@ -27,17 +27,16 @@ export default class CredentialsCreate extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsCreate);
     const scopes = flags.scopes?.map(scopeFrom);
-    await this.withSession(flags, async (session) => {
-      const made = await session.client.createCredential(scopes === undefined ? {} : { scopes });
-      this.print(flags, made, () =>
-        fields([
-          ["client", made.client_id],
-          ["secret", made.client_secret],
-          ["scopes", scopesText(made.scopes)],
-        ]),
-      );
-      say("Save the secret now: it is not shown again.");
-    });
+    const { client } = await this.connect(flags);
+    const made = await client.createCredential(scopes === undefined ? {} : { scopes });
+    this.print(flags, made, () =>
+      fields([
+        ["client", made.client_id],
+        ["secret", made.client_secret],
+        ["scopes", scopesText(made.scopes)],
+      ]),
+    );
+    say("Save the secret now: it is not shown again.");
   }
 }
 

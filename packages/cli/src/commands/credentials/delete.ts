@@ -28,12 +28,11 @@ export default class CredentialsDelete extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CredentialsDelete);
     const until = instantFrom(flags, "decisions-until");
-    await this.withSession(flags, async (session) => {
-      const { client_id } = pickCredential(await session.client.allCredentials(), args.client);
-      const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
-      await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
-      await session.client.deleteCredential(client_id, until === undefined ? {} : { decisions_until: until });
-      this.print(flags, { revoked: client_id }, () => `Revoked ${client_id}.`);
-    });
+    const { client } = await this.connect(flags);
+    const { client_id } = pickCredential(await client.allCredentials(), args.client);
+    const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
+    await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
+    await client.deleteCredential(client_id, until === undefined ? {} : { decisions_until: until });
+    this.print(flags, { revoked: client_id }, () => `Revoked ${client_id}.`);
   }
 }

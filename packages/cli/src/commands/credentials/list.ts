@@ -11,11 +11,10 @@ export default class CredentialsList extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsList);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const credentials = await session.client.allCredentials(flags.all ? { include_revoked: "true" } : {});
-        this.print(flags, { credentials }, () => credentialsTable(credentials));
-      }),
-    );
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const credentials = await client.allCredentials(flags.all ? { include_revoked: "true" } : {});
+      this.print(flags, { credentials }, () => credentialsTable(credentials));
+    });
   }
 }

@@ -26,27 +26,26 @@ export default class CredentialsRotate extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsRotate);
     const isSaved = flags["update-config"];
-    await this.withSession(flags, async (session) => {
-      if (isSaved) {
-        requireWritable(session.configPath);
-        await requireSharedClient(session);
-      }
-      const end = flags.now ? "at once" : "in 24 hours";
-      await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
-      const entry = isSaved ? await entryOf(session) : undefined;
-      const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
-      if (entry !== undefined) saveClient(session, entry, rotated);
-      const { client_secret, ...rest } = rotated;
-      this.print(flags, isSaved ? { ...rest, config: session.configPath } : rotated, () =>
-        fields([
-          ["client", rotated.client_id],
-          ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
-          ["rotated at", rotated.rotated_at],
-          ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
-        ]),
-      );
-      if (!isSaved) say("Save the secret now: it is not shown again.");
-    });
+    const session = await this.connect(flags);
+    if (isSaved) {
+      requireWritable(session.configPath);
+      await requireSharedClient(session);
+    }
+    const end = flags.now ? "at once" : "in 24 hours";
+    await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
+    const entry = isSaved ? await entryOf(session) : undefined;
+    const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
+    if (entry !== undefined) saveClient(session, entry, rotated);
+    const { client_secret, ...rest } = rotated;
+    this.print(flags, isSaved ? { ...rest, config: session.configPath } : rotated, () =>
+      fields([
+        ["client", rotated.client_id],
+        ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+        ["rotated at", rotated.rotated_at],
+        ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
+      ]),
+    );
+    if (!isSaved) say("Save the secret now: it is not shown again.");
   }
 }
 

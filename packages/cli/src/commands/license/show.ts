@@ -16,9 +16,8 @@ export default class LicenseShow extends ClusterCommand {
       const license = readLicense(args.license);
       return this.print(flags, license, () => licenseFields(license, Date.now()));
     }
-    await this.withSession(flags, async (session) => {
-      const { license } = await session.client.getLicense();
-      this.print(flags, license, () => licenseFields(license, Date.now()));
-    });
+    const { client } = await this.connect(flags);
+    const { license } = await client.getLicense();
+    this.print(flags, license, () => licenseFields(license, Date.now()));
   }
 }

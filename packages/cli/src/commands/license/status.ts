@@ -8,28 +8,27 @@ export default class LicenseStatus extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(LicenseStatus);
-    await this.withSession(flags, async (session) => {
-      const { license, state, days_left, hash } = await session.client.getLicense();
-      const value = {
-        license_id: license.license_id,
-        customer_id: license.customer_id,
-        state,
-        expires_at: license.expires_at,
-        days_left,
-        max_nodes: license.max_nodes,
-        max_services: license.max_services,
-        hash,
-      };
-      this.print(flags, value, () =>
-        fields([
-          ["license", value.license_id],
-          ["customer", value.customer_id],
-          ["state", state],
-          ["expires", expiryText(value.expires_at, Date.now())],
-          ["nodes", limitText(value.max_nodes)],
-          ["services", limitText(value.max_services)],
-        ]),
-      );
-    });
+    const { client } = await this.connect(flags);
+    const { license, state, days_left, hash } = await client.getLicense();
+    const value = {
+      license_id: license.license_id,
+      customer_id: license.customer_id,
+      state,
+      expires_at: license.expires_at,
+      days_left,
+      max_nodes: license.max_nodes,
+      max_services: license.max_services,
+      hash,
+    };
+    this.print(flags, value, () =>
+      fields([
+        ["license", value.license_id],
+        ["customer", value.customer_id],
+        ["state", state],
+        ["expires", expiryText(value.expires_at, Date.now())],
+        ["nodes", limitText(value.max_nodes)],
+        ["services", limitText(value.max_services)],
+      ]),
+    );
   }
 }

@@ -25,17 +25,16 @@ export default class LicenseUpdate extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(LicenseUpdate);
     const document = readLicense(args.license);
-    await this.withSession(flags, async (session) => {
-      await requireAllEndings(session, document);
-      const { license_operator: prepared } = session.config;
-      const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
-      if (operator !== undefined) requireWritable(session.configPath);
-      const entry = operator === undefined ? undefined : await entryOf(session);
-      const reply = await session.client.putLicense(document);
-      if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
-      this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
-      if (operator !== undefined) say(`${session.configPath} now uses the license's operator ${operator.client_id}.`);
-    });
+    const session = await this.connect(flags);
+    await requireAllEndings(session, document);
+    const { license_operator: prepared } = session.config;
+    const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
+    if (operator !== undefined) requireWritable(session.configPath);
+    const entry = operator === undefined ? undefined : await entryOf(session);
+    const reply = await session.client.putLicense(document);
+    if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
+    this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
+    if (operator !== undefined) say(`${session.configPath} now uses the license's operator ${operator.client_id}.`);
   }
 }
 

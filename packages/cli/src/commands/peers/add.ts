@@ -34,19 +34,18 @@ export default class PeersAdd extends ClusterCommand {
         `"${args.address}" is not an address.`,
         "Use HOST:PORT, such as 10.0.0.2:8080 or [fd00::2]:8080.",
       );
-    await this.withSession(flags, async (session) => {
-      const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
-      const wanted = {
-        address: args.address,
-        ...(flags.name === undefined ? {} : { name: flags.name }),
-        ...(expected === undefined ? {} : { expect_key: expected }),
-      };
-      const peer = await session.client.addPeer(wanted, async (found) => {
-        if (expected === undefined) await confirmKey(found, args.address, flags);
-      });
-      savePeers(session, await session.client.allPeers());
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
+    const session = await this.connect(flags);
+    const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
+    const wanted = {
+      address: args.address,
+      ...(flags.name === undefined ? {} : { name: flags.name }),
+      ...(expected === undefined ? {} : { expect_key: expected }),
+    };
+    const peer = await session.client.addPeer(wanted, async (found) => {
+      if (expected === undefined) await confirmKey(found, args.address, flags);
     });
+    savePeers(session, await session.client.allPeers());
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }
 

@@ -23,13 +23,12 @@ export default class PeersDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersDelete);
-    await this.withSession(flags, async (session) => {
-      const peer = pickPeer(await session.client.allPeers(), args.peer);
-      const name = `${peer.name} (${peer.id})`;
-      await confirm(`Revoke ${name}? This is permanent.`, flags);
-      const revoked = await session.client.deletePeer(peer.id, flags.reason);
-      savePeers(session, await session.client.allPeers());
-      this.print(flags, revoked, () => `Revoked ${name}.`);
-    });
+    const session = await this.connect(flags);
+    const peer = pickPeer(await session.client.allPeers(), args.peer);
+    const name = `${peer.name} (${peer.id})`;
+    await confirm(`Revoke ${name}? This is permanent.`, flags);
+    const revoked = await session.client.deletePeer(peer.id, flags.reason);
+    savePeers(session, await session.client.allPeers());
+    this.print(flags, revoked, () => `Revoked ${name}.`);
   }
 }

@@ -12,9 +12,8 @@ export default class PeersGet extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersGet);
-    await this.withSession(flags, async (session) => {
-      const peer = pickPeer(await session.client.allPeers(), args.peer);
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
-    });
+    const { client } = await this.connect(flags);
+    const peer = pickPeer(await client.allPeers(), args.peer);
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

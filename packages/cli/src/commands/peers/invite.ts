@@ -11,9 +11,8 @@ export default class PeersInvite extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersInvite);
-    await this.withSession(flags, async (session) => {
-      const invited = await invite(session.client, session.cluster);
-      this.print(flags, invited, () => invitedText(invited));
-    });
+    const session = await this.connect(flags);
+    const invited = await invite(session.client, session.cluster);
+    this.print(flags, invited, () => invitedText(invited));
   }
 }

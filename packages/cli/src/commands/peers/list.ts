@@ -19,17 +19,15 @@ export default class PeersList extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersList);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const all = await session.client.allPeers();
-        savePeers(session, all);
-        keepNames(session, { peers: all });
-        const peers = all.filter(
-          (peer) =>
-            (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
-        );
-        this.print(flags, { peers }, (paint) => peersTable(peers, Date.now(), paint));
-      }),
-    );
+    const session = await this.connect(flags);
+    await watch(flags, async () => {
+      const all = await session.client.allPeers();
+      savePeers(session, all);
+      keepNames(session, { peers: all });
+      const peers = all.filter(
+        (peer) => (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
+      );
+      this.print(flags, { peers }, (paint) => peersTable(peers, Date.now(), paint));
+    });
   }
 }

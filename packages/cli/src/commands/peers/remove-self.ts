@@ -9,12 +9,11 @@ export default class PeersRemoveSelf extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersRemoveSelf);
-    await this.withSession(flags, async (session) => {
-      const [peer] = await session.client.allPeers({ is_local: "true" });
-      const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
-      await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
-      await session.client.removeSelf();
-      this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);
-    });
+    const { client } = await this.connect(flags);
+    const [peer] = await client.allPeers({ is_local: "true" });
+    const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
+    await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
+    await client.removeSelf();
+    this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);
   }
 }

@@ -62,10 +62,9 @@ export default class PeersUpdate extends ClusterCommand {
         "there is nothing to change.",
         "Add a flag, such as --name. arctic peers update --help lists them.",
       );
-    await this.withSession(flags, async (session) => {
-      const { id } = pickPeer(await session.client.allPeers(), args.peer);
-      const peer = await session.client.updatePeer(id, change);
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
-    });
+    const { client } = await this.connect(flags);
+    const { id } = pickPeer(await client.allPeers(), args.peer);
+    const peer = await client.updatePeer(id, change);
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

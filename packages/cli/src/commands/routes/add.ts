@@ -24,10 +24,9 @@ export default class RoutesAdd extends ClusterCommand {
       source_cidr: flags["source-cidr"],
       dest_cidr: flags["dest-cidr"],
     });
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), flags.service);
-      const added = await session.client.addRoutes(service.id, { routes: [route] });
-      this.print(flags, added, () => `Added route ${added.route_ids.join(", ")} to ${service.name}.`);
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), flags.service);
+    const added = await client.addRoutes(service.id, { routes: [route] });
+    this.print(flags, added, () => `Added route ${added.route_ids.join(", ")} to ${service.name}.`);
   }
 }

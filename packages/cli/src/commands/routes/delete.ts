@@ -13,12 +13,11 @@ export default class RoutesDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RoutesDelete);
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), flags.service);
-      const { route_id } = pickRoute(service, flags.route);
-      await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
-      await session.client.deleteRoute(service.id, route_id);
-      this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), flags.service);
+    const { route_id } = pickRoute(service, flags.route);
+    await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
+    await client.deleteRoute(service.id, route_id);
+    this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);
   }
 }

@@ -14,11 +14,10 @@ export default class RoutesList extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RoutesList);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const { routes } = pickService(await session.client.allServices(), flags.service);
-        this.print(flags, { routes }, () => routesTable(routes));
-      }),
-    );
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const { routes } = pickService(await client.allServices(), flags.service);
+      this.print(flags, { routes }, () => routesTable(routes));
+    });
   }
 }

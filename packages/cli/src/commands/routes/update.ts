@@ -19,21 +19,20 @@ export default class RoutesUpdate extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RoutesUpdate);
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), flags.service);
-      const old = pickRoute(service, flags.route);
-      const route = await session.client.updateRoute(
-        service.id,
-        old.route_id,
-        routeFrom({
-          priority: flags.priority ?? old.priority,
-          weight: flags.weight ?? old.weight,
-          source_cidr: changed(old.source_cidr, flags["source-cidr"]),
-          dest_cidr: changed(old.dest_cidr, flags["dest-cidr"]),
-        }),
-      );
-      this.print(flags, route, () => routesTable([route]));
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), flags.service);
+    const old = pickRoute(service, flags.route);
+    const route = await client.updateRoute(
+      service.id,
+      old.route_id,
+      routeFrom({
+        priority: flags.priority ?? old.priority,
+        weight: flags.weight ?? old.weight,
+        source_cidr: changed(old.source_cidr, flags["source-cidr"]),
+        dest_cidr: changed(old.dest_cidr, flags["dest-cidr"]),
+      }),
+    );
+    this.print(flags, route, () => routesTable([route]));
   }
 }
 

@@ -42,19 +42,18 @@ export default class ServicesCreate extends ClusterCommand {
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];
-    await this.withSession(flags, async (session) => {
-      const peers = await session.client.allPeers();
-      const target = pickPeer(peers, flags["target-peer"]);
-      const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
-      const service = await session.client.createService({
-        ...fields,
-        name: fields.name ?? freeName(`to-${target.name}`, await session.client.allServices()),
-        routes,
-        target_peer_id: target.id,
-        ...(source === undefined ? {} : { source_peer_id: source }),
-      });
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
+    const { client } = await this.connect(flags);
+    const peers = await client.allPeers();
+    const target = pickPeer(peers, flags["target-peer"]);
+    const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
+    const service = await client.createService({
+      ...fields,
+      name: fields.name ?? freeName(`to-${target.name}`, await client.allServices()),
+      routes,
+      target_peer_id: target.id,
+      ...(source === undefined ? {} : { source_peer_id: source }),
     });
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }
 

@@ -12,11 +12,10 @@ export default class ServicesDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesDelete);
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), args.service);
-      await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
-      await session.client.deleteService(service.id);
-      this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), args.service);
+    await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
+    await client.deleteService(service.id);
+    this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
   }
 }

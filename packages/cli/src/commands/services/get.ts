@@ -14,10 +14,9 @@ export default class ServicesGet extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesGet);
-    await this.withSession(flags, async (session) => {
-      const [peers, services] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-      const service = await session.client.getService(pickService(services, args.service).id);
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const service = await client.getService(pickService(services, args.service).id);
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

@@ -20,20 +20,19 @@ export default class ServicesList extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(ServicesList);
     const { "requires-interface": requiresInterface } = flags;
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const [peers, everything] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-        keepNames(session, { peers, services: everything });
-        const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
-        const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
-        const services = everything.filter(
-          (service) =>
-            (source === undefined || service.source_peer_id === source) &&
-            (target === undefined || service.target_peer_id === target) &&
-            (requiresInterface === undefined || service.requires_interface === requiresInterface),
-        );
-        this.print(flags, { services }, (paint) => servicesTable(services, namesOf(peers), paint));
-      }),
-    );
+    const session = await this.connect(flags);
+    await watch(flags, async () => {
+      const [peers, everything] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
+      keepNames(session, { peers, services: everything });
+      const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
+      const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
+      const services = everything.filter(
+        (service) =>
+          (source === undefined || service.source_peer_id === source) &&
+          (target === undefined || service.target_peer_id === target) &&
+          (requiresInterface === undefined || service.requires_interface === requiresInterface),
+      );
+      this.print(flags, { services }, (paint) => servicesTable(services, namesOf(peers), paint));
+    });
   }
 }

@@ -31,14 +31,13 @@ export default class ServicesUpdate extends ClusterCommand {
         "Add a flag, such as --name. arctic services update --help lists them.",
       );
     }
-    await this.withSession(flags, async (session) => {
-      const [peers, services] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-      const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
-      const service = await session.client.updateService(pickService(services, args.service).id, {
-        ...fields,
-        ...(target === undefined ? {} : { target_peer_id: target }),
-      });
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
+    const service = await client.updateService(pickService(services, args.service).id, {
+      ...fields,
+      ...(target === undefined ? {} : { target_peer_id: target }),
     });
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

@@ -1,0 +1,51 @@
+import {
+  ApiError,
+  type Client,
+  type ClientAuth,
+  type ClientOptions,
+  type ClusterIdentity,
+  createClient,
+  type Trust,
+} from "@arctic/agent/client";
+import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
+
+/** The API clients of the running command. */
+const clients: Client[] = [];
+
+/** Opens a client of the API. `ClusterCommand` closes it when the command ends. */
+export function openClient({
+  trust,
+  ...options
+}: Omit<ClientOptions, "trust"> & { readonly trust: Trust | undefined }): Client {
+  const client = createClient(trust === undefined ? options : { ...options, trust });
+  clients.push(client);
+  return client;
+}
+
+export function closeClients(): void {
+  for (const client of clients.splice(0)) client.close();
+}
+
+/** Accepts the certificates with these SHA-256 fingerprints. */
+export function pinned(...sha256: string[]): Trust {
+  return { type: "fingerprints", sha256 };
+}
+
+/** Accepts the certificates of the cluster's configured peers. */
+export function trustIn(cluster: KnownCluster): Trust {
+  return pinned(...fingerprintsOf(cluster));
+}
+
+export function credentialsOf(cluster: KnownCluster): ClientAuth {
+  return { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret };
+}
+
+/** `undefined` if the host is not bootstrapped. */
+export async function identityOf(client: Client): Promise<ClusterIdentity | undefined> {
+  try {
+    return await client.getIdentity();
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "NOT_BOOTSTRAPPED") return undefined;
+    throw error;
+  }
+}
