@@ -78,12 +78,7 @@ export default class BootstrapCommand extends ClusterCommand {
     requireWritable(path);
     const founded = await bootstrapHost({
       url,
-      body: {
-        license,
-        ...(flags.name === undefined ? {} : { name: flags.name }),
-        ...(flags.description === undefined ? {} : { description: flags.description }),
-        ...acceptedBy(flags),
-      },
+      body: { license, name: flags.name, description: flags.description, ...acceptedBy(flags) },
       trust: givenTrust(flags),
       auth: givenAuth(flags) ?? { type: "none" },
       timeoutMs: timeoutMsOf(flags, config),

@@ -52,13 +52,7 @@ async function joinBy(ticket: Ticket, local: LocalAgent, { name, timeout }: Join
   const { key_half, peer_id, ...rest } = redeemed;
   const half = bytesFromBase64url(key_half) ?? new Uint8Array();
   const { secretKey } = invitedIdentity(ticket.secret, half, mintedAt(peer_id));
-  await local.client.join({
-    ...rest,
-    peer_id,
-    secret_key: base64urlFromBytes(secretKey),
-    address,
-    ...(name === undefined ? {} : { name }),
-  });
+  await local.client.join({ ...rest, peer_id, secret_key: base64urlFromBytes(secretKey), address, name });
 }
 
 function memberElsewhere(clusterId: string): Failure {

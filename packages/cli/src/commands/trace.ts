@@ -58,7 +58,7 @@ export default class Trace extends ClusterCommand {
     const request = {
       ...target.request,
       ...(source.type === "address" ? { source: source.address } : {}),
-      ...(service === undefined ? {} : { service_id: service.id }),
+      service_id: service?.id,
     };
     const near = await client.viaPeer(entry.id).trace(request);
     const far = await farSide(client, peers, request, near);

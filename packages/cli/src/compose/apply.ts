@@ -164,7 +164,7 @@ class Run {
     const { client } = this.#lead();
     await this.#reopen(name, address);
     const key = this.#keyByName.get(name);
-    const added = await client.addPeer({ address, name, ...(key === undefined ? {} : { expect_key: key }) });
+    const added = await client.addPeer({ address, name, expect_key: key });
     this.#idByName.set(name, added.id);
     await waitUntil(`the link to ${name}`, SETTLE_LIMIT_MS, async () => {
       const peer = await client.getPeer(added.id);

@@ -31,7 +31,7 @@ export function composeFrom(
   };
   const value = {
     version: "v1",
-    ...(license === undefined ? {} : { license }),
+    license,
     ...(Object.keys(serverValue).length === 0 ? {} : { server: serverValue }),
     peers: members.map((peer) => ({
       name: peer.name,
@@ -45,6 +45,7 @@ export function composeFrom(
       return source === undefined || target === undefined ? [] : [serviceValue(service, source, target)];
     }),
   };
+  // The round trip through JSON also removes undefined fields.
   return JSON.parse(JSON.stringify(value), (_, text) => (typeof text === "string" ? escapeVariables(text) : text));
 }
 
@@ -57,24 +58,16 @@ function serviceValue(service: Service, source: string, target: string): Compose
     target_peer: target,
     transport_type: service.transport_type,
     ...(service.fully_transparent ? { fully_transparent: true } : {}),
-    ...(hasInterface
-      ? {
-          interface: {
-            enabled: service.requires_interface,
-            ...(ipv4 === undefined ? {} : { ipv4 }),
-            ...(ipv6 === undefined ? {} : { ipv6 }),
-          },
-        }
-      : {}),
+    ...(hasInterface ? { interface: { enabled: service.requires_interface, ipv4, ipv6 } } : {}),
     ...(service.bandwidth_limit_mbps === 0 ? {} : { qos: { bandwidth_limit_mbps: service.bandwidth_limit_mbps } }),
     ...(service.routes.length === 0
       ? {}
       : {
           routes: service.routes.map(({ priority, weight, source_cidr, dest_cidr }) => ({
             priority,
-            ...(weight === undefined ? {} : { weight }),
-            ...(source_cidr === undefined ? {} : { source_cidr }),
-            ...(dest_cidr === undefined ? {} : { dest_cidr }),
+            weight,
+            source_cidr,
+            dest_cidr,
           })),
         }),
   };

@@ -113,8 +113,8 @@ export function serviceBody(
     ...settingsOf(service),
     source_peer_id: ids.source,
     target_peer_id: ids.target,
-    ...(ipv4 === undefined ? {} : { desired_ipv4_cidr: ipv4 }),
-    ...(ipv6 === undefined ? {} : { desired_ipv6_cidr: ipv6 }),
+    desired_ipv4_cidr: ipv4,
+    desired_ipv6_cidr: ipv6,
   };
 }
 
@@ -135,16 +135,7 @@ function settingsOf(service: ComposeService) {
     requires_interface: service.interface?.enabled ?? false,
     fully_transparent: service.fully_transparent,
     bandwidth_limit_mbps: service.qos?.bandwidth_limit_mbps ?? 0,
-    routes: service.routes.map(routeBody),
-  };
-}
-
-function routeBody(route: ComposeService["routes"][number]): RouteInput {
-  return {
-    priority: route.priority,
-    ...(route.weight === undefined ? {} : { weight: route.weight }),
-    ...(route.source_cidr === undefined ? {} : { source_cidr: route.source_cidr }),
-    ...(route.dest_cidr === undefined ? {} : { dest_cidr: route.dest_cidr }),
+    routes: service.routes,
   };
 }
 

@@ -19,13 +19,8 @@ export const routeFlags = {
 };
 
 /** Throws a usage failure if a CIDR is not canonical or both are missing. */
-export function routeFrom(given: {
-  readonly priority: number;
-  readonly weight?: number | undefined;
-  readonly source_cidr: string | undefined;
-  readonly dest_cidr: string | undefined;
-}): RouteInput {
-  const { priority, weight, source_cidr, dest_cidr } = given;
+export function routeFrom(given: RouteInput): RouteInput {
+  const { source_cidr, dest_cidr } = given;
   if (source_cidr === undefined && dest_cidr === undefined) {
     throw usageFailure("a route needs a source or a destination network.", "Add --source-cidr, --dest-cidr or both.");
   }
@@ -37,12 +32,7 @@ export function routeFrom(given: {
       );
     }
   }
-  const parsed = routeInputSchema.safeParse({
-    priority,
-    ...(weight === undefined ? {} : { weight }),
-    ...(source_cidr === undefined ? {} : { source_cidr }),
-    ...(dest_cidr === undefined ? {} : { dest_cidr }),
-  });
+  const parsed = routeInputSchema.safeParse(given);
   if (parsed.success) return parsed.data;
   throw usageFailure(`the route is wrong: ${parsed.error.issues[0]?.message}.`);
 }

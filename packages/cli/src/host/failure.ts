@@ -50,10 +50,5 @@ export function failureText(failure: Failure): string {
 /** The JSON for stderr. */
 export function failureJson(failure: Failure): string {
   const { message, code, next, details } = failure;
-  return JSON.stringify({
-    error: message,
-    code,
-    ...(next === undefined ? {} : { next }),
-    ...(details === undefined ? {} : { details }),
-  });
+  return JSON.stringify({ error: message, code, next, details });
 }

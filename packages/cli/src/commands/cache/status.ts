@@ -23,8 +23,8 @@ export default class CacheStatus extends BaseCommand {
       const names = readNames(cacheDirectory, cluster_id);
       return {
         cluster_id,
-        ...(name === undefined ? {} : { name }),
-        ...(names === undefined ? {} : { refreshed_at: names.refreshed_at }),
+        name,
+        refreshed_at: names?.refreshed_at,
         stale: names === undefined || now - Date.parse(names.refreshed_at) > ttlMs,
         peers: names?.peers.length ?? 0,
         services: names?.services.length ?? 0,

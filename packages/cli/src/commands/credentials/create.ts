@@ -28,7 +28,7 @@ export default class CredentialsCreate extends ClusterCommand {
     const { flags } = await this.parse(CredentialsCreate);
     const scopes = flags.scopes?.map(scopeFrom);
     const { client } = await this.connect(flags);
-    const made = await client.createCredential(scopes === undefined ? {} : { scopes });
+    const made = await client.createCredential({ scopes });
     this.print(flags, made, () =>
       fields([
         ["client", made.client_id],

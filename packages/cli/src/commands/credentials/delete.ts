@@ -32,7 +32,7 @@ export default class CredentialsDelete extends ClusterCommand {
     const { client_id } = pickCredential(await client.allCredentials(), args.client);
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
-    await client.deleteCredential(client_id, until === undefined ? {} : { decisions_until: until });
+    await client.deleteCredential(client_id, { decisions_until: until });
     this.print(flags, { revoked: client_id }, () => `Revoked ${client_id}.`);
   }
 }

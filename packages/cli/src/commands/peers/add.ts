@@ -36,11 +36,7 @@ export default class PeersAdd extends ClusterCommand {
       );
     const session = await this.connect(flags);
     const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
-    const wanted = {
-      address: args.address,
-      ...(flags.name === undefined ? {} : { name: flags.name }),
-      ...(expected === undefined ? {} : { expect_key: expected }),
-    };
+    const wanted = { address: args.address, name: flags.name, expect_key: expected };
     const peer = await session.client.addPeer(wanted, async (found) => {
       if (expected === undefined) await confirmKey(found, args.address, flags);
     });

@@ -27,15 +27,15 @@ export default class PeersUpdate extends ClusterCommand {
       exclusive: ["found-addresses"],
     }),
     "found-addresses": Flags.boolean({ summary: "Announce the configured or detected addresses again." }),
-    "api-access": Flags.string({
-      options: ["full", "internal"],
+    "api-access": Flags.option({
+      options: ["full", "internal"] as const,
       summary: "full, or internal to accept requests from other peers only.",
-    }),
+    })(),
     dashboard: Flags.boolean({ allowNo: true, summary: "Let browsers use the peer's dashboard." }),
-    entry: Flags.string({
-      options: ["server", "fallback", "none"],
+    entry: Flags.option({
+      options: ["server", "fallback", "none"] as const,
       summary: "Role of the peer for central operations.",
-    }),
+    })(),
     relay: Flags.boolean({
       allowNo: true,
       summary: "Let the peer relay traffic between members that cannot reach each other.",
@@ -44,20 +44,17 @@ export default class PeersUpdate extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersUpdate);
-    const addresses = flags["found-addresses"] ? [] : flags.address;
-    const access = flags["api-access"];
+
     const change: UpdatePeer = {
-      ...(flags.name === undefined ? {} : { name: flags.name }),
-      ...(flags.description === undefined ? {} : { description: flags.description }),
-      ...(addresses === undefined ? {} : { addresses }),
-      ...(flags.dashboard === undefined ? {} : { dashboard: flags.dashboard }),
-      ...(access === "full" || access === "internal" ? { api_access: access } : {}),
-      ...(flags.entry === "server" || flags.entry === "fallback" || flags.entry === "none"
-        ? { entry: { role: flags.entry } }
-        : {}),
-      ...(flags.relay === undefined ? {} : { is_relay: flags.relay }),
+      name: flags.name,
+      description: flags.description,
+      addresses: flags["found-addresses"] ? [] : flags.address,
+      dashboard: flags.dashboard,
+      api_access: flags["api-access"],
+      entry: flags.entry === undefined ? undefined : { role: flags.entry },
+      is_relay: flags.relay,
     };
-    if (Object.keys(change).length === 0)
+    if (Object.values(change).every((value) => value === undefined))
       throw usageFailure(
         "there is nothing to change.",
         "Add a flag, such as --name. arctic peers update --help lists them.",

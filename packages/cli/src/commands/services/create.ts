@@ -51,7 +51,7 @@ export default class ServicesCreate extends ClusterCommand {
       name: fields.name ?? freeName(`to-${target.name}`, await client.allServices()),
       routes,
       target_peer_id: target.id,
-      ...(source === undefined ? {} : { source_peer_id: source }),
+      source_peer_id: source,
     });
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }

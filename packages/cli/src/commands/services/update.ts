@@ -36,7 +36,7 @@ export default class ServicesUpdate extends ClusterCommand {
     const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
     const service = await client.updateService(pickService(services, args.service).id, {
       ...fields,
-      ...(target === undefined ? {} : { target_peer_id: target }),
+      target_peer_id: target,
     });
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
