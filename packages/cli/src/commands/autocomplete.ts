@@ -13,17 +13,16 @@ export default class Autocomplete extends BaseCommand {
     "arctic autocomplete fish > ~/.config/fish/completions/arctic.fish",
   ];
   static override args = {
-    shell: Args.string({
+    shell: Args.option({ options: SHELLS })({
       required: true,
       ignoreStdin: true,
-      options: [...SHELLS],
       description: "The shell: bash, zsh or fish.",
     }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Autocomplete);
-    const shell = SHELLS.find((one) => one === args.shell) ?? "bash";
+    const { shell } = args;
     this.print(flags, { shell, script: SCRIPTS[shell] }, () => SCRIPTS[shell].trimEnd());
   }
 }

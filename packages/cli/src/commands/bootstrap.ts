@@ -1,12 +1,12 @@
 import type { Interfaces } from "@oclif/core";
 import * as Flags from "@oclif/core/flags";
-import { withCluster } from "../config/config.ts";
+import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { bootstrapHost, type Founded } from "../session/bootstrap.ts";
-import { currentCluster, givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
 import { fields } from "../view/table.ts";
 
@@ -115,7 +115,7 @@ function save(path: string, { cluster }: Founded, flags: BootstrapFlags): boolea
       "SECRET_NOT_SAVED",
       `the host is bootstrapped, but the secret could not be saved in ${path}.`,
       {
-        next: `${error instanceof Error ? error.message : error} Correct that. Then create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
+        next: `${messageOf(error)} Correct that. Then create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
       },
     );
   }

@@ -3,7 +3,6 @@ import * as Flags from "@oclif/core/flags";
 import { type Answered, askMembers } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";
 import { writeNew } from "../host/files.ts";
-import { VERSION } from "../host/version.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer } from "../session/pick.ts";
 
@@ -24,7 +23,7 @@ export default class Bugreport extends ClusterCommand {
     const all = await client.allPeers();
     const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
     const answers = await askMembers(client, peers, factsFrom);
-    const text = reportText(answers, [
+    const text = reportText(this.config.version, answers, [
       { name: "peers", text: JSON.stringify(all, null, 1) },
       { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
     ]);
@@ -57,10 +56,10 @@ async function factsFrom(member: Client): Promise<Text[]> {
   ];
 }
 
-function reportText(answers: readonly Answered<Text[]>[], shared: readonly Text[]): string {
+function reportText(version: string, answers: readonly Answered<Text[]>[], shared: readonly Text[]): string {
   const section = (who: string, { name, text }: Text) => `━━ ${who}: ${name}\n${text.trimEnd()}\n`;
   return [
-    `Arctic ${VERSION}, node ${process.versions.node}, ${process.platform}-${process.arch}, ${new Date().toISOString()}\n`,
+    `Arctic ${version}, node ${process.versions.node}, ${process.platform}-${process.arch}, ${new Date().toISOString()}\n`,
     ...shared.map((text) => section("cluster", text)),
     ...answers.flatMap((answer) =>
       answer.type === "answer"

@@ -1,13 +1,13 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { endpointsOf } from "../config/config.ts";
+import { type Config, currentCluster, endpointsOf } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { openClient, pinned, trustIn } from "../session/clients.ts";
-import { checkedEndpoint, currentCluster, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { table } from "../view/table.ts";
 
 /** An agent to check. */
@@ -41,17 +41,16 @@ export default class Health extends ClusterCommand {
     const { flags } = await this.parse(Health);
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
-    const agents = agentsToAsk(flags, flags["all-contexts"]);
+    const agents = agentsToAsk(config, flags, flags["all-contexts"]);
     const answers = await Promise.all(agents.map((agent) => ask(agent, flags.readyz, timeoutMs)));
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
   }
 }
 
-function agentsToAsk(flags: GlobalFlags, isEveryContext: boolean): Asked[] {
+function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Asked[] {
   if (flags.url !== undefined)
     return [{ context: "--url", endpoint: checkedEndpoint(flags.url).text, trust: givenTrust(flags) }];
-  const config = readConfig(configPathOf(flags));
   const current = currentCluster(config);
   const clusters = isEveryContext ? Object.values(config.clusters) : current === undefined ? [] : [current];
   if (clusters.length === 0) {

@@ -6,7 +6,7 @@ import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure } from "../host/failure.ts";
+import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
@@ -85,8 +85,7 @@ function checkClock(): void {
 /** The license authority's key. One that an interrupted run left is used again. */
 function keyAt(path: string): RootKey {
   if (readPrivate(path, "the license key") !== undefined) return readRootKey(path);
-  const name = `root-${Buffer.from(nobleCrypto.randomBytes(4)).toString("hex")}`;
-  const key = createRootKey(name, createId("cust", nobleCrypto, Date.now()));
+  const key = createRootKey(createId("cust", nobleCrypto, Date.now()));
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
   writeNew(path, rootKeyText(key), 0o600, "the license key");
   return key;
@@ -135,11 +134,10 @@ function save(path: string, cluster: KnownCluster): void {
   try {
     writeConfig(path, withCluster(readConfig(path), cluster, "make_current"));
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
     throw new Failure(
       EXIT.configuration,
       "SECRET_NOT_SAVED",
-      `the cluster is created, but its secret was not saved: ${why}`,
+      `the cluster is created, but its secret was not saved: ${messageOf(error)}`,
       {
         next: "Correct that, then run arctic init --force.",
       },

@@ -1,4 +1,3 @@
-import { VERSION } from "../host/version.ts";
 import { BaseCommand } from "../oclif/base-command.ts";
 
 export default class Version extends BaseCommand {
@@ -7,7 +6,11 @@ export default class Version extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Version);
-    const value = { arctic: VERSION, node: process.versions.node, platform: `${process.platform}-${process.arch}` };
+    const value = {
+      arctic: this.config.version,
+      node: process.versions.node,
+      platform: `${process.platform}-${process.arch}`,
+    };
     this.print(flags, value, () => `arctic ${value.arctic} (node ${value.node}, ${value.platform})`);
   }
 }

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { currentCluster } from "../config/config.ts";
 import { readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
 import { readNames } from "../session/cached-names.ts";
@@ -48,7 +49,7 @@ function knownNames(words: readonly string[]): KnownNames {
     const environment = environmentOf();
     const config = readConfig(configGiven(words) ?? environment.configPath);
     const clusters = Object.entries(config.clusters).map(([id, { name = "" }]) => ({ id, name }));
-    const known = config.current_cluster === undefined ? undefined : config.clusters[config.current_cluster];
+    const known = currentCluster(config);
     if (known === undefined) return { peers: [], services: [], clusters };
     const names = readNames(environment.cacheDirectory, known.cluster_id);
     const configured = known.peers.map(({ peer_id, name }) => ({ id: peer_id, name }));

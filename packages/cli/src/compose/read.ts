@@ -1,5 +1,5 @@
 import { type Document, LineCounter, parseDocument } from "yaml";
-import { issueText, positionOf } from "../config/yaml-issue.ts";
+import { issueText, type Position, positionOf } from "../config/yaml-issue.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
 import { readSource } from "../host/files.ts";
 import { type Compose, checkCompose } from "./schema.ts";
@@ -12,10 +12,10 @@ export function readCompose(path: string, variables: Variables = {}): Compose {
 
 export function parseCompose(text: string, path: string, variables: Variables = {}): Compose {
   const { document, lines } = parseComposeDocument(text, path);
-  const missing = substitute(document, variables).map(({ offset, message }) => {
-    const { line, col } = lines.linePos(offset);
-    return { line, column: col, text: message };
-  });
+  const missing = substitute(document, variables).map(({ offset, message }) => ({
+    ...lines.linePos(offset),
+    text: message,
+  }));
   if (missing.length > 0) throw composeFailure(path, missing);
   const checked = checkCompose(document.toJS());
   if ("compose" in checked) return checked.compose;
@@ -32,26 +32,20 @@ export function parseComposeDocument(text: string, path: string): { document: Do
   if (document.errors.length > 0) {
     throw composeFailure(
       path,
-      document.errors.map((error) => {
-        const { line, col } = lines.linePos(error.pos[0]);
-        return { line, column: col, text: error.message };
-      }),
+      document.errors.map((error) => ({ ...lines.linePos(error.pos[0]), text: error.message })),
     );
   }
   return { document, lines };
 }
 
-interface Mistake {
-  readonly line: number;
-  readonly column: number;
+interface Mistake extends Position {
   readonly text: string;
 }
 
 function composeFailure(path: string, mistakes: readonly Mistake[]): Failure {
-  const lines = mistakes.map((mistake) => `${path}:${mistake.line}:${mistake.column}: ${mistake.text}`);
-  const failure = configFailure(
+  const lines = mistakes.map((mistake) => `${path}:${mistake.line}:${mistake.col}: ${mistake.text}`);
+  return configFailure(
     mistakes.length === 1 ? `${lines[0]}.` : `${mistakes.length} mistakes:\n  ${lines.join("\n  ")}`,
     "Nothing was changed. For an example: arctic compose init -f example.yaml",
   );
-  return failure;
 }

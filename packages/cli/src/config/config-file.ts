@@ -42,8 +42,8 @@ export function parseConfig(text: string, path: string): Config {
   // Not the parsed data, which has the fields in another order.
   if (checked.success) return { ...value, clusters: value.clusters ?? {}, preferences: value.preferences ?? {} };
   const [issue = { path: [], message: "is not a configuration" }] = checked.error.issues;
-  const { line, column } = positionOf(document, lines, issue.path);
-  throw malformed(`${path}:${line}:${column}`, issueText(issue));
+  const { line, col } = positionOf(document, lines, issue.path);
+  throw malformed(`${path}:${line}:${col}`, issueText(issue));
 }
 
 function malformed(where: string, what: string): Failure {

@@ -152,3 +152,7 @@ export function hideSecrets(config: Config): Config {
 }
 
 const HIDDEN = "hidden (use --show-secrets)";
+
+export function currentCluster(config: Config): KnownCluster | undefined {
+  return config.current_cluster === undefined ? undefined : config.clusters[config.current_cluster];
+}

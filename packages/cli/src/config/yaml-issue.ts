@@ -2,7 +2,7 @@ import { type Document, isCollection, isMap, isNode, isPair, isScalar, isSeq, ty
 
 export interface Position {
   readonly line: number;
-  readonly column: number;
+  readonly col: number;
 }
 
 export interface Issue {
@@ -31,7 +31,7 @@ function predicateOf(message: string): string {
 /** The line and column of a field, from 1. If the field is missing, those of the deepest parent that exists. */
 export function positionOf(document: Document, lines: LineCounter, path: readonly PropertyKey[]): Position {
   const at = lines.linePos(offsetOf(document.contents, path));
-  return { line: Math.max(1, at.line), column: Math.max(1, at.col) };
+  return { line: Math.max(1, at.line), col: Math.max(1, at.col) };
 }
 
 function offsetOf(start: Node | null, path: readonly PropertyKey[]): number {

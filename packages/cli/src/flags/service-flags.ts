@@ -1,5 +1,6 @@
 import { type CreateService, createServiceSchema } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
+import type { InferredFlags } from "@oclif/core/interfaces";
 import { usageFailure } from "../host/failure.ts";
 
 /** Flags of `services create` and `services update`. */
@@ -27,19 +28,9 @@ export const serviceFlags = {
   }),
 };
 
-export interface ServiceFlags {
-  readonly name?: string | undefined;
-  readonly transport?: string | undefined;
-  readonly "requires-interface"?: boolean | undefined;
-  readonly "desired-ipv4"?: string | undefined;
-  readonly "desired-ipv6"?: string | undefined;
-  readonly "fully-transparent"?: boolean | undefined;
-  readonly "bandwidth-limit"?: number | undefined;
-}
-
 /** The API fields for the given flags. Throws a usage failure for a value that the API would refuse. */
 export function serviceFieldsFrom(
-  flags: ServiceFlags,
+  flags: Partial<InferredFlags<typeof serviceFlags>>,
 ): Omit<CreateService, "target_peer_id" | "source_peer_id" | "routes"> {
   const given = {
     name: flags.name,

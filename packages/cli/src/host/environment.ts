@@ -16,7 +16,8 @@ export interface Environment {
   readonly isDebugging: boolean;
 }
 
-export function environmentOf(variables: NodeJS.ProcessEnv = process.env): Environment {
+export function environmentOf(): Environment {
+  const variables = process.env;
   const home = filled(variables.HOME) ?? homedir();
   const configHome = filled(variables.XDG_CONFIG_HOME) ?? join(home, ".config");
   return {

@@ -52,3 +52,7 @@ export function failureJson(failure: Failure): string {
   const { message, code, next, details } = failure;
   return JSON.stringify({ error: message, code, next, details });
 }
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

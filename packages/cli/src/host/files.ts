@@ -9,10 +9,10 @@ import {
   realpathSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { configFailure, EXIT, Failure, usageFailure } from "./failure.ts";
+import { configFailure, EXIT, Failure, messageOf, usageFailure } from "./failure.ts";
 
 const SOURCE_LIMIT_BYTES = 4 * 1024 * 1024;
 
@@ -58,7 +58,7 @@ export function readPrivate(path: string, what: string): string | undefined {
 /** Creates a file. Throws a Failure if it exists, so that a repeated command never destroys a key or a license. */
 export function writeNew(path: string, text: string, mode: number, what: string): void {
   try {
-    writeDurably(path, text, "wx", mode);
+    writeFileSync(path, text, { flag: "wx", mode, flush: true });
     syncDirectory(dirname(resolve(path)));
   } catch (error) {
     if (codeOf(error) === "EEXIST") {
@@ -78,23 +78,12 @@ export function replacePrivate(path: string, text: string, what: string): void {
   const temporary = join(directory, `.${basename(target)}.${randomBytes(6).toString("hex")}`);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeDurably(temporary, text, "wx", 0o600);
+    writeFileSync(temporary, text, { flag: "wx", mode: 0o600, flush: true });
     renameSync(temporary, target);
     syncDirectory(directory);
   } catch (error) {
     rmSync(temporary, { force: true });
     throw configFailure(`cannot write ${what} ${path}: ${reasonOf(error)}.`);
-  }
-}
-
-function writeDurably(path: string, text: string, flag: string, mode: number): void {
-  const file = openSync(path, flag, mode);
-  try {
-    const bytes = Buffer.from(text, "utf8");
-    for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
   }
 }
 
@@ -132,6 +121,6 @@ function reasonOf(error: unknown): string {
     case "ENOSPC":
       return "no space left on the device";
     default:
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
   }
 }

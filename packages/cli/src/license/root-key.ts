@@ -3,12 +3,13 @@ import {
   bytesFromBase64url,
   type CustomerId,
   complaintOfLicenseRoot,
+  isId,
   type LicenseRoot,
   nobleCrypto,
   parseJson,
 } from "@arctic/core";
 import * as z from "zod";
-import { configFailure, usageFailure } from "../host/failure.ts";
+import { configFailure, messageOf, usageFailure } from "../host/failure.ts";
 import { readPrivate, readSource } from "../host/files.ts";
 
 /** A license root with its secret key (32 bytes). */
@@ -23,7 +24,11 @@ const rootSchema = z.custom<LicenseRoot>().check((context) => {
 });
 const rootKeySchema = rootSchema.and(z.looseObject({ secret_key: z.string() }));
 
-export function createRootKey(keyId: string, customerId: CustomerId | undefined): RootKey {
+/** Creates a root that signs for this customer, or for all customers. */
+export function createRootKey(
+  customerId: CustomerId | undefined,
+  keyId = `root-${Buffer.from(nobleCrypto.randomBytes(4)).toString("hex")}`,
+): RootKey {
   const secretKey = nobleCrypto.randomBytes(32);
   const publicKey = base64urlFromBytes(nobleCrypto.publicKeyOf(secretKey));
   return { root: { key_id: keyId, public_key: publicKey, ...forCustomer(customerId) }, secretKey };
@@ -75,10 +80,19 @@ export function jsonOf(text: string, path: string): unknown {
   try {
     return parseJson(text);
   } catch (error) {
-    throw usageFailure(`${path} is not JSON: ${error instanceof Error ? error.message : String(error)}.`);
+    throw usageFailure(`${path} is not JSON: ${messageOf(error)}.`);
   }
 }
 
 function forCustomer(customerId: CustomerId | undefined): { customer_id?: CustomerId } {
   return customerId === undefined ? {} : { customer_id: customerId };
+}
+
+/** Parses the value of `--customer`. */
+export function customerFrom(text: string): CustomerId {
+  if (isId("cust", text)) return text;
+  throw usageFailure(
+    `--customer ${text} is not a customer id.`,
+    "It is cust_ and a ULID, such as cust_01JD0000000000000000000000.",
+  );
 }

@@ -57,10 +57,11 @@ function onlyOne<T extends { readonly id: string; readonly name: string }>(
       details: { candidates: found.map(({ id, name }) => ({ id, name })) },
     });
   }
-  const candidates = closest(text, all).map((item) => `${item.name} (${item.id})`);
+  const candidates = closest(text, all).map(({ id, name }) => ({ id, name }));
+  const existing = candidates.map(({ id, name }) => `${name} (${id})`).join(", ");
   throw new Failure(EXIT.general, "NOT_FOUND", `there is no ${what} "${text}".`, {
-    next: candidates.length === 0 ? `The cluster has no ${what}s.` : `Existing ${what}s: ${candidates.join(", ")}`,
-    details: { candidates: closest(text, all).map(({ id, name }) => ({ id, name })) },
+    next: candidates.length === 0 ? `The cluster has no ${what}s.` : `Existing ${what}s: ${existing}`,
+    details: { candidates },
   });
 }
 

@@ -1,6 +1,7 @@
 import type { Peer } from "@arctic/agent/client";
 import { type Config, type KnownPeer, withMembers } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
+import { messageOf } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { isEnded } from "./pick.ts";
 import type { Session } from "./session.ts";
@@ -22,7 +23,7 @@ export function savePeers(session: Session, peers: readonly Peer[]): void {
     writeConfig(session.configPath, next);
     for (const line of forgottenLines(config, next)) say(line);
   } catch (error) {
-    say(`Warning: the configuration was not updated: ${error instanceof Error ? error.message : error}`);
+    say(`Warning: the configuration was not updated: ${messageOf(error)}`);
   }
 }
 

@@ -1,6 +1,6 @@
 import { type KnownClient, type KnownCluster, withCluster, withoutCluster } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure } from "../host/failure.ts";
+import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { knownPeerFrom } from "./save-peers.ts";
 import type { Session } from "./session.ts";
 
@@ -50,11 +50,10 @@ function orExplain(write: () => void): void {
   try {
     write();
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
     throw new Failure(
       EXIT.configuration,
       "SECRET_NOT_SAVED",
-      `the cluster has a new secret, but it could not be saved: ${why}`,
+      `the cluster has a new secret, but it could not be saved: ${messageOf(error)}`,
       {
         next: "Correct the file and run the command again. If the old secret no longer works, recover the cluster: arctic license operator-key --help",
       },

@@ -1,9 +1,16 @@
 import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/agent/client";
 import { isId, type PeerId } from "@arctic/core";
-import { type Config, clusterAt, DEFAULT_TIMEOUT_SECONDS, endpointsOf, type KnownCluster } from "../config/config.ts";
+import {
+  type Config,
+  clusterAt,
+  currentCluster,
+  DEFAULT_TIMEOUT_SECONDS,
+  endpointsOf,
+  type KnownCluster,
+} from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
-import { configFailure, EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { configFailure, EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { credentialsOf, openClient, pinned, trustIn } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
@@ -67,10 +74,6 @@ function withLocalAccess(flags: SessionFlags): SessionFlags {
   return { ...flags, url, ...secret, "tls-fingerprint": tlsFingerprint };
 }
 
-export function currentCluster(config: Config): KnownCluster | undefined {
-  return config.current_cluster === undefined ? undefined : config.clusters[config.current_cluster];
-}
-
 export function timeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? DEFAULT_TIMEOUT_SECONDS) * 1000;
 }
@@ -101,7 +104,7 @@ export function checkedEndpoint(text: string) {
   try {
     return parseEndpoint(text);
   } catch (error) {
-    throw usageFailure(`${error instanceof Error ? error.message : String(error)}.`);
+    throw usageFailure(`${messageOf(error)}.`);
   }
 }
 

@@ -54,15 +54,7 @@ export function routesTable(routes: readonly Route[]): string {
     [
       { head: "route", cell: (route) => String(route.route_id), align: "right" },
       { head: "priority", cell: (route) => String(route.priority), align: "right" },
-      ...(routes.some(({ weight }) => weight !== undefined)
-        ? [
-            {
-              head: "weight",
-              cell: ({ weight }: Route) => (weight === undefined ? "" : String(weight)),
-              align: "right",
-            } as const,
-          ]
-        : []),
+      { head: "weight", cell: (route) => String(route.weight ?? ""), align: "right" },
       { head: "source", cell: (route) => route.source_cidr ?? "any" },
       { head: "destination", cell: (route) => route.dest_cidr ?? "any" },
     ],

@@ -1,5 +1,5 @@
 import { environmentOf } from "../../host/environment.ts";
-import { configFailure, EXIT, Failure } from "../../host/failure.ts";
+import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { namedPeers, namedServices, writeNames } from "../../session/cached-names.ts";
 import { savePeers } from "../../session/save-peers.ts";
@@ -31,8 +31,7 @@ export default class CacheRefresh extends ClusterCommand {
     try {
       writeNames(cacheDirectory, names);
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error);
-      throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${why}.`);
+      throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${messageOf(error)}.`);
     }
     this.print(
       flags,

@@ -1,11 +1,11 @@
 import { ApiError, ConnectionError, upgradedClientId } from "@arctic/agent/client";
 import { type ClusterId, founderOf } from "@arctic/core";
-import { type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
+import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
-import { configFailure, EXIT } from "../../host/failure.ts";
+import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { openClient, pinned } from "../../session/clients.ts";
-import { currentCluster, timeoutMsOf } from "../../session/session.ts";
+import { timeoutMsOf } from "../../session/session.ts";
 import { table } from "../../view/table.ts";
 
 interface Outcome {
@@ -71,7 +71,7 @@ async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number
     const { cluster_id } = await client.getIdentity();
     return { peer: peer.name, state, reason: "", cluster_id };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return { peer: peer.name, state: error instanceof ConnectionError ? "not reached" : "refused", reason };
   }
 }

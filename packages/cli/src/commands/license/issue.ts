@@ -1,9 +1,9 @@
-import { createId, isId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
+import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, signLicense } from "../../license/license-file.ts";
-import { readRootKey } from "../../license/root-key.ts";
+import { customerFrom, readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class LicenseIssue extends BaseCommand {
@@ -21,12 +21,7 @@ export default class LicenseIssue extends BaseCommand {
       helpValue: "CUSTOMER",
       summary: "Customer id. Default: the customer of the license root.",
     }),
-    "max-nodes": Flags.integer({
-      required: true,
-      min: 1,
-      helpValue: "COUNT",
-      summary: "Maximum number of peers.",
-    }),
+    "max-nodes": Flags.integer({ required: true, min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
     "max-services": Flags.integer({
       required: true,
       min: 0,
@@ -54,14 +49,9 @@ export default class LicenseIssue extends BaseCommand {
     if (customer === undefined) {
       throw usageFailure(`the license root ${key.root.key_id} has no customer.`, "Add --customer cust_…");
     }
-    if (!isId("cust", customer))
-      throw usageFailure(
-        `--customer ${customer} is not a customer id.`,
-        "It is cust_ and a ULID, such as cust_01JD0000000000000000000000.",
-      );
     const now = Date.now();
     const license = signLicense(key, {
-      customer_id: customer,
+      customer_id: customerFrom(customer),
       license_id: createId("lic", nobleCrypto, now),
       replaces: [],
       issued_at: rfc3339FromMs(now),

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
-import { createId, isId, nobleCrypto } from "@arctic/core";
+import { createId, nobleCrypto } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
-import { createRootKey, rootKeyText, rootsText } from "../../license/root-key.ts";
+import { createRootKey, customerFrom, rootKeyText, rootsText } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { fields } from "../../view/table.ts";
 
@@ -34,19 +34,15 @@ export default class LicenseKeygen extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(LicenseKeygen);
-    const keyId = flags["key-id"] ?? `root-${Buffer.from(nobleCrypto.randomBytes(4)).toString("hex")}`;
-    if (keyId.length === 0 || keyId.length > 64) throw usageFailure("--key-id must have 1 to 64 characters.");
-    const customer = flags.customer ?? createId("cust", nobleCrypto, Date.now());
-    if (!isId("cust", customer))
-      throw usageFailure(
-        `--customer ${customer} is not a customer id.`,
-        "It is cust_ and a ULID, such as cust_01JD0000000000000000000000.",
-      );
+    const keyId = flags["key-id"];
+    if (keyId !== undefined && (keyId.length === 0 || keyId.length > 64))
+      throw usageFailure("--key-id must have 1 to 64 characters.");
+    const customer = customerFrom(flags.customer ?? createId("cust", nobleCrypto, Date.now()));
     if (existsSync(flags.roots)) {
       throw usageFailure(`the roots file ${flags.roots} exists already and was not replaced.`, "Choose another file.");
     }
 
-    const key = createRootKey(keyId, flags["any-customer"] ? undefined : customer);
+    const key = createRootKey(flags["any-customer"] ? undefined : customer, keyId);
     writeNew(flags.out, rootKeyText(key), 0o600, "the key file");
     writeNew(flags.roots, rootsText([key.root]), 0o644, "the roots file");
     const { customer_id } = key.root;
