@@ -1,16 +1,16 @@
-import { ApiError, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
 import { credentialsOf, openClient, pinned, trustIn } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/save-peers.ts";
+import { say, sayMeanwhile } from "../view/output.ts";
 import { type Access, addressOf, type Hub, isKnownIn } from "./observe.ts";
 import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import type { Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
-import { Views } from "./views.ts";
-import { askedOf, waitUntil } from "./wait.ts";
 
 export interface ApplyOptions {
   readonly access: Access;
@@ -18,10 +18,6 @@ export interface ApplyOptions {
   readonly license: License | undefined;
   readonly isPruning: boolean;
   readonly isIgnoringUnreachable: boolean;
-  /** Writes a line for the operator. */
-  readonly report: (line: string) => void;
-  /** Shows on a terminal what is in progress. */
-  readonly begin: (text: string) => void;
 }
 
 export interface Applied {
@@ -43,10 +39,10 @@ class Run {
   readonly #options: ApplyOptions;
   readonly #idByName = new Map<string, Peer["id"]>();
   readonly #keyByName = new Map<string, string>();
+  readonly #clientByName = new Map<string, Client>();
   readonly #done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
   #hub: Hub | undefined;
-  #views: Views | undefined;
 
   constructor(prepared: Prepared, options: ApplyOptions) {
     this.#prepared = prepared;
@@ -70,9 +66,9 @@ class Run {
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
       store.save(this.#hub.cluster, "make_current");
     for (const step of joins) await this.#attempt(step);
-    if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#unacquainted());
+    if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#missingPeers());
     for (const step of rest) await this.#attempt(step);
-    if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#unsettled());
+    if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#keepPeers();
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
   }
@@ -80,20 +76,20 @@ class Run {
   async #attempt(step: Step): Promise<void> {
     const startedAt = Date.now();
     const text = stepText(step);
-    this.#options.begin(text);
+    sayMeanwhile(text);
     try {
       await this.#do(step);
     } catch (error) {
       if (!this.#options.isIgnoringUnreachable || !isReachability(error)) {
-        this.#options.report(`  ✗  ${text}`);
+        say(`  ✗  ${text}`);
         throw error;
       }
       this.#failed.push({ text, reason: error.message });
-      this.#options.report(`  ✗  ${text}: ${error.message}`);
+      say(`  ✗  ${text}: ${error.message}`);
       return;
     }
     this.#done.push(step);
-    this.#options.report(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
+    say(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
   }
 
   async #do(step: Step): Promise<void> {
@@ -124,12 +120,12 @@ class Run {
   }
 
   async #bootstrap(step: Extract<Step, { type: "bootstrap" }>): Promise<void> {
-    const { access, license, report } = this.#options;
+    const { access, license } = this.#options;
     if (license === undefined) throw new Error("a bootstrap was planned without a license");
     const probe = this.#prepared.probes.get(step.peer);
     const shown = probe?.type === "blank" ? probe.fingerprint : undefined;
     if (shown !== undefined && access.trust === undefined) {
-      report(`     ${step.peer} has the certificate SHA-256 ${shown}, which is trusted from now on`);
+      say(`     ${step.peer} has the certificate SHA-256 ${shown}, which is trusted from now on`);
     }
     const { reply, cluster } = await bootstrapHost({
       url: `https://${step.address}`,
@@ -153,7 +149,6 @@ class Run {
     this.#hub = {
       name: step.peer,
       publicKey: reply.peer_public_key,
-      peerId: reply.peer_id,
       client: openClient({ endpoints: [step.address], trust, auth, timeoutMs: access.timeoutMs }),
       auth,
       cluster,
@@ -166,7 +161,7 @@ class Run {
     const key = this.#keyByName.get(name);
     const added = await client.addPeer({ address, name, expect_key: key });
     this.#idByName.set(name, added.id);
-    await waitUntil(`the link to ${name}`, SETTLE_LIMIT_MS, async () => {
+    await waitUntil(`the link to ${name}`, async () => {
       const peer = await client.getPeer(added.id);
       return peer.state === "connected" || peer.state === "idle" ? [] : [`${name} is ${peer.state}`];
     });
@@ -184,36 +179,40 @@ class Run {
   }
 
   /** The peers that do not know all others yet. */
-  async #unacquainted(): Promise<string[]> {
+  async #missingPeers(): Promise<string[]> {
     const members = await this.#lead().client.allPeers();
-    const missing = [...this.#idByName].map(async ([name, id]) => {
-      const peer = members.find((candidate) => candidate.id === id);
-      if (peer === undefined) return [`${this.#lead().name}: does not know ${name} yet`];
-      if (this.#isAway(peer)) return [];
-      return askedOf(name, async () => {
-        const known = await this.#viewsOf().of(name, peer).allPeers();
-        const missed = [...this.#idByName].filter(
-          ([, other]) => !known.some((seen) => seen.id === other && !isEnded(seen)),
-        );
-        return missed.map(([other]) => `does not know ${other} yet`);
-      });
-    });
-    return (await Promise.all(missing)).flat();
+    const unknownAmong = (peers: readonly Peer[]) =>
+      [...this.#idByName]
+        .filter(([, id]) => !peers.some((peer) => peer.id === id))
+        .map(([name]) => `does not know ${name} yet`);
+    const missing = await this.#askAll(members, async (client) =>
+      unknownAmong((await client.allPeers()).filter((peer) => !isEnded(peer))),
+    );
+    return [...unknownAmong(members).map((text) => `${this.#lead().name}: ${text}`), ...missing];
   }
 
-  /** The peers whose state does not match the file yet. */
-  async #unsettled(): Promise<string[]> {
-    const { compose } = this.#prepared;
+  /** The peers whose services do not match the file yet. */
+  async #missingServices(): Promise<string[]> {
+    if (this.#prepared.compose.services.length === 0 && !this.#options.isPruning) return [];
     const members = await this.#lead().client.allPeers();
+    return this.#askAll(members, async (client) =>
+      this.#stepsLeft(members, await client.allServices()).map((step) => `does not have this yet: ${stepText(step)}`),
+    );
+  }
+
+  /** Collects what each member in the file still lacks. Errors count too, because they can be temporary. */
+  async #askAll(members: readonly Peer[], ask: (client: Client) => Promise<string[]>): Promise<string[]> {
     const missing = [...this.#idByName].map(async ([name, id]) => {
       const peer = members.find((candidate) => candidate.id === id);
-      if (peer === undefined || this.#isAway(peer)) return [];
-      return askedOf(name, async () => {
-        const services = await this.#viewsOf().of(name, peer).allServices();
-        return this.#stepsLeft(members, services).map((step) => `does not have this yet: ${stepText(step)}`);
-      });
+      if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
+      try {
+        return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);
+      } catch (error) {
+        if (error instanceof ConnectionError || error instanceof ApiError) return [`${name}: ${error.message}`];
+        throw error;
+      }
     });
-    return compose.services.length === 0 && !this.#options.isPruning ? [] : (await Promise.all(missing)).flat();
+    return (await Promise.all(missing)).flat();
   }
 
   /** The steps that a plan for these services would have. */
@@ -232,9 +231,9 @@ class Run {
 
   async #wait(what: string, missing: () => Promise<readonly string[]>): Promise<void> {
     const startedAt = Date.now();
-    this.#options.begin(`waiting until ${what}`);
-    await waitUntil(`the wait until ${what}`, SETTLE_LIMIT_MS, missing);
-    this.#options.report(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
+    sayMeanwhile(`waiting until ${what}`);
+    await waitUntil(`the wait until ${what}`, missing);
+    say(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
   }
 
   /** Saves the endpoints and certificates of all peers. */
@@ -253,20 +252,29 @@ class Run {
     store.saveMembers(hub.cluster, known);
   }
 
-  /** Unreachable peers are not waited for, if that is allowed. */
-  #isAway(peer: Peer): boolean {
-    return this.#options.isIgnoringUnreachable && peer.state === "unreachable";
+  async #clientOf(name: string): Promise<Client> {
+    return this.#clientFor(name, await this.#lead().client.getPeer(this.#idOf(name)));
   }
 
-  async #clientOf(name: string) {
-    const peer = await this.#lead().client.getPeer(this.#idOf(name));
-    return this.#viewsOf().of(name, peer);
-  }
-
-  #viewsOf(): Views {
+  /**
+   * A client for a peer in the file. The hub relays the calls if the peer cannot be called directly.
+   * @param peer the hub's record of the peer. That of a new peer may have no fingerprint yet.
+   */
+  #clientFor(name: string, peer: Peer): Client {
+    const hub = this.#lead();
+    const existing = name === hub.name ? hub.client : this.#clientByName.get(name);
+    if (existing !== undefined) return existing;
     const { compose, probes } = this.#prepared;
-    this.#views ??= new Views(compose, probes, this.#lead(), this.#options.access.timeoutMs);
-    return this.#views;
+    // A recovery token works on one host only.
+    const isDirect = probes.get(name)?.type !== "silent" && peer.api_access === "full" && hub.auth.type !== "recovery";
+    if (peer.tls_fingerprint === undefined) return hub.client.viaPeer(peer.id);
+    const { timeoutMs } = this.#options.access;
+    const trust = pinned(peer.tls_fingerprint);
+    const client = isDirect
+      ? openClient({ endpoints: [addressOf(compose, name)], trust, auth: hub.auth, timeoutMs })
+      : hub.client.viaPeer(peer.id);
+    this.#clientByName.set(name, client);
+    return client;
   }
 
   #lead(): Hub {
@@ -295,4 +303,31 @@ function isReachability(error: unknown): error is ConnectionError | ApiError {
 
 function secondsText(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
+}
+
+/** Polls until `missing` returns nothing. Throws a Failure after the time limit. */
+async function waitUntil(
+  what: string,
+
+  missing: () => Promise<readonly string[]>,
+): Promise<void> {
+  const endAt = Date.now() + SETTLE_LIMIT_MS;
+  let pauseMs = 100;
+  while (true) {
+    const left = await missing();
+    if (left.length === 0) return;
+    if (Date.now() >= endAt) {
+      throw new Failure(
+        EXIT.general,
+        "NOT_SETTLED",
+        `${what} took longer than ${SETTLE_LIMIT_MS / 1000} s: ${left.join("; ")}.`,
+        {
+          next: "Run the same command again to continue from here.",
+          details: { missing: left },
+        },
+      );
+    }
+    await sleep(pauseMs);
+    pauseMs = Math.min(pauseMs * 2, 2000);
+  }
 }

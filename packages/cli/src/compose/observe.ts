@@ -28,7 +28,6 @@ export type Probe =
 export interface Hub {
   readonly name: string;
   readonly publicKey: string;
-  readonly peerId: Peer["id"];
   readonly client: Client;
   readonly auth: ClientAuth;
   /** The configured cluster. Absent if the operator passed a token. */
@@ -67,7 +66,7 @@ export function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, ac
     if (trust === undefined || auth === undefined) continue;
     const address = addressOf(compose, name);
     const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
-    return { name, publicKey: seen.identity.public_key, peerId: seen.identity.peer_id, client, auth, cluster };
+    return { name, publicKey: seen.identity.public_key, client, auth, cluster };
   }
   if (peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
   return undefined;

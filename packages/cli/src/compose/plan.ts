@@ -71,7 +71,7 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
   const pruned: Step[] = unlisted.map(({ name, id }) => ({ type: "delete_service", name, id, why: "pruned" }));
 
   const bootstraps = compose.peers
-    .filter(({ name }) => name === founder || (of(name).type === "blank" && joining.some((peer) => peer.name === name)))
+    .filter(({ name }) => of(name).type === "blank")
     .sort((a, b) => Number(b.name === founder) - Number(a.name === founder));
   return {
     steps: [

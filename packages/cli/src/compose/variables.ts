@@ -1,5 +1,5 @@
 import { type Document, isScalar, visit } from "yaml";
-import { EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { usageFailure } from "../host/failure.ts";
 import { readSource } from "../host/files.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -63,17 +63,4 @@ function typed(text: string): string | number | boolean {
 
 function unquoted(text: string): string {
   return /^(["']).*\1$/.test(text) ? text.slice(1, -1) : text;
-}
-
-/** The failure for `--strict`. */
-export function strictFailure(warnings: readonly string[]): Failure {
-  return new Failure(
-    EXIT.configuration,
-    "WARNINGS",
-    `there are warnings, and --strict treats them as errors: ${warnings.join("; ")}.`,
-    {
-      next: "Nothing was changed.",
-      details: { warnings },
-    },
-  );
 }

@@ -1,18 +1,13 @@
 import type { Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
-/** Settings that are valid but probably a mistake. */
-export function fileWarnings(compose: Compose): string[] {
-  return [...repeatedRoutes(compose)];
-}
-
 /** Services that are not in the file. */
 export function planWarnings(plan: Plan): string[] {
   return plan.unlisted.map(({ name, id }) => `the service ${name} (${id}) is not in the file`);
 }
 
-/** Equal routes of one source peer to one target peer. Only the service with the older id is used. */
-function repeatedRoutes({ services }: Compose): string[] {
+/** Warns of equal routes of one source peer to one target peer. Only the service with the older id is used. */
+export function fileWarnings({ services }: Compose): string[] {
   const seen = new Map<string, string>();
   return services.flatMap(({ name, source_peer, target_peer, routes }) =>
     routes.flatMap((route) => {

@@ -1,9 +1,10 @@
 import * as Flags from "@oclif/core/flags";
 import type { Access } from "../compose/observe.ts";
-import { readEnvFile, strictFailure, type Variables } from "../compose/variables.ts";
+import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
-import { openCredentialStore } from "../config/credential-store.ts";
+import { CredentialStore } from "../config/credential-store.ts";
 import { environmentOf } from "../host/environment.ts";
+import { EXIT, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
@@ -37,7 +38,10 @@ export function variablesFrom(flags: { readonly "env-file"?: string | undefined 
 
 /** Writes the warnings to stderr. With `--strict` it throws them as a Failure. */
 export function sayWarnings(warnings: readonly string[], flags: { readonly strict: boolean }): void {
-  if (warnings.length > 0 && flags.strict) throw strictFailure(warnings);
+  if (warnings.length > 0 && flags.strict) {
+    const message = `there are warnings, and --strict treats them as errors: ${warnings.join("; ")}.`;
+    throw new Failure(EXIT.configuration, "WARNINGS", message, { next: "Nothing was changed.", details: { warnings } });
+  }
   for (const warning of warnings) say(`Warning: ${warning}.`);
 }
 
@@ -47,10 +51,13 @@ export function accessFrom(
   options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },
 ): Access {
   const configPath = configPathOf(flags);
+  const writable = [options.credentialsPath, options.isConfigSaved ? configPath : undefined].filter(
+    (path) => path !== undefined,
+  );
   return {
     given: givenAuth(flags),
     trust: givenTrust(flags),
-    store: openCredentialStore({ configPath, ...options }),
+    store: new CredentialStore(configPath, writable),
     timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
   };
 }

@@ -22,7 +22,7 @@ import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { countText } from "../../view/format.ts";
-import { say, sayMeanwhile } from "../../view/output.ts";
+import { say } from "../../view/output.ts";
 
 export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
@@ -80,7 +80,7 @@ export default class ComposeApply extends ClusterCommand {
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
     if (isBootstrapping) access.store.requireWritable();
-    const applied = await applyPlan(prepared, { access, license, ...options, report: say, begin: sayMeanwhile });
+    const applied = await applyPlan(prepared, { access, license, ...options });
     this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
