@@ -1,5 +1,5 @@
-import { failureFromError } from "./failure-from-error.ts";
-import { failureJson, failureText } from "./host/failure.ts";
+import { environmentOf } from "./host/environment.ts";
+import { EXIT, Failure, usageFailure } from "./host/failure.ts";
 import { say } from "./view/output.ts";
 
 /** Runs one command line. Data goes to stdout, everything else to stderr, the exit code to `process.exitCode`. */
@@ -19,4 +19,42 @@ export async function arctic(argv: string[]): Promise<void> {
     say(isJson ? failureJson(failure) : failureText(failure));
     process.exitCode = failure.exitCode;
   }
+}
+
+/** Turns any error into a Failure. `failureFromClient` has already translated errors of the API client. */
+function failureFromError(error: unknown): Failure {
+  if (error instanceof Failure) return error;
+  if (!(error instanceof Error)) return new Failure(EXIT.general, "INTERNAL", `internal error: ${String(error)}`);
+  if (isParseError(error)) return usageFailure(parseErrorText(error.message), "Add --help to see the usage.");
+  const stack = environmentOf().isDebugging ? error.stack : undefined;
+  return new Failure(EXIT.general, "INTERNAL", `internal error: ${error.message}`, {
+    next: stack ?? "This is a bug in arctic. ARCTIC_DEBUG=1 shows where it happened.",
+  });
+}
+
+/** oclif throws these for unknown flags and wrong values. */
+function isParseError(error: Error): boolean {
+  return "oclif" in error;
+}
+
+/** `Parsing --timeout \n\tExpected an integer…` becomes `--timeout: expected an integer…`. */
+function parseErrorText(message: string): string {
+  const text = message.replace(/\nSee more help with --help$/, "").trim();
+  const [, flag, reason] = /^Parsing (\S+)\s+([\s\S]+)$/.exec(text) ?? [];
+  return flag === undefined || reason === undefined ? lowerFirst(text) : `${flag}: ${lowerFirst(reason)}`;
+}
+
+function lowerFirst(text: string): string {
+  return text.charAt(0).toLowerCase() + text.slice(1);
+}
+
+/** The text for stderr. */
+function failureText(failure: Failure): string {
+  return failure.next === undefined ? `arctic: ${failure.message}` : `arctic: ${failure.message}\n  ${failure.next}`;
+}
+
+/** The JSON for stderr. */
+function failureJson(failure: Failure): string {
+  const { message, code, next, details } = failure;
+  return JSON.stringify({ error: message, code, next, details });
 }

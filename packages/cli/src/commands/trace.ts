@@ -10,8 +10,7 @@ import {
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";
-import { joinHops } from "../diagnosis/join-hops.ts";
-import { entryFor, type Target, targetFrom } from "../diagnosis/trace-target.ts";
+import { entryFor, joinHops, type Target, targetFrom } from "../diagnosis/trace.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer, pickService } from "../session/pick.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "@oclif/core/command";
-import type { Named } from "../session/cached-names.ts";
+import type { Named } from "../session/name-cache.ts";
 
 /** The commands in oclif's manifest, by id (`topic:verb`). */
 export type Commands = Readonly<Record<string, KnownCommand>>;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { currentCluster } from "../config/config.ts";
 import { readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
-import { readNames } from "../session/cached-names.ts";
+import { readNames } from "../session/name-cache.ts";
 import { type Answer, answerTo, type Candidate, type Commands, type KnownNames } from "./answer.ts";
 
 /**

@@ -5,11 +5,10 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
 import { credentialsOf, openClient, pinned, trustIn } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
-import { knownPeerFrom } from "../session/save-peers.ts";
+import { knownPeerFrom } from "../session/update-config.ts";
 import { say, sayMeanwhile } from "../view/output.ts";
-import { type Access, addressOf, type Hub, isKnownIn } from "./observe.ts";
 import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
-import type { Prepared } from "./prepare.ts";
+import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
 
 export interface ApplyOptions {

@@ -1,7 +1,22 @@
-import { EXIT, Failure } from "../host/failure.ts";
-import { type Access, findHub, type Hub, observe, type Probe, probePeers } from "./observe.ts";
-import { composePlan, type Observed, type Plan } from "./plan.ts";
-import type { Compose } from "./schema.ts";
+import {
+  ApiError,
+  type Client,
+  type ClientAuth,
+  type ClusterIdentity,
+  ConnectionError,
+  fetchTlsFingerprint,
+  type Peer,
+  type Service,
+  TlsMismatchError,
+  type Trust,
+} from "@arctic/agent/client";
+import type { KnownCluster } from "../config/config.ts";
+import type { CredentialStore } from "../config/credential-store.ts";
+import { configFailure, EXIT, Failure } from "../host/failure.ts";
+import { credentialsOf, identityOf, openClient, pinned, trustIn } from "../session/clients.ts";
+import { isEnded } from "../session/pick.ts";
+import { composePlan, firstPeers, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
+import { addressWithPort, type Compose } from "./schema.ts";
 
 /** The plan, with the state that it is based on. */
 export interface Prepared {
@@ -33,4 +48,130 @@ function unreachable({ unreachable: peers }: Plan): Failure {
     next: "Nothing was changed. Start their agents, or skip them with --ignore-unreachable.",
     details: peers,
   });
+}
+
+/** The unverified answer of a host. */
+type Probe =
+  | { readonly type: "blank"; readonly fingerprint: string }
+  | { readonly type: "peer"; readonly fingerprint: string; readonly identity: ClusterIdentity }
+  | { readonly type: "silent"; readonly reason: string };
+
+/** The peer through which the cluster is read and changed. */
+export interface Hub {
+  readonly name: string;
+  readonly publicKey: string;
+  readonly client: Client;
+  readonly auth: ClientAuth;
+  /** The configured cluster. Absent if the operator passed a token. */
+  readonly cluster: KnownCluster | undefined;
+}
+
+export interface Access {
+  readonly given: ClientAuth | undefined;
+  readonly trust: Trust | undefined;
+  readonly store: CredentialStore;
+  readonly timeoutMs: number;
+}
+
+/** Asks every host in the file for its identity. */
+async function probePeers(compose: Compose, timeoutMs: number): Promise<Map<string, Probe>> {
+  const probes = compose.peers.map(
+    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(addressWithPort(address), timeoutMs)],
+  );
+  return new Map(await Promise.all(probes));
+}
+
+/** The first peer that we have credentials for, preferably in the current cluster. `undefined` if no host is bootstrapped yet. */
+function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub | undefined {
+  const peers = firstPeers(compose).flatMap((name) => {
+    const seen = probes.get(name);
+    return seen?.type === "peer" ? [{ name, seen }] : [];
+  });
+  const known = access.store
+    .clusters()
+    .flatMap((cluster) =>
+      peers.filter(({ seen }) => isKnownIn(cluster, seen.identity)).map((peer) => ({ ...peer, cluster })),
+    );
+  for (const { name, seen, cluster } of [...known, ...peers.map((peer) => ({ ...peer, cluster: undefined }))]) {
+    const trust = access.trust ?? (cluster === undefined ? undefined : trustIn(cluster));
+    const auth = access.given ?? (cluster === undefined ? undefined : credentialsOf(cluster));
+    if (trust === undefined || auth === undefined) continue;
+    const address = addressOf(compose, name);
+    const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
+    return { name, publicKey: seen.identity.public_key, client, auth, cluster };
+  }
+  if (peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
+  return undefined;
+}
+
+/** Combines the answers of the hosts with the state of the cluster. */
+async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub: Hub | undefined): Promise<Observed> {
+  const members = hub === undefined ? [] : await hub.client.allPeers();
+  const services: Service[] = hub === undefined ? [] : await hub.client.allServices();
+  const peerByName = new Map(
+    compose.peers.map(({ name, address }): [string, ObservedPeer] => [
+      name,
+      observedPeer(name, addressWithPort(address), probes.get(name), members),
+    ]),
+  );
+  return { peerByName, services };
+}
+
+export function addressOf(compose: Compose, name: string): string {
+  const peer = compose.peers.find((candidate) => candidate.name === name);
+  return peer === undefined ? "" : addressWithPort(peer.address);
+}
+
+async function probe(address: string, timeoutMs: number): Promise<Probe> {
+  try {
+    const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
+    const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
+    const identity = await identityOf(client);
+    return identity === undefined ? { type: "blank", fingerprint } : { type: "peer", fingerprint, identity };
+  } catch (error) {
+    if (error instanceof ConnectionError || error instanceof TlsMismatchError || error instanceof ApiError) {
+      return { type: "silent", reason: error.message };
+    }
+    throw error;
+  }
+}
+
+function observedPeer(name: string, address: string, seen: Probe | undefined, members: readonly Peer[]): ObservedPeer {
+  const live = members.filter((peer) => !isEnded(peer));
+  switch (seen?.type) {
+    case "blank":
+      return { type: "blank" };
+    case "peer": {
+      const { peer_id } = seen.identity;
+      const member = live.find((peer) => peer.id === peer_id);
+      if (member !== undefined) return { type: "member", peer: member };
+      const ended = members.find((peer) => peer.id === peer_id);
+      if (ended === undefined) return { type: "stranger", peerId: peer_id };
+      const change = ended.state === "left" ? "left the cluster" : "was revoked";
+      return {
+        type: "unreachable",
+        reason: `${peer_id} ${change}. Delete the state of its agent and bootstrap the host again`,
+      };
+    }
+    default: {
+      const named = live.filter((peer) => peer.name === name);
+      const found = named.length === 1 ? named : live.filter((peer) => peer.addresses.includes(address));
+      const [member] = found;
+      if (member !== undefined && found.length === 1 && member.state !== "unreachable")
+        return { type: "member", peer: member };
+      return { type: "unreachable", reason: seen?.reason ?? "no answer" };
+    }
+  }
+}
+
+/** Whether the peer is in this configured cluster. */
+export function isKnownIn({ cluster_id, peers }: KnownCluster, identity: ClusterIdentity): boolean {
+  return identity.cluster_id === cluster_id && peers.some(({ peer_id }) => peer_id === identity.peer_id);
+}
+
+function noCredentials(names: readonly string[]): Failure {
+  return configFailure(
+    `${names.join(", ")}: the host belongs to a cluster that is not configured here.`,
+    "Add --credentials-file or --config with the file that has its credentials, or --token and --tls-fingerprint.",
+  );
 }

@@ -1,5 +1,5 @@
 import * as Flags from "@oclif/core/flags";
-import type { Access } from "../compose/observe.ts";
+import type { Access } from "../compose/prepare.ts";
 import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";

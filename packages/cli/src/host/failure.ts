@@ -42,17 +42,6 @@ export function configFailure(message: string, next?: string): Failure {
   return new Failure(EXIT.configuration, "CONFIGURATION", message, { next });
 }
 
-/** The text for stderr. */
-export function failureText(failure: Failure): string {
-  return failure.next === undefined ? `arctic: ${failure.message}` : `arctic: ${failure.message}\n  ${failure.next}`;
-}
-
-/** The JSON for stderr. */
-export function failureJson(failure: Failure): string {
-  const { message, code, next, details } = failure;
-  return JSON.stringify({ error: message, code, next, details });
-}
-
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

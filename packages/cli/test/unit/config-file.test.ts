@@ -7,13 +7,13 @@ import {
   clusterAt,
   hideSecrets,
   type KnownCluster,
+  pickCluster,
   withCluster,
   withMembers,
   withoutCluster,
   withPeers,
 } from "../../src/config/config.ts";
 import { parseConfig, readConfig, writeConfig } from "../../src/config/config-file.ts";
-import { pickCluster } from "../../src/config/pick-cluster.ts";
 import { failureOf } from "../support/failure-of.ts";
 
 const cluster: KnownCluster = {

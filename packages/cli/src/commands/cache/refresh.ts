@@ -1,8 +1,8 @@
 import { environmentOf } from "../../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { namedPeers, namedServices, writeNames } from "../../session/cached-names.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { namedPeers, namedServices, writeNames } from "../../session/name-cache.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { countText } from "../../view/format.ts";
 
 export default class CacheRefresh extends ClusterCommand {

@@ -2,7 +2,7 @@ import { DEFAULT_CACHE_TTL_SECONDS } from "../../config/config.ts";
 import { configPathOf, readConfig } from "../../config/config-file.ts";
 import { environmentOf } from "../../host/environment.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
-import { readNames } from "../../session/cached-names.ts";
+import { readNames } from "../../session/name-cache.ts";
 import { agoText } from "../../view/format.ts";
 import { table } from "../../view/table.ts";
 

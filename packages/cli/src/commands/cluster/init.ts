@@ -2,7 +2,7 @@ import * as Flags from "@oclif/core/flags";
 import { requireWritable } from "../../config/config-file.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { replaceCluster } from "../../session/save-secret.ts";
+import { replaceCluster } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 

@@ -2,13 +2,12 @@ import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
-import { checkLimits } from "../../compose/limits.ts";
+import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
 import { type Prepared, prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import type { Compose } from "../../compose/schema.ts";
 import { planText, planValue, stepText } from "../../compose/step-text.ts";
-import { fileWarnings, planWarnings } from "../../compose/warnings.ts";
 import {
   accessFrom,
   credentialsFileFlag,

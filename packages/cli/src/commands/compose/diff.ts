@@ -1,8 +1,8 @@
 import * as Flags from "@oclif/core/flags";
+import { fileWarnings } from "../../compose/checks.ts";
 import { prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import { planText, planValue } from "../../compose/step-text.ts";
-import { fileWarnings } from "../../compose/warnings.ts";
 import {
   accessFrom,
   credentialsFileFlag,

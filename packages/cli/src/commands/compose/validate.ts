@@ -1,5 +1,5 @@
+import { fileWarnings } from "../../compose/checks.ts";
 import { readCompose } from "../../compose/read.ts";
-import { fileWarnings } from "../../compose/warnings.ts";
 import { fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { countText } from "../../view/format.ts";

@@ -1,7 +1,6 @@
 import * as Args from "@oclif/core/args";
-import { withoutCluster } from "../../config/config.ts";
+import { pickCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { confirm } from "../../host/prompt.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 

@@ -1,8 +1,7 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { withoutPeer } from "../../config/config.ts";
+import { pickCluster, withoutPeer } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { configFailure } from "../../host/failure.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 

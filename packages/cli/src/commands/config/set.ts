@@ -1,7 +1,6 @@
 import * as Args from "@oclif/core/args";
-import type { Config, KnownCluster } from "../../config/config.ts";
+import { type Config, type KnownCluster, pickCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { preferencesSchema } from "../../config/schema.ts";
 import { configFailure, usageFailure } from "../../host/failure.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";

@@ -1,6 +1,6 @@
 import * as Args from "@oclif/core/args";
+import { pickCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ConfigUse extends BaseCommand {

@@ -3,8 +3,8 @@ import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { entryOf, saveClient } from "../../session/save-secret.ts";
 import type { Session } from "../../session/session.ts";
+import { entryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 

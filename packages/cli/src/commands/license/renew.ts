@@ -1,11 +1,10 @@
-import { type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
+import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { instantFrom } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, readLicense, signLicense } from "../../license/license-file.ts";
 import { operatorFrom } from "../../license/operator-key.ts";
-import { withRevocations } from "../../license/revocations.ts";
 import { readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
@@ -101,4 +100,17 @@ function operatorOf({ operator: held }: License, text: string | undefined): Pick
     `the license already names the operator ${held.client_id}. Replacing it would undo all its decisions.`,
     "Use that operator to create more clients: arctic credentials create",
   );
+}
+
+type Ends = NonNullable<License["ends"]>;
+
+/** The revocations of a renewed license: those of the old license, and the new ones, which replace entries with the same id. */
+function withRevocations(held: Ends | undefined, ids: readonly string[], decisionsUntil: string): Ends {
+  const named = ids.map((id): Ends[number] => {
+    if (isId("peer", id)) return { id };
+    if (isId("cli", id)) return { id, decisions_until: decisionsUntil };
+    throw usageFailure(`--end ${id} is not the id of a peer or client.`, "Ids start with peer_ or cli_.");
+  });
+  const kept = (held ?? []).filter(({ id }) => !named.some((other) => other.id === id));
+  return [...kept, ...named];
 }

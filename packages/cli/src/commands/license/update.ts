@@ -3,10 +3,9 @@ import * as Args from "@oclif/core/args";
 import { requireWritable } from "../../config/config-file.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
-import { lostRevocations } from "../../license/revocations.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { entryOf, saveClient } from "../../session/save-secret.ts";
 import type { Session } from "../../session/session.ts";
+import { entryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 
 export default class LicenseUpdate extends ClusterCommand {
@@ -47,4 +46,14 @@ async function requireAllEndings(session: Session, next: License): Promise<void>
     `the new license lacks ${lost.join(", ")}, which the present license revokes or names as operator. Nothing was changed.`,
     "Renew the present license instead: arctic license show --json > license.json",
   );
+}
+
+/** The ids that the present license revokes or names as operator, and the next one does not. */
+function lostRevocations(held: License, next: License): string[] {
+  const named = new Set([...(next.ends ?? []).map(({ id }) => id), next.operator?.client_id]);
+  const required = [
+    ...(held.ends ?? []).map(({ id }) => id),
+    ...(held.operator === undefined ? [] : [held.operator.client_id]),
+  ];
+  return required.filter((id) => !named.has(id));
 }

@@ -5,7 +5,7 @@ import { clusterAt } from "../../config/config.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { peerFields } from "../../view/peers.ts";
 

@@ -3,7 +3,7 @@ import * as Flags from "@oclif/core/flags";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickPeer } from "../../session/pick.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { savePeers } from "../../session/update-config.ts";
 
 export default class PeersDelete extends ClusterCommand {
   static override summary = "Revoke a peer on all other peers, permanently.";

@@ -1,9 +1,9 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { keepNames } from "../../session/keep-names.ts";
+import { keepNames } from "../../session/name-cache.ts";
 import { isEnded } from "../../session/pick.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { peersTable } from "../../view/peers.ts";
 
 export default class PeersList extends ClusterCommand {

@@ -1,7 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { keepNames } from "../../session/keep-names.ts";
+import { keepNames } from "../../session/name-cache.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { namesOf, servicesTable } from "../../view/services.ts";
 

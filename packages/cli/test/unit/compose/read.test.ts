@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { TEMPLATE } from "../../../src/commands/compose/init.ts";
 import { formatCompose } from "../../../src/compose/canonical-text.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
-import { TEMPLATE } from "../../../src/compose/template.ts";
 
 const HEAD = `version: v1
 peers:

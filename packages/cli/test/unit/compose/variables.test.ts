@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { fileWarnings } from "../../../src/compose/checks.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 import { escapeVariables, readEnvFile } from "../../../src/compose/variables.ts";
-import { fileWarnings } from "../../../src/compose/warnings.ts";
 import { failureOf } from "../../support/failure-of.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "arctic-variables-"));

@@ -1,8 +1,7 @@
 import type { Hop } from "@arctic/agent/client";
 import { describe, expect, test } from "vitest";
-import { joinHops } from "../../../src/diagnosis/join-hops.ts";
 import { redact } from "../../../src/diagnosis/redact.ts";
-import { entryFor, targetFrom } from "../../../src/diagnosis/trace-target.ts";
+import { entryFor, joinHops, targetFrom } from "../../../src/diagnosis/trace.ts";
 import { failureOf } from "../../support/failure-of.ts";
 import { samplePeer } from "../../support/samples.ts";
 

@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import type { Peer, TraceRequest } from "@arctic/agent/client";
+import type { Hop, Peer, TraceRequest } from "@arctic/agent/client";
 import { usageFailure } from "../host/failure.ts";
 
 /** The connection to trace, from the words of the command line. */
@@ -64,4 +64,20 @@ function partsOf(text: string): { readonly host: string; readonly port: number |
     `"${text}" is not an address.`,
     "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443. Clients resolve names themselves.",
   );
+}
+
+const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];
+
+/**
+ * Joins what the two ends of a service found on the way of one connection, up to the first hop that fails. Each end knows its
+ * own host best. Only the entry has tried the whole way, so its finding about the destination counts.
+ */
+export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
+  const hops = ORDER.flatMap((name) => {
+    const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
+    const first = name === "exit" ? (far ?? near) : (near ?? far);
+    return first === undefined ? [] : [first];
+  });
+  const end = hops.findIndex(({ status }) => status === "failing");
+  return end < 0 ? hops : hops.slice(0, end + 1);
 }
