@@ -5,7 +5,7 @@ import { configPathOf, readConfig, requireWritable, writeConfig } from "../confi
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
-import { bootstrapHost, type Founded } from "../session/bootstrap.ts";
+import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
 import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
 import { fields } from "../view/table.ts";
@@ -102,7 +102,7 @@ export default class BootstrapCommand extends ClusterCommand {
 }
 
 /** Saves the new cluster. It becomes the current one, unless the host will join another cluster. */
-function save(path: string, { cluster }: Founded, flags: BootstrapFlags): boolean {
+function save(path: string, { cluster }: BootstrapResult, flags: BootstrapFlags): boolean {
   try {
     const config = readConfig(path);
     const isJoining = Object.keys(acceptedBy(flags)).length > 0;

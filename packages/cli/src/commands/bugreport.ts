@@ -1,13 +1,13 @@
 import type { Client, Report } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { type Answered, askMembers } from "../diagnosis/ask-members.ts";
+import { askMembers, type MemberReply } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";
 import { writeNew } from "../host/files.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer } from "../session/pick.ts";
 
 export default class Bugreport extends ClusterCommand {
-  static override summary = "Write one file with all that helps to find a fault.";
+  static override summary = "Collect diagnostic data from the cluster in one file.";
   static override description =
     "It has versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
     "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the scope admin.";
@@ -22,7 +22,7 @@ export default class Bugreport extends ClusterCommand {
     const { client } = await this.connect(flags);
     const all = await client.allPeers();
     const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
-    const answers = await askMembers(client, peers, factsFrom);
+    const answers = await askMembers(client, peers, sectionsFrom);
     const text = reportText(this.config.version, answers, [
       { name: "peers", text: JSON.stringify(all, null, 1) },
       { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
@@ -39,9 +39,9 @@ export default class Bugreport extends ClusterCommand {
   }
 }
 
-type Text = NonNullable<Report["texts"]>[number];
+type Section = NonNullable<Report["texts"]>[number];
 
-async function factsFrom(member: Client): Promise<Text[]> {
+async function sectionsFrom(member: Client): Promise<Section[]> {
   // A peer with api_access internal answers only the first.
   const [{ texts = [], ...report }, status, metrics] = await Promise.all([
     member.getReport("texts"),
@@ -56,8 +56,8 @@ async function factsFrom(member: Client): Promise<Text[]> {
   ];
 }
 
-function reportText(version: string, answers: readonly Answered<Text[]>[], shared: readonly Text[]): string {
-  const section = (who: string, { name, text }: Text) => `━━ ${who}: ${name}\n${text.trimEnd()}\n`;
+function reportText(version: string, answers: readonly MemberReply<Section[]>[], shared: readonly Section[]): string {
+  const section = (who: string, { name, text }: Section) => `━━ ${who}: ${name}\n${text.trimEnd()}\n`;
   return [
     `Arctic ${version}, node ${process.versions.node}, ${process.platform}-${process.arch}, ${new Date().toISOString()}\n`,
     ...shared.map((text) => section("cluster", text)),

@@ -6,12 +6,12 @@ import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts"
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { openClient, pinned, trustIn } from "../session/clients.ts";
+import { openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { table } from "../view/table.ts";
 
 /** An agent to check. */
-interface Asked {
+interface Target {
   readonly context: string;
   readonly endpoint: string;
   /** `undefined` accepts any certificate, because no secret is sent. */
@@ -48,7 +48,7 @@ export default class Health extends ClusterCommand {
   }
 }
 
-function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Asked[] {
+function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Target[] {
   if (flags.url !== undefined)
     return [{ context: "--url", endpoint: checkedEndpoint(flags.url).text, trust: givenTrust(flags) }];
   const current = currentCluster(config);
@@ -63,15 +63,15 @@ function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean
     endpointsOf(cluster).map((endpoint) => ({
       context: cluster.name ?? cluster.cluster_id,
       endpoint: checkedEndpoint(endpoint).text,
-      trust: givenTrust(flags) ?? trustIn(cluster),
+      trust: givenTrust(flags) ?? trustOfCluster(cluster),
     })),
   );
 }
 
-async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promise<Answer> {
+async function ask(agent: Target, isReadiness: boolean, timeoutMs: number): Promise<Answer> {
   const { context, endpoint } = agent;
   try {
-    const trust = agent.trust ?? (await firstSeen(endpoint, timeoutMs));
+    const trust = agent.trust ?? (await trustOnFirstUse(endpoint, timeoutMs));
     const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
     if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
     const { status, checks } = await client.getReady();
@@ -83,7 +83,7 @@ async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promi
   }
 }
 
-async function firstSeen(endpoint: string, timeoutMs: number): Promise<Trust | undefined> {
+async function trustOnFirstUse(endpoint: string, timeoutMs: number): Promise<Trust | undefined> {
   if (!checkedEndpoint(endpoint).isTls) return undefined;
   return pinned(await fetchTlsFingerprint(endpoint, timeoutMs));
 }

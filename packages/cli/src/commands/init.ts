@@ -13,9 +13,9 @@ import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../licens
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { clusterFrom } from "../session/bootstrap.ts";
 import { credentialsOf, openClient, pinned } from "../session/clients.ts";
-import { type LocalAgent, openLocalAgent, requireStanding } from "../session/local-agent.ts";
-import { invite, invitedText } from "../ticket/invite.ts";
-import { NO_END, NO_LIMIT } from "../view/format.ts";
+import { type LocalAgent, openLocalAgent, requireNotRemoved } from "../session/local-agent.ts";
+import { invite, joinInstructions } from "../ticket/invite.ts";
+import { NEVER_EXPIRES, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
 
 export default class Init extends ClusterCommand {
@@ -33,7 +33,7 @@ export default class Init extends ClusterCommand {
       summary: "Key file of the license root. It is created if it does not exist.",
     }),
     force: Flags.boolean({
-      summary: "Replace the cluster of a host that is its only member. For when the operator's secret is lost.",
+      summary: "Replace the cluster of a host that is its only member. Use it if the operator's secret is lost.",
     }),
   };
 
@@ -42,7 +42,7 @@ export default class Init extends ClusterCommand {
     const configPath = configPathOf(flags);
     const local = await openLocalAgent(flags);
     const { identity } = local;
-    if (identity !== undefined) await requireStanding(local);
+    if (identity !== undefined) await requireNotRemoved(local);
     if (identity !== undefined && !flags.force) {
       const { peer_id, cluster_id } = identity;
       const isKnown = Object.hasOwn(readConfig(configPath).clusters, cluster_id);
@@ -54,14 +54,14 @@ export default class Init extends ClusterCommand {
     const name = flags.name ?? hostname();
     const cluster =
       identity === undefined
-        ? await found(local, keyAt(flags["license-key"]), name)
-        : await foundNewCluster(local, identity, name);
+        ? await createCluster(local, readOrCreateKey(flags["license-key"]), name)
+        : await recreateCluster(local, identity, name);
     save(configPath, cluster);
     const invited = await inviteTo(cluster, local);
     const { cluster_id, default_peer: peer_id } = cluster;
     const { ticket, expires_at } = invited;
     const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
-    this.print(flags, shown, () => `Cluster created. ${invitedText(invited)}`);
+    this.print(flags, shown, () => `Cluster created. ${joinInstructions(invited)}`);
     say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
   }
 }
@@ -82,8 +82,8 @@ function checkClock(): void {
   });
 }
 
-/** The license authority's key. One that an interrupted run left is used again. */
-function keyAt(path: string): RootKey {
+/** The key of the license root. If an interrupted run left a key file, this run uses it. */
+function readOrCreateKey(path: string): RootKey {
   if (readPrivate(path, "the license key") !== undefined) return readRootKey(path);
   const key = createRootKey(createId("cust", nobleCrypto, Date.now()));
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
@@ -91,7 +91,7 @@ function keyAt(path: string): RootKey {
   return key;
 }
 
-async function found(local: LocalAgent, key: RootKey, name: string): Promise<KnownCluster> {
+async function createCluster(local: LocalAgent, key: RootKey, name: string): Promise<KnownCluster> {
   const now = Date.now();
   const customer_id = key.root.customer_id ?? createId("cust", nobleCrypto, now);
   const license = signLicense(key, {
@@ -99,7 +99,7 @@ async function found(local: LocalAgent, key: RootKey, name: string): Promise<Kno
     license_id: createId("lic", nobleCrypto, now),
     replaces: [],
     issued_at: rfc3339FromMs(now),
-    expires_at: NO_END,
+    expires_at: NEVER_EXPIRES,
     max_nodes: NO_LIMIT,
     max_services: NO_LIMIT,
     features: [],
@@ -109,8 +109,8 @@ async function found(local: LocalAgent, key: RootKey, name: string): Promise<Kno
   return { ...clusterFrom(reply, name, local.url), license_root: license_root.public_key };
 }
 
-/** The license and the peer stay. No client of the old cluster counts. */
-async function foundNewCluster(
+/** The license and the peer stay. The clients of the old cluster lose access. */
+async function recreateCluster(
   { client, url }: LocalAgent,
   identity: ClusterIdentity,
   name: string,

@@ -6,7 +6,7 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
-import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireStanding } from "../session/local-agent.ts";
+import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
 import { isEnded } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
@@ -37,7 +37,7 @@ export default class Join extends ClusterCommand {
     process.title = "arctic join";
     const ticket = ticketFrom((args.ticket === "-" ? readFileSync(0, "utf8") : args.ticket).trim());
     const local = await openLocalAgent(flags);
-    if (local.identity !== undefined) await requireStanding(local);
+    if (local.identity !== undefined) await requireNotRemoved(local);
     if (local.identity === undefined) await joinBy(ticket, local, flags);
     else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
     const status = await connectedStatus(local);
@@ -80,8 +80,8 @@ function joinedText({ peers, peer_id, totals }: ClusterStatus, isRepeated: boole
   const self = peers.find((peer) => peer.peer_id === peer_id);
   const others = peers.filter((peer) => !peer.is_local && !isEnded(peer));
   const [first] = others;
-  const away = others.filter(({ state }) => state !== "connected").map(({ name }) => name);
-  const connected = away.length === 0 ? "all connected" : `not connected to ${away.join(", ")}`;
+  const disconnected = others.filter(({ state }) => state !== "connected").map(({ name }) => name);
+  const connected = disconnected.length === 0 ? "all connected" : `not connected to ${disconnected.join(", ")}`;
   const verb = isRepeated ? "is a member of" : "joined";
   return `${self?.name} ${verb} ${first?.name}'s cluster: ${countText(totals.members, "peer")}, ${connected}.`;
 }

@@ -20,7 +20,7 @@ export default class Trace extends ClusterCommand {
   static override summary = "Find out why a connection works or not, hop by hop.";
   static override description =
     "Write arctic trace DESTINATION, or arctic trace SOURCE DESTINATION. The source is a client's address, or the name of the peer " +
-    "that is the client's gateway. The command says which service takes the connection and by which route, tries the way over both " +
+    "that is the client's gateway. The command says which service takes the connection and by which route, tests the path through both " +
     "peers to the destination, and names the first hop that fails. With a port it tries TCP, else ICMP.";
   static override examples = [
     "arctic trace 10.71.3.5:443",
@@ -60,7 +60,7 @@ export default class Trace extends ClusterCommand {
       service_id: service?.id,
     };
     const near = await client.viaPeer(entry.id).trace(request);
-    const far = await farSide(client, peers, request, near);
+    const far = await exitHops(client, peers, request, near);
     const hops = joinHops(near.hops, far);
     const value = { entry: entry.name, source: near.source, ...target.request, hops };
     this.print(flags, value, (paint) => traceText(value, paint));
@@ -82,7 +82,7 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
 }
 
 /** The target peer's trace of its own side. */
-async function farSide(
+async function exitHops(
   client: Client,
   peers: readonly Peer[],
   request: TraceRequest,

@@ -4,15 +4,15 @@ import { currentCluster } from "../config/config.ts";
 import { readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
 import { readNames } from "../session/name-cache.ts";
-import { type Answer, answerTo, type Candidate, type Commands, type KnownNames } from "./answer.ts";
+import { type Candidate, type Commands, type Completions, completionsFor, type KnownNames } from "./candidates.ts";
 
 /**
  * Answers the completion scripts: `__complete SHELL WORD…`, with the words after `arctic`. Writes one candidate a line,
  * with its description if the shell shows it. `:files` asks the shell to complete file names.
  */
 export async function complete([shell = "", ...words]: readonly string[]): Promise<void> {
-  const answer = answerTo(words, await loadCommands(), knownNames(words));
-  process.stdout.write(answerText(answer, shell));
+  const completions = completionsFor(words, await loadCommands(), knownNames(words));
+  process.stdout.write(completionsText(completions, shell));
 }
 
 /** The built program has a manifest of its commands beside it. The sources have none, so oclif loads every command. */
@@ -24,9 +24,9 @@ export async function loadCommands(): Promise<Commands> {
   return Object.fromEntries(commands.map((command) => [command.id, command]));
 }
 
-function answerText(answer: Answer, shell: string): string {
-  if (answer.type === "files") return ":files\n";
-  return answer.candidates.map((candidate) => `${lineOf(candidate, shell)}\n`).join("");
+function completionsText(completions: Completions, shell: string): string {
+  if (completions.type === "files") return ":files\n";
+  return completions.candidates.map((candidate) => `${lineOf(candidate, shell)}\n`).join("");
 }
 
 /** Names come from other hosts, so control characters are removed. */

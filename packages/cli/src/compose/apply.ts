@@ -3,10 +3,10 @@ import { ApiError, type Client, ConnectionError, type Peer, type Service } from 
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
-import { credentialsOf, openClient, pinned, trustIn } from "../session/clients.ts";
+import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
-import { say, sayMeanwhile } from "../view/output.ts";
+import { say, showProgress } from "../view/output.ts";
 import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
@@ -26,14 +26,14 @@ export interface Applied {
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
 }
 
-const SETTLE_LIMIT_MS = 60_000;
+const CONVERGE_TIMEOUT_MS = 60_000;
 
 /** Carries out the plan. If it is interrupted, the next run continues from there. */
 export function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
-  return new Run(prepared, options).all();
+  return new PlanRunner(prepared, options).run();
 }
 
-class Run {
+class PlanRunner {
   readonly #prepared: Prepared;
   readonly #options: ApplyOptions;
   readonly #idByName = new Map<string, Peer["id"]>();
@@ -55,7 +55,7 @@ class Run {
     }
   }
 
-  async all(): Promise<Applied> {
+  async run(): Promise<Applied> {
     const { steps, unreachable } = this.#prepared.plan;
     for (const { peer, reason } of unreachable) this.#failed.push({ text: `peer ${peer}`, reason });
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
@@ -68,18 +68,18 @@ class Run {
     if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#missingPeers());
     for (const step of rest) await this.#attempt(step);
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
-    await this.#keepPeers();
+    await this.#savePeers();
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
   }
 
   async #attempt(step: Step): Promise<void> {
     const startedAt = Date.now();
     const text = stepText(step);
-    sayMeanwhile(text);
+    showProgress(text);
     try {
       await this.#do(step);
     } catch (error) {
-      if (!this.#options.isIgnoringUnreachable || !isReachability(error)) {
+      if (!this.#options.isIgnoringUnreachable || !isUnreachable(error)) {
         say(`  ✗  ${text}`);
         throw error;
       }
@@ -98,22 +98,22 @@ class Run {
       case "add":
         return this.#add(step);
       case "update_peer":
-        await this.#lead().client.updatePeer(this.#idOf(step.peer), step.change);
+        await this.#requireHub().client.updatePeer(this.#idOf(step.peer), step.change);
         return;
       case "create_service": {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
-        const client = await this.#clientOf(service.source_peer);
+        const client = await this.#ownerClient(service.source_peer);
         await client.createService(serviceBody(service, ids));
         return;
       }
       case "update_service": {
-        const client = await this.#clientOf(step.service.source_peer);
+        const client = await this.#ownerClient(step.service.source_peer);
         await client.updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service":
-        await this.#lead().client.deleteService(step.id);
+        await this.#requireHub().client.deleteService(step.id);
         return;
     }
   }
@@ -122,7 +122,7 @@ class Run {
     const { access, license } = this.#options;
     if (license === undefined) throw new Error("a bootstrap was planned without a license");
     const probe = this.#prepared.probes.get(step.peer);
-    const shown = probe?.type === "blank" ? probe.fingerprint : undefined;
+    const shown = probe?.type === "not_bootstrapped" ? probe.fingerprint : undefined;
     if (shown !== undefined && access.trust === undefined) {
       say(`     ${step.peer} has the certificate SHA-256 ${shown}, which is trusted from now on`);
     }
@@ -132,7 +132,7 @@ class Run {
         license,
         name: step.peer,
         addresses: [step.address],
-        ...(step.role === "joiner" ? { accept_key: this.#lead().publicKey } : {}),
+        ...(step.role === "joiner" ? { accept_key: this.#requireHub().publicKey } : {}),
       },
       trust: access.trust ?? (shown === undefined ? undefined : pinned(shown)),
       auth: access.given?.type === "recovery" ? access.given : { type: "none" },
@@ -155,7 +155,7 @@ class Run {
   }
 
   async #add({ peer: name, address }: Extract<Step, { type: "add" }>): Promise<void> {
-    const { client } = this.#lead();
+    const { client } = this.#requireHub();
     await this.#reopen(name, address);
     const key = this.#keyByName.get(name);
     const added = await client.addPeer({ address, name, expect_key: key });
@@ -173,13 +173,18 @@ class Run {
     if (probe?.type !== "peer") return;
     const own = store.clusters().find((cluster) => isKnownIn(cluster, probe.identity));
     if (own?.peers.length !== 1) return;
-    const client = openClient({ endpoints: [address], trust: trustIn(own), auth: credentialsOf(own), timeoutMs });
-    await client.reopen({ accept_key: this.#lead().publicKey });
+    const client = openClient({
+      endpoints: [address],
+      trust: trustOfCluster(own),
+      auth: credentialsOf(own),
+      timeoutMs,
+    });
+    await client.reopen({ accept_key: this.#requireHub().publicKey });
   }
 
   /** The peers that do not know all others yet. */
   async #missingPeers(): Promise<string[]> {
-    const members = await this.#lead().client.allPeers();
+    const members = await this.#requireHub().client.allPeers();
     const unknownAmong = (peers: readonly Peer[]) =>
       [...this.#idByName]
         .filter(([, id]) => !peers.some((peer) => peer.id === id))
@@ -187,13 +192,13 @@ class Run {
     const missing = await this.#askAll(members, async (client) =>
       unknownAmong((await client.allPeers()).filter((peer) => !isEnded(peer))),
     );
-    return [...unknownAmong(members).map((text) => `${this.#lead().name}: ${text}`), ...missing];
+    return [...unknownAmong(members).map((text) => `${this.#requireHub().name}: ${text}`), ...missing];
   }
 
   /** The peers whose services do not match the file yet. */
   async #missingServices(): Promise<string[]> {
     if (this.#prepared.compose.services.length === 0 && !this.#options.isPruning) return [];
-    const members = await this.#lead().client.allPeers();
+    const members = await this.#requireHub().client.allPeers();
     return this.#askAll(members, async (client) =>
       this.#stepsLeft(members, await client.allServices()).map((step) => `does not have this yet: ${stepText(step)}`),
     );
@@ -224,19 +229,19 @@ class Run {
       }),
     );
     const left = composePlan(compose, { peerByName, services }, { isPruning: this.#options.isPruning }).steps;
-    const given = new Set(this.#failed.map(({ text }) => text));
-    return left.filter((step) => isServiceStep(step) && !given.has(stepText(step)));
+    const skipped = new Set(this.#failed.map(({ text }) => text));
+    return left.filter((step) => isServiceStep(step) && !skipped.has(stepText(step)));
   }
 
   async #wait(what: string, missing: () => Promise<readonly string[]>): Promise<void> {
     const startedAt = Date.now();
-    sayMeanwhile(`waiting until ${what}`);
+    showProgress(`waiting until ${what}`);
     await waitUntil(`the wait until ${what}`, missing);
     say(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
   }
 
   /** Saves the endpoints and certificates of all peers. */
-  async #keepPeers(): Promise<void> {
+  async #savePeers(): Promise<void> {
     const hub = this.#hub;
     const { store } = this.#options.access;
     if (hub?.cluster === undefined || !store.canSave) return;
@@ -251,8 +256,8 @@ class Run {
     store.saveMembers(hub.cluster, known);
   }
 
-  async #clientOf(name: string): Promise<Client> {
-    return this.#clientFor(name, await this.#lead().client.getPeer(this.#idOf(name)));
+  async #ownerClient(name: string): Promise<Client> {
+    return this.#clientFor(name, await this.#requireHub().client.getPeer(this.#idOf(name)));
   }
 
   /**
@@ -260,7 +265,7 @@ class Run {
    * @param peer the hub's record of the peer. That of a new peer may have no fingerprint yet.
    */
   #clientFor(name: string, peer: Peer): Client {
-    const hub = this.#lead();
+    const hub = this.#requireHub();
     const existing = name === hub.name ? hub.client : this.#clientByName.get(name);
     if (existing !== undefined) return existing;
     const { compose, probes } = this.#prepared;
@@ -276,7 +281,7 @@ class Run {
     return client;
   }
 
-  #lead(): Hub {
+  #requireHub(): Hub {
     if (this.#hub !== undefined) return this.#hub;
     throw new Failure(
       EXIT.connection,
@@ -296,7 +301,7 @@ function isServiceStep(step: Step): boolean {
   return step.type === "create_service" || step.type === "update_service" || step.type === "delete_service";
 }
 
-function isReachability(error: unknown): error is ConnectionError | ApiError {
+function isUnreachable(error: unknown): error is ConnectionError | ApiError {
   return error instanceof ConnectionError || (error instanceof ApiError && error.code === "PEER_UNREACHABLE");
 }
 
@@ -310,7 +315,7 @@ async function waitUntil(
 
   missing: () => Promise<readonly string[]>,
 ): Promise<void> {
-  const endAt = Date.now() + SETTLE_LIMIT_MS;
+  const endAt = Date.now() + CONVERGE_TIMEOUT_MS;
   let pauseMs = 100;
   while (true) {
     const left = await missing();
@@ -319,9 +324,9 @@ async function waitUntil(
       throw new Failure(
         EXIT.general,
         "NOT_SETTLED",
-        `${what} took longer than ${SETTLE_LIMIT_MS / 1000} s: ${left.join("; ")}.`,
+        `${what} took longer than ${CONVERGE_TIMEOUT_MS / 1000} s: ${left.join("; ")}.`,
         {
-          next: "Run the same command again to continue from here.",
+          next: "PlanRunner the same command again to continue from here.",
           details: { missing: left },
         },
       );

@@ -4,7 +4,7 @@ import { addressWithPort, type Compose, type ComposePeer, type ComposeService } 
 /** The state of a peer in the file before the first change. */
 export type ObservedPeer =
   /** The host is not bootstrapped. */
-  | { readonly type: "blank" }
+  | { readonly type: "not_bootstrapped" }
   /** The host is a peer of another cluster. */
   | { readonly type: "stranger"; readonly peerId: string }
   /** The host is a member of the cluster. */
@@ -52,26 +52,28 @@ export interface Plan {
 
 /** The steps that make the cluster match the file, in order. */
 export function composePlan(compose: Compose, observed: Observed, { isPruning = false } = {}): Plan {
-  const of = (peer: string): ObservedPeer => observed.peerByName.get(peer) ?? { type: "blank" };
-  const hasCluster = compose.peers.some(({ name }) => of(name).type === "member");
-  const founder = hasCluster ? undefined : firstPeers(compose).find((name) => of(name).type === "blank");
+  const stateOf = (peer: string): ObservedPeer => observed.peerByName.get(peer) ?? { type: "not_bootstrapped" };
+  const hasCluster = compose.peers.some(({ name }) => stateOf(name).type === "member");
+  const founder = hasCluster
+    ? undefined
+    : hubCandidates(compose).find((name) => stateOf(name).type === "not_bootstrapped");
   const joining = compose.peers.filter(
-    ({ name }) => name !== founder && (of(name).type === "blank" || of(name).type === "stranger"),
+    ({ name }) => name !== founder && (stateOf(name).type === "not_bootstrapped" || stateOf(name).type === "stranger"),
   );
   const unreachable = compose.peers.flatMap(({ name }) => {
-    const peer = of(name);
+    const peer = stateOf(name);
     return peer.type === "unreachable" ? [{ peer: name, reason: peer.reason }] : [];
   });
-  const away = new Set(unreachable.map(({ peer }) => peer));
-  const peerUpdates = compose.peers.flatMap((peer) => peerUpdate(compose, peer, of(peer.name)));
+  const skipped = new Set(unreachable.map(({ peer }) => peer));
+  const peerUpdates = compose.peers.flatMap((peer) => peerUpdate(compose, peer, stateOf(peer.name)));
   const services = compose.services
-    .filter(({ source_peer, target_peer }) => !away.has(source_peer) && !away.has(target_peer))
+    .filter(({ source_peer, target_peer }) => !skipped.has(source_peer) && !skipped.has(target_peer))
     .flatMap((service) => serviceSteps(service, observed));
   const unlisted = unlistedServices(compose, observed);
   const pruned: Step[] = unlisted.map(({ name, id }) => ({ type: "delete_service", name, id, why: "pruned" }));
 
   const bootstraps = compose.peers
-    .filter(({ name }) => of(name).type === "blank")
+    .filter(({ name }) => stateOf(name).type === "not_bootstrapped")
     .sort((a, b) => Number(b.name === founder) - Number(a.name === founder));
   return {
     steps: [
@@ -95,8 +97,8 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
   };
 }
 
-/** The order in which peers are tried as the first peer: the server, the fallback, then the order in the file. */
-export function firstPeers(compose: Compose): string[] {
+/** The order in which peers are tried as the hub: the server, the fallback, then the order in the file. */
+export function hubCandidates(compose: Compose): string[] {
   const { peer, fallback_peer } = compose.server ?? {};
   return [...new Set([peer, fallback_peer, ...compose.peers.map(({ name }) => name)])].filter(
     (name) => name !== undefined,
@@ -141,33 +143,35 @@ function settingsOf(service: ComposeService) {
 
 function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPeer): Step[] {
   if (observed.type === "unreachable") return [];
-  const held = observed.type === "member" ? observed.peer : undefined;
+  const current = observed.type === "member" ? observed.peer : undefined;
   // A new peer gets its name when it is bootstrapped or added.
-  const name = held === undefined ? wanted.name : held.name;
+  const name = current === undefined ? wanted.name : current.name;
   const role = entryRole(compose, wanted.name);
-  const heldRole = held?.entry?.role ?? "none";
-  const heldAccess = held?.api_access ?? "full";
+  const currentRole = current?.entry?.role ?? "none";
+  const currentAccess = current?.api_access ?? "full";
   const webui = compose.server?.features?.webui;
-  const heldWebui = held?.dashboard ?? true;
+  const currentWebui = current?.dashboard ?? true;
   const isRelay = relayRole(compose, wanted.name);
   const address = addressWithPort(wanted.address);
-  const isMoved = held !== undefined && !held.addresses.includes(address);
+  const isMoved = current !== undefined && !current.addresses.includes(address);
   const change: UpdatePeer = {
     ...(name === wanted.name ? {} : { name: wanted.name }),
-    ...(wanted.api_access === undefined || wanted.api_access === heldAccess ? {} : { api_access: wanted.api_access }),
-    ...(role === undefined || role === heldRole ? {} : { entry: { role } }),
-    ...(webui === undefined || webui === heldWebui ? {} : { dashboard: webui }),
+    ...(wanted.api_access === undefined || wanted.api_access === currentAccess
+      ? {}
+      : { api_access: wanted.api_access }),
+    ...(role === undefined || role === currentRole ? {} : { entry: { role } }),
+    ...(webui === undefined || webui === currentWebui ? {} : { dashboard: webui }),
     ...(isMoved ? { addresses: [address] } : {}),
-    ...(isRelay === undefined || isRelay === (held?.is_relay ?? false) ? {} : { is_relay: isRelay }),
+    ...(isRelay === undefined || isRelay === (current?.is_relay ?? false) ? {} : { is_relay: isRelay }),
   };
   const differs = [
     ...(change.name === undefined ? [] : [`name: ${name} → ${wanted.name}`]),
-    ...(change.api_access === undefined ? [] : [`api_access: ${heldAccess} → ${change.api_access}`]),
-    ...(change.entry === undefined ? [] : [`entry: ${heldRole} → ${change.entry.role}`]),
-    ...(change.dashboard === undefined ? [] : [`dashboard: ${heldWebui} → ${webui}`]),
+    ...(change.api_access === undefined ? [] : [`api_access: ${currentAccess} → ${change.api_access}`]),
+    ...(change.entry === undefined ? [] : [`entry: ${currentRole} → ${change.entry.role}`]),
+    ...(change.dashboard === undefined ? [] : [`dashboard: ${currentWebui} → ${webui}`]),
   ];
   if (change.is_relay !== undefined) differs.push(`relay: ${!change.is_relay} → ${change.is_relay}`);
-  if (isMoved) differs.push(`address: ${held.addresses[0] ?? "none"} → ${address}`);
+  if (isMoved) differs.push(`address: ${current.addresses[0] ?? "none"} → ${address}`);
   return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs }];
 }
 
@@ -191,18 +195,22 @@ function closesApi(step: Step): boolean {
 function serviceSteps(service: ComposeService, observed: Observed): Step[] {
   const sourceId = idOf(observed.peerByName.get(service.source_peer));
   const targetId = idOf(observed.peerByName.get(service.target_peer));
-  const held = heldService(service, observed, sourceId);
-  if (held === undefined) {
+  const current = existingService(service, observed, sourceId);
+  if (current === undefined) {
     const elsewhere = observed.services.filter((candidate) => candidate.name === service.name);
     const moved = elsewhere.map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "moved" }));
     return [...moved, { type: "create_service", service }];
   }
-  const differs = serviceDifferences(service, held, targetId, observed);
-  return differs.length === 0 ? [] : [{ type: "update_service", service, id: held.id, differs }];
+  const differs = serviceDifferences(service, current, targetId, observed);
+  return differs.length === 0 ? [] : [{ type: "update_service", service, id: current.id, differs }];
 }
 
 /** The existing service with the same name and source peer. */
-function heldService(service: ComposeService, observed: Observed, sourceId: string | undefined): Service | undefined {
+function existingService(
+  service: ComposeService,
+  observed: Observed,
+  sourceId: string | undefined,
+): Service | undefined {
   return observed.services.find(
     (candidate) => candidate.name === service.name && candidate.source_peer_id === sourceId,
   );
@@ -225,30 +233,30 @@ function unlistedServices(compose: Compose, observed: Observed): Service[] {
   return observed.services.filter((candidate) => {
     const service = listed.get(candidate.name);
     if (service === undefined) return true;
-    const held = heldService(service, observed, idOf(observed.peerByName.get(service.source_peer)));
-    return held !== undefined && held !== candidate;
+    const current = existingService(service, observed, idOf(observed.peerByName.get(service.source_peer)));
+    return current !== undefined && current !== candidate;
   });
 }
 
 /** The fields that differ, as text. */
 function serviceDifferences(
   service: ComposeService,
-  held: Service,
+  current: Service,
   targetId: string | undefined,
   observed: Observed,
 ): string[] {
   const wanted = settingsOf(service);
-  const pairs: [field: string, held: string, wanted: string][] = [
-    ["transport_type", held.transport_type, wanted.transport_type],
-    ["interface", String(held.requires_interface), String(wanted.requires_interface)],
-    ["interface.ipv4", held.desired_ipv4_cidr ?? "none", service.interface?.ipv4 ?? "none"],
-    ["interface.ipv6", held.desired_ipv6_cidr ?? "none", service.interface?.ipv6 ?? "none"],
-    ["fully_transparent", String(held.fully_transparent), String(wanted.fully_transparent)],
-    ["bandwidth_limit_mbps", String(held.bandwidth_limit_mbps), String(wanted.bandwidth_limit_mbps)],
-    ["routes", routesText(held.routes), routesText(wanted.routes)],
+  const pairs: [field: string, current: string, wanted: string][] = [
+    ["transport_type", current.transport_type, wanted.transport_type],
+    ["interface", String(current.requires_interface), String(wanted.requires_interface)],
+    ["interface.ipv4", current.desired_ipv4_cidr ?? "none", service.interface?.ipv4 ?? "none"],
+    ["interface.ipv6", current.desired_ipv6_cidr ?? "none", service.interface?.ipv6 ?? "none"],
+    ["fully_transparent", String(current.fully_transparent), String(wanted.fully_transparent)],
+    ["bandwidth_limit_mbps", String(current.bandwidth_limit_mbps), String(wanted.bandwidth_limit_mbps)],
+    ["routes", routesText(current.routes), routesText(wanted.routes)],
   ];
-  if (held.target_peer_id !== targetId) {
-    pairs.unshift(["target_peer", nameOf(held.target_peer_id, observed), service.target_peer]);
+  if (current.target_peer_id !== targetId) {
+    pairs.unshift(["target_peer", nameOf(current.target_peer_id, observed), service.target_peer]);
   }
   return pairs.filter(([, a, b]) => a !== b).map(([field, a, b]) => `${field}: ${a} → ${b}`);
 }

@@ -13,9 +13,9 @@ import {
 import type { KnownCluster } from "../config/config.ts";
 import type { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
-import { credentialsOf, identityOf, openClient, pinned, trustIn } from "../session/clients.ts";
+import { credentialsOf, identityOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
-import { composePlan, firstPeers, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
+import { composePlan, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import { addressWithPort, type Compose } from "./schema.ts";
 
 /** The plan, with the state that it is based on. */
@@ -52,7 +52,7 @@ function unreachable({ unreachable: peers }: Plan): Failure {
 
 /** The unverified answer of a host. */
 type Probe =
-  | { readonly type: "blank"; readonly fingerprint: string }
+  | { readonly type: "not_bootstrapped"; readonly fingerprint: string }
   | { readonly type: "peer"; readonly fingerprint: string; readonly identity: ClusterIdentity }
   | { readonly type: "silent"; readonly reason: string };
 
@@ -66,6 +66,7 @@ export interface Hub {
   readonly cluster: KnownCluster | undefined;
 }
 
+/** How a compose command authenticates. `given` and `trust` come from flags, and override the store. */
 export interface Access {
   readonly given: ClientAuth | undefined;
   readonly trust: Trust | undefined;
@@ -83,7 +84,7 @@ async function probePeers(compose: Compose, timeoutMs: number): Promise<Map<stri
 
 /** The first peer that we have credentials for, preferably in the current cluster. `undefined` if no host is bootstrapped yet. */
 function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub | undefined {
-  const peers = firstPeers(compose).flatMap((name) => {
+  const peers = hubCandidates(compose).flatMap((name) => {
     const seen = probes.get(name);
     return seen?.type === "peer" ? [{ name, seen }] : [];
   });
@@ -93,7 +94,7 @@ function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: A
       peers.filter(({ seen }) => isKnownIn(cluster, seen.identity)).map((peer) => ({ ...peer, cluster })),
     );
   for (const { name, seen, cluster } of [...known, ...peers.map((peer) => ({ ...peer, cluster: undefined }))]) {
-    const trust = access.trust ?? (cluster === undefined ? undefined : trustIn(cluster));
+    const trust = access.trust ?? (cluster === undefined ? undefined : trustOfCluster(cluster));
     const auth = access.given ?? (cluster === undefined ? undefined : credentialsOf(cluster));
     if (trust === undefined || auth === undefined) continue;
     const address = addressOf(compose, name);
@@ -127,7 +128,7 @@ async function probe(address: string, timeoutMs: number): Promise<Probe> {
     const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
     const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
     const identity = await identityOf(client);
-    return identity === undefined ? { type: "blank", fingerprint } : { type: "peer", fingerprint, identity };
+    return identity === undefined ? { type: "not_bootstrapped", fingerprint } : { type: "peer", fingerprint, identity };
   } catch (error) {
     if (error instanceof ConnectionError || error instanceof TlsMismatchError || error instanceof ApiError) {
       return { type: "silent", reason: error.message };
@@ -139,8 +140,8 @@ async function probe(address: string, timeoutMs: number): Promise<Probe> {
 function observedPeer(name: string, address: string, seen: Probe | undefined, members: readonly Peer[]): ObservedPeer {
   const live = members.filter((peer) => !isEnded(peer));
   switch (seen?.type) {
-    case "blank":
-      return { type: "blank" };
+    case "not_bootstrapped":
+      return { type: "not_bootstrapped" };
     case "peer": {
       const { peer_id } = seen.identity;
       const member = live.find((peer) => peer.id === peer_id);

@@ -1,13 +1,13 @@
 import { type Document, LineCounter, parseDocument } from "yaml";
 import { issueText, type Position, positionOf } from "../config/yaml-issue.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
-import { readSource } from "../host/files.ts";
+import { readText } from "../host/files.ts";
 import { type Compose, checkCompose } from "./schema.ts";
 import { substitute, type Variables } from "./variables.ts";
 
 /** Reads a compose file. Throws a Failure that lists every mistake with its line and column. */
 export function readCompose(path: string, variables: Variables = {}): Compose {
-  return parseCompose(readSource(path, "the compose file"), path, variables);
+  return parseCompose(readText(path, "the compose file"), path, variables);
 }
 
 export function parseCompose(text: string, path: string, variables: Variables = {}): Compose {

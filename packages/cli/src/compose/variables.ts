@@ -1,6 +1,6 @@
 import { type Document, isScalar, visit } from "yaml";
 import { usageFailure } from "../host/failure.ts";
-import { readSource } from "../host/files.ts";
+import { readText } from "../host/files.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -20,7 +20,7 @@ export function substitute(document: Document, variables: Variables): Missing[] 
   visit(document, {
     Scalar(key, node) {
       if (key === "key" || !isScalar(node) || typeof node.value !== "string" || !node.value.includes("${")) return;
-      const text = node.value.replace(PLACE, (_, escaped?: string, name?: string, otherwise?: string) => {
+      const text = node.value.replace(PLACEHOLDER, (_, escaped?: string, name?: string, otherwise?: string) => {
         if (escaped !== undefined || name === undefined) return "${";
         const value = variables[name] ?? otherwise;
         if (value === undefined) {
@@ -41,7 +41,7 @@ export function escapeVariables(text: string): string {
 
 /** Reads `NAME=value` lines. Skips empty lines and comments (#). */
 export function readEnvFile(path: string): Variables {
-  const lines = readSource(path, "the variables file").split(/\r?\n/);
+  const lines = readText(path, "the variables file").split(/\r?\n/);
   return Object.fromEntries(
     lines.flatMap((line, index) => {
       if (/^\s*(#|$)/.test(line)) return [];
@@ -53,7 +53,7 @@ export function readEnvFile(path: string): Variables {
   );
 }
 
-const PLACE = /\$(\$)\{|\$\{([A-Za-z_]\w*)(?::-([^}]*))?\}/g;
+const PLACEHOLDER = /\$(\$)\{|\$\{([A-Za-z_]\w*)(?::-([^}]*))?\}/g;
 
 function typed(text: string): string | number | boolean {
   if (text === "true") return true;

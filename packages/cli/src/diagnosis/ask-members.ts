@@ -2,29 +2,29 @@ import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/agent
 import { isEnded } from "../session/pick.ts";
 
 /** A member's answer, or why there is none. `needsOperator`: it answers only requests that an operator's secret signs. */
-export type Answered<T> =
+export type MemberReply<T> =
   | { readonly peer: Peer; readonly type: "answer"; readonly value: T }
   | { readonly peer: Peer; readonly type: "silent"; readonly reason: string; readonly needsOperator?: boolean };
 
 /** Each answer may take a while, and one peer relays all of them. */
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 
 /** Asks every member the same question, through the called peer. Members that left or were revoked are not asked. */
 export async function askMembers<T>(
   client: Client,
   peers: readonly Peer[],
   ask: (member: Client, peer: Peer) => Promise<T>,
-): Promise<Answered<T>[]> {
+): Promise<MemberReply<T>[]> {
   const queue = peers.filter((peer) => !isEnded(peer)).entries();
-  const answers: Answered<T>[] = [];
-  const lane = async () => {
+  const answers: MemberReply<T>[] = [];
+  const worker = async () => {
     for (const [index, peer] of queue) answers[index] = await answerOf(peer, () => ask(client.viaPeer(peer.id), peer));
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, lane));
+  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
   return answers;
 }
 
-async function answerOf<T>(peer: Peer, ask: () => Promise<T>): Promise<Answered<T>> {
+async function answerOf<T>(peer: Peer, ask: () => Promise<T>): Promise<MemberReply<T>> {
   try {
     return { peer, type: "answer", value: await ask() };
   } catch (error) {

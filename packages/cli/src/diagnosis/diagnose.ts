@@ -1,9 +1,9 @@
 import type { Peer, Report, Route, Service } from "@arctic/agent/client";
-import type { Answered } from "./ask-members.ts";
+import type { MemberReply } from "./ask-members.ts";
 
 /** Something that is wrong in the cluster, and what to do. */
 export interface Diagnosis {
-  /** The name of the peer where it is. Absent if it concerns several. */
+  /** The name of the affected peer. Absent if it concerns several. */
   readonly peer?: string;
   /** `failing`: some traffic or some change does not work. `note`: nothing has to be done now. */
   readonly severity: "failing" | "warning" | "note";
@@ -12,17 +12,17 @@ export interface Diagnosis {
 
 const SEVERITIES = ["failing", "warning", "note"] as const;
 /** TCP slows down considerably beyond this share. */
-const MUCH_LOSS = 0.02;
+const HIGH_LOSS = 0.02;
 
 /** Finds what is wrong from the reports of all peers. Pure. The worst comes first. */
-export function diagnose(answers: readonly Answered<Report>[], services: readonly Service[]): Diagnosis[] {
+export function diagnose(answers: readonly MemberReply<Report>[], services: readonly Service[]): Diagnosis[] {
   const reports = answers.flatMap((answer) => (answer.type === "answer" ? [answer.value] : []));
   const found = [
-    ...answers.flatMap(silence),
+    ...answers.flatMap(noAnswerFaults),
     ...reports.flatMap(ownFaults),
     ...reports.flatMap((report) => linkFaults(report, reports)),
     ...versionFaults(reports),
-    ...hiddenRoutes(
+    ...shadowedRoutes(
       services,
       answers.map(({ peer }) => peer),
     ),
@@ -30,7 +30,7 @@ export function diagnose(answers: readonly Answered<Report>[], services: readonl
   return SEVERITIES.flatMap((severity) => found.filter((one) => one.severity === severity));
 }
 
-function silence(answer: Answered<Report>): Diagnosis[] {
+function noAnswerFaults(answer: MemberReply<Report>): Diagnosis[] {
   if (answer.type === "answer") return [];
   if (answer.needsOperator === true)
     return [
@@ -83,11 +83,11 @@ function linkFaults({ name: peer, peer_id, links }: Report, reports: readonly Re
             {
               peer,
               severity: "warning" as const,
-              text: `it does not reach ${other.name}, which reaches it: a firewall or a wrong address stands in one direction. arctic peers update ${other.name} --address HOST:PORT sets the address`,
+              text: `it does not reach ${other.name}, which reaches it: a firewall or a wrong address blocks one direction. arctic peers update ${other.name} --address HOST:PORT sets the address`,
             },
           ]
         : []),
-      ...(loss > MUCH_LOSS
+      ...(loss > HIGH_LOSS
         ? [
             {
               peer,
@@ -104,14 +104,16 @@ function linkFaults({ name: peer, peer_id, links }: Report, reports: readonly Re
 function versionFaults(reports: readonly Report[]): Diagnosis[] {
   const byVersion = Map.groupBy(reports, ({ agent_version }) => agent_version.split(".").slice(0, 2).join("."));
   if (byVersion.size < 2) return [];
-  const told = [...byVersion].map(([version, peers]) => `${version} on ${peers.map(({ name }) => name).join(", ")}`);
+  const versions = [...byVersion].map(
+    ([version, peers]) => `${version} on ${peers.map(({ name }) => name).join(", ")}`,
+  );
   return [
-    { severity: "warning", text: `the peers run different versions (${told.join("; ")}): upgrade the older ones` },
+    { severity: "warning", text: `the peers run different versions (${versions.join("; ")}): upgrade the older ones` },
   ];
 }
 
 /** Of equal routes to one peer, only that of the older service gets traffic. Those to other peers replace it if it fails. */
-function hiddenRoutes(services: readonly Service[], peers: readonly Peer[]): Diagnosis[] {
+function shadowedRoutes(services: readonly Service[], peers: readonly Peer[]): Diagnosis[] {
   const firstByRoute = new Map<string, Service>();
   const nameOf = (id: string) => peers.find((peer) => peer.id === id)?.name ?? id;
   return [...services]

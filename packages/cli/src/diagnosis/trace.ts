@@ -38,14 +38,14 @@ export function entryFor(
   source: string,
   networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
 ): Peer | undefined {
-  const holding = networks.flatMap(({ peer, cidrs }) =>
-    cidrs.filter((cidr) => isNeighbour(cidr, source)).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
+  const containing = networks.flatMap(({ peer, cidrs }) =>
+    cidrs.filter((cidr) => isInSubnet(cidr, source)).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
   );
-  return holding.sort((a, b) => b.length - a.length)[0]?.peer;
+  return containing.sort((a, b) => b.length - a.length)[0]?.peer;
 }
 
 /** Whether the address is in the network of an interface with that address and prefix length. */
-function isNeighbour(cidr: string, address: string): boolean {
+function isInSubnet(cidr: string, address: string): boolean {
   const [own = "", length = ""] = cidr.split("/");
   if (isIP(own) !== isIP(address)) return false;
   const family = isIP(own) === 4 ? "ipv4" : "ipv6";
@@ -69,8 +69,8 @@ function partsOf(text: string): { readonly host: string; readonly port: number |
 const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];
 
 /**
- * Joins what the two ends of a service found on the way of one connection, up to the first hop that fails. Each end knows its
- * own host best. Only the entry has tried the whole way, so its finding about the destination counts.
+ * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
+ * `exit`. The entry's trace is preferred for the others, because the entry has tested the whole path.
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
   const hops = ORDER.flatMap((name) => {

@@ -2,7 +2,7 @@ import { msFromRfc3339, rfc3339FromMs } from "@arctic/core";
 import { usageFailure } from "../host/failure.ts";
 
 /** An RFC 3339 UTC time from a flag, as the API takes it; `undefined` if the flag is not given. */
-export function instantFrom<Name extends string>(
+export function timeFrom<Name extends string>(
   flags: { readonly [name in Name]?: string | undefined },
   name: Name,
 ): string | undefined {

@@ -18,20 +18,20 @@ export interface Environment {
 
 export function environmentOf(): Environment {
   const variables = process.env;
-  const home = filled(variables.HOME) ?? homedir();
-  const configHome = filled(variables.XDG_CONFIG_HOME) ?? join(home, ".config");
+  const home = nonEmpty(variables.HOME) ?? homedir();
+  const configHome = nonEmpty(variables.XDG_CONFIG_HOME) ?? join(home, ".config");
   return {
-    configPath: filled(variables.ARCTIC_CONFIG) ?? join(configHome, "arctic", "config.yaml"),
-    cacheDirectory: join(filled(variables.XDG_CACHE_HOME) ?? join(home, ".cache"), "arctic"),
+    configPath: nonEmpty(variables.ARCTIC_CONFIG) ?? join(configHome, "arctic", "config.yaml"),
+    cacheDirectory: join(nonEmpty(variables.XDG_CACHE_HOME) ?? join(home, ".cache"), "arctic"),
     variables,
-    token: filled(variables.ARCTIC_TOKEN?.trim()),
-    recoveryToken: filled(variables.ARCTIC_RECOVERY_TOKEN?.trim()),
-    isColorWanted: filled(variables.NO_COLOR) === undefined,
-    isDebugging: filled(variables.ARCTIC_DEBUG) !== undefined,
+    token: nonEmpty(variables.ARCTIC_TOKEN?.trim()),
+    recoveryToken: nonEmpty(variables.ARCTIC_RECOVERY_TOKEN?.trim()),
+    isColorWanted: nonEmpty(variables.NO_COLOR) === undefined,
+    isDebugging: nonEmpty(variables.ARCTIC_DEBUG) !== undefined,
   };
 }
 
 /** An empty variable counts as absent. */
-function filled(text: string | undefined): string | undefined {
+function nonEmpty(text: string | undefined): string | undefined {
   return text === undefined || text === "" ? undefined : text;
 }

@@ -14,13 +14,13 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { configFailure, EXIT, Failure, messageOf, usageFailure } from "./failure.ts";
 
-const SOURCE_LIMIT_BYTES = 4 * 1024 * 1024;
+const TEXT_LIMIT_BYTES = 4 * 1024 * 1024;
 
 /** Reads a text file. Throws a Failure that names the file and the cause. */
-export function readSource(path: string, what: string): string {
+export function readText(path: string, what: string): string {
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(path));
-    if (text.length > SOURCE_LIMIT_BYTES) throw usageFailure(`${what} ${path} is over 4 MiB.`);
+    if (text.length > TEXT_LIMIT_BYTES) throw usageFailure(`${what} ${path} is over 4 MiB.`);
     return text;
   } catch (error) {
     if (error instanceof Failure) throw error;

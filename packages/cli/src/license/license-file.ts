@@ -9,8 +9,8 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 import { usageFailure } from "../host/failure.ts";
-import { readSource } from "../host/files.ts";
-import { expiryText, limitText, NO_END } from "../view/format.ts";
+import { readText } from "../host/files.ts";
+import { expiryText, limitText, NEVER_EXPIRES } from "../view/format.ts";
 import { fields } from "../view/table.ts";
 import { jsonOf, type RootKey } from "./root-key.ts";
 
@@ -18,7 +18,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** Reads a license. The signature is not verified. */
 export function readLicense(path: string): License {
-  const document = jsonOf(readSource(path, "the license"), path);
+  const document = jsonOf(readText(path, "the license"), path);
   const complaint = complaintOfLicense(document);
   if (complaint === undefined) return document as License;
   throw usageFailure(`${path} is not a license (${complaint}).`, "To create one: arctic license issue");
@@ -47,7 +47,7 @@ export function licenseText(license: License): string {
 
 /** Parses `never`, `365d` or a future RFC 3339 time in UTC. */
 export function expiryFrom(text: string, now: number): string {
-  if (text === "never") return NO_END;
+  if (text === "never") return NEVER_EXPIRES;
   const days = /^([1-9]\d{0,4})d$/.exec(text)?.[1];
   const at = days === undefined ? msFromRfc3339(text) : now + Number(days) * DAY_MS;
   if (at === undefined) {

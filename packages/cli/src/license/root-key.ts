@@ -10,7 +10,7 @@ import {
 } from "@arctic/core";
 import * as z from "zod";
 import { configFailure, messageOf, usageFailure } from "../host/failure.ts";
-import { readPrivate, readSource } from "../host/files.ts";
+import { readPrivate, readText } from "../host/files.ts";
 
 /** A license root with its secret key (32 bytes). */
 export interface RootKey {
@@ -65,7 +65,7 @@ export function readRoots(path: string): LicenseRoot[] {
   const parsed = z
     .array(rootSchema)
     .min(1)
-    .safeParse(jsonOf(readSource(path, "the roots file"), path));
+    .safeParse(jsonOf(readText(path, "the roots file"), path));
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
   const where = issue === undefined || issue.path.length === 0 ? "" : ` at ${issue.path.join(".")}`;

@@ -19,14 +19,14 @@ export interface BootstrapRequest {
   readonly timeoutMs: number;
 }
 
-export interface Founded {
+export interface BootstrapResult {
   readonly reply: Bootstrapped;
   /** The entry for the configuration. */
   readonly cluster: KnownCluster;
 }
 
 /** Bootstraps a host. The reply has the only copy of the client's secret, so save it first. */
-export async function bootstrapHost(request: BootstrapRequest): Promise<Founded> {
+export async function bootstrapHost(request: BootstrapRequest): Promise<BootstrapResult> {
   const endpoint = checkedEndpoint(request.url);
   const shown = endpoint.isTls ? await fetchTlsFingerprint(endpoint.text, request.timeoutMs) : undefined;
   const trust = request.trust ?? (shown === undefined ? undefined : pinned(shown));

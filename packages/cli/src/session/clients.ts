@@ -32,7 +32,7 @@ export function pinned(...sha256: string[]): Trust {
 }
 
 /** Accepts the certificates of the cluster's configured peers. */
-export function trustIn(cluster: KnownCluster): Trust {
+export function trustOfCluster(cluster: KnownCluster): Trust {
   return pinned(...fingerprintsOf(cluster));
 }
 

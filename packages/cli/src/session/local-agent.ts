@@ -9,14 +9,14 @@ import { identityOf, openClient, pinned } from "./clients.ts";
 const DEFAULT_URL = "https://127.0.0.1:8080";
 const DEFAULT_TOKEN_FILE = "/var/lib/arctic/agent/recovery.token";
 
-/** The agent on this host, as root speaks to it: with its recovery token, and by the certificate in its state directory. */
+/** The agent on this host. Root calls it with the recovery token and the certificate from its state directory. */
 export interface LocalAgent {
   readonly client: Client;
   readonly url: string;
   readonly tlsFingerprint: string;
   /** A secret of this host that does not change. */
   readonly hostKey: Uint8Array;
-  /** Absent if the host is no peer yet. */
+  /** Absent if the host is not bootstrapped. */
   readonly identity: ClusterIdentity | undefined;
 }
 
@@ -70,7 +70,7 @@ export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
 }
 
 /** Throws a Failure if this host's peer left its cluster, or was removed from it. Its id cannot be used again. */
-export async function requireStanding({ client }: Pick<LocalAgent, "client">): Promise<void> {
+export async function requireNotRemoved({ client }: Pick<LocalAgent, "client">): Promise<void> {
   const { standing, cluster_id } = await client.getStatus();
   if (standing !== "left" && standing !== "revoked") return;
   const how = standing === "left" ? "left" : "was removed from";

@@ -77,7 +77,7 @@ interface Seen {
  * Updates the names that completion offers, if they have changed or are older than `cache_ttl`. Errors are ignored,
  * because completion also works with old names.
  */
-export function keepNames(session: Session, seen: Seen): void {
+export function cacheNames(session: Session, seen: Seen): void {
   const { cluster, config } = session;
   if (cluster === undefined) return;
   const { cacheDirectory } = environmentOf();

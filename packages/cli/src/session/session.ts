@@ -12,7 +12,7 @@ import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
-import { credentialsOf, openClient, pinned, trustIn } from "./clients.ts";
+import { credentialsOf, openClient, pinned, trustOfCluster } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
 import { pickPeer } from "./pick.ts";
 
@@ -127,7 +127,7 @@ async function trustOf(
   const given = givenTrust(flags);
   if (given !== undefined) return given;
   const isPublicElsewhere = kind === "public" && flags.url !== undefined;
-  if (cluster !== undefined && !isPublicElsewhere) return trustIn(cluster);
+  if (cluster !== undefined && !isPublicElsewhere) return trustOfCluster(cluster);
   const [first] = parsed;
   if (first === undefined || parsed.every((endpoint) => !endpoint.isTls)) return undefined;
   const shown = await fetchTlsFingerprint(first.text, timeoutMs);

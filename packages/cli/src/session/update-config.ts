@@ -20,25 +20,25 @@ import type { Session } from "./session.ts";
  */
 export function savePeers(session: Session, peers: readonly Peer[]): void {
   if (session.cluster === undefined) return;
-  const told = peers.flatMap(knownPeerFrom);
-  if (isSame(withMembers(session.config, session.cluster, told), session.config)) return;
+  const members = peers.flatMap(knownPeerFrom);
+  if (isSame(withMembers(session.config, session.cluster, members), session.config)) return;
   try {
     // Another command may have changed the file meanwhile.
     const config = readConfig(session.configPath);
     const cluster = config.clusters[session.cluster.cluster_id];
     if (cluster === undefined) return;
-    const next = withMembers(config, cluster, told);
+    const next = withMembers(config, cluster, members);
     writeConfig(session.configPath, next);
-    for (const line of forgottenLines(config, next)) say(line);
+    for (const line of removedClusterLines(config, next)) say(line);
   } catch (error) {
     say(`Warning: the configuration was not updated: ${messageOf(error)}`);
   }
 }
 
 /** One line for each cluster that was removed because its last peer joined another cluster. */
-function forgottenLines(before: Config, after: Config): string[] {
-  const gone = Object.values(before.clusters).filter(({ cluster_id }) => !Object.hasOwn(after.clusters, cluster_id));
-  return gone.map(({ cluster_id, peers }) => {
+function removedClusterLines(before: Config, after: Config): string[] {
+  const removed = Object.values(before.clusters).filter(({ cluster_id }) => !Object.hasOwn(after.clusters, cluster_id));
+  return removed.map(({ cluster_id, peers }) => {
     const [peer] = peers;
     const now = Object.values(after.clusters).find((one) => one.peers.some(({ peer_id }) => peer_id === peer?.peer_id));
     return `${peer?.name} joined ${now?.name ?? now?.cluster_id}. Removed its previous cluster ${cluster_id} from the configuration.`;
@@ -71,7 +71,7 @@ export type ClusterEntry = Omit<KnownCluster, keyof KnownClient>;
  * The configuration entry of the cluster. If it is not configured, it is made from the cluster's records. Call this
  * before the client changes, because the old one may lose access.
  */
-export async function entryOf(session: Session): Promise<ClusterEntry> {
+export async function configEntryOf(session: Session): Promise<ClusterEntry> {
   if (session.cluster !== undefined) return session.cluster;
   const [{ cluster_id, customer_id, peer_id }, peers] = await Promise.all([
     session.client.getStatus(),
@@ -83,7 +83,7 @@ export async function entryOf(session: Session): Promise<ClusterEntry> {
 /** Saves a cluster's new client and makes the cluster the current one. */
 export function saveClient({ configPath }: Session, entry: ClusterEntry, client: KnownClient): void {
   const { client_id, client_secret } = client;
-  orExplain(() => {
+  saveSecret(() => {
     // Another command may have changed the file meanwhile.
     const { license_operator: prepared, ...config } = readConfig(configPath);
     const cluster = { ...(config.clusters[entry.cluster_id] ?? entry), client_id, client_secret };
@@ -96,7 +96,7 @@ export function saveClient({ configPath }: Session, entry: ClusterEntry, client:
 export function replaceCluster(session: Session, change: (cluster: KnownCluster) => KnownCluster): void {
   const { cluster, configPath } = session;
   if (cluster === undefined) throw new Error("a session without a cluster has nothing to save");
-  orExplain(() => {
+  saveSecret(() => {
     // Another command may have changed the file meanwhile.
     const config = readConfig(configPath);
     const next = change(config.clusters[cluster.cluster_id] ?? cluster);
@@ -106,7 +106,7 @@ export function replaceCluster(session: Session, change: (cluster: KnownCluster)
   });
 }
 
-function orExplain(write: () => void): void {
+function saveSecret(write: () => void): void {
   try {
     write();
   } catch (error) {

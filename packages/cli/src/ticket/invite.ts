@@ -4,7 +4,7 @@ import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { invitedIdentity, proofOf, ticketText } from "./ticket.ts";
 
-export interface Invited {
+export interface IssuedTicket {
   readonly ticket: string;
   /** The id that the new host will have. */
   readonly peer_id: string;
@@ -12,7 +12,7 @@ export interface Invited {
 }
 
 /** Lets one new host join the cluster. `known`: the cluster as the configuration has it, which the agent must agree with. */
-export async function invite(client: Client, known: KnownCluster | undefined): Promise<Invited> {
+export async function invite(client: Client, known: KnownCluster | undefined): Promise<IssuedTicket> {
   const secret = nobleCrypto.randomBytes(32);
   const half = nobleCrypto.randomBytes(32);
   const { peerId } = invitedIdentity(secret, half, Date.now());
@@ -28,7 +28,7 @@ export async function invite(client: Client, known: KnownCluster | undefined): P
       EXIT.authentication,
       "CLUSTER_UNEXPECTED",
       `${client.currentEndpoint()} names another cluster or license root than the configuration; no ticket was made.`,
-      { next: "That host may be in wrong hands. If you changed the license root yourself, delete license_root there." },
+      { next: "That host may be compromised. If you changed the license root yourself, delete license_root there." },
     );
   const ticket = ticketText({
     expiresAt: Date.parse(expires_at),
@@ -42,6 +42,6 @@ export async function invite(client: Client, known: KnownCluster | undefined): P
 }
 
 /** Instructions for using the ticket. */
-export function invitedText({ ticket }: Invited): string {
+export function joinInstructions({ ticket }: IssuedTicket): string {
   return `To add a host, run there:  arctic join ${ticket}  (one host, valid for 1 hour)`;
 }

@@ -2,10 +2,10 @@ import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arc
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";
-import { hostOf, proofOf, type Ticket } from "./ticket.ts";
+import { hostTagOf, proofOf, type Ticket } from "./ticket.ts";
 
 /**
- * Asks the inviting agent for what the ticket promises. The same host may ask again, also after an answer that was lost.
+ * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply.
  * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure or an ApiError.
  */
 export async function redeem(
@@ -22,7 +22,7 @@ export async function redeem(
   try {
     const redeemed = await client.redeemTicket({
       proof: base64urlFromBytes(proofOf(secret)),
-      host: base64urlFromBytes(hostOf(secret, hostKey)),
+      host: base64urlFromBytes(hostTagOf(secret, hostKey)),
       time: rfc3339FromMs(Date.now()),
     });
     const { cluster_id, license_root } = redeemed;
@@ -79,7 +79,7 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
 function usedElsewhere({ details }: ApiError): Failure {
   const { peer_id } = details as { readonly peer_id: string };
   return new Failure(EXIT.general, "TICKET_USED", `another host has used this ticket. It is ${peer_id} now.`, {
-    next: `If you do not know that host, end it on a member: arctic peers delete ${peer_id}. Then make a new ticket: arctic peers invite`,
+    next: `If you do not know that host, revoke it on a member: arctic peers delete ${peer_id}. Then make a new ticket: arctic peers invite`,
   });
 }
 

@@ -10,8 +10,8 @@ import {
 import { usageFailure } from "../host/failure.ts";
 
 /**
- * The data that a new host needs to join a cluster, as one text. Nobody else may read it before it is used. Afterwards it opens
- * nothing: the newcomer's key also needs a half that the inviting peer gives to one host only.
+ * The data that a new host needs to join a cluster, as one text. It is secret until it is used. Afterwards it grants
+ * no access: the new peer's key also needs a key half that the inviting peer gives to one host only.
  */
 export interface Ticket {
   /** Milliseconds since the epoch. */
@@ -44,7 +44,10 @@ export function ticketFrom(text: string): Ticket {
   if (!text.startsWith(PREFIX)) {
     if (/^arctic\d+:/.test(text))
       throw usageFailure("this ticket comes from a newer version of Arctic.", "Upgrade this host first.");
-    throw usageFailure("this is not a ticket: one begins with arctic1:", "Make one on a member: arctic peers invite");
+    throw usageFailure(
+      "this is not a ticket: tickets begin with arctic1:",
+      "Make one on a member: arctic peers invite",
+    );
   }
   const bytes = Buffer.from(bytesFromBase64url(text.slice(PREFIX.length)) ?? []);
   const body = bytes.subarray(0, -CHECK_BYTES);
@@ -79,7 +82,7 @@ export function proofOf(secret: Uint8Array): Uint8Array {
 }
 
 /** Identifies this host to the inviting agent. It can only be computed with the host's own key. */
-export function hostOf(secret: Uint8Array, hostKey: Uint8Array): Uint8Array {
+export function hostTagOf(secret: Uint8Array, hostKey: Uint8Array): Uint8Array {
   return derived("host", secret, hostKey);
 }
 

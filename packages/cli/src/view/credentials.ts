@@ -5,12 +5,12 @@ import { table } from "./table.ts";
 export function credentialsTable(credentials: readonly Credential[]): string {
   return table(
     [
-      { head: "client", cell: (one) => (one.is_current ? `${one.client_id} *` : one.client_id) },
-      { head: "scopes", cell: (one) => scopesText(one.scopes) },
-      { head: "shared", cell: (one) => (one.is_shared ? "yes" : "no") },
-      { head: "created by", cell: (one) => one.created_by ?? "-" },
-      { head: "created", cell: (one) => one.created_at },
-      { head: "revoked", cell: (one) => revocationText(one) ?? "" },
+      { head: "client", cell: (client) => (client.is_current ? `${client.client_id} *` : client.client_id) },
+      { head: "scopes", cell: (client) => scopesText(client.scopes) },
+      { head: "shared", cell: (client) => (client.is_shared ? "yes" : "no") },
+      { head: "created by", cell: (client) => client.created_by ?? "-" },
+      { head: "created", cell: (client) => client.created_at },
+      { head: "revoked", cell: (client) => revocationText(client) ?? "" },
     ],
     credentials,
   );

@@ -41,14 +41,14 @@ export function yesNo(value: boolean): string {
   return value ? "yes" : "no";
 }
 
-/** A license without an end has this one, because each license needs one. */
-export const NO_END = "9999-12-31T23:59:59.999Z";
-/** A license without limits has this one. */
+/** The `expires_at` of a license that never expires. */
+export const NEVER_EXPIRES = "9999-12-31T23:59:59.999Z";
+/** The `max_nodes` and `max_services` of a license without limits. */
 export const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
 /** When a license expires: `2027-01-01T10:00:00.000Z (in 364 days)`. */
 export function expiryText(expiresAt: string, now: number): string {
-  if (expiresAt === NO_END) return "never";
+  if (expiresAt === NEVER_EXPIRES) return "never";
   const days = Math.floor((Date.parse(expiresAt) - now) / DAY_MS);
   return `${expiresAt} (${days >= 0 ? `in ${days} days` : `${-days} days ago`})`;
 }

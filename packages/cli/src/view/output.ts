@@ -4,7 +4,7 @@ export function say(text: string): void {
 }
 
 /** Shows on a terminal what is in progress. The next output replaces it. */
-export function sayMeanwhile(text: string): void {
+export function showProgress(text: string): void {
   if (process.stderr.isTTY) process.stderr.write(`${CLEAR_LINE}  …  ${text}`);
 }
 

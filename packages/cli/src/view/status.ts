@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "@arctic/agent/client";
 import { colorOfState, type Paint } from "./color.ts";
-import { agoText, NO_END, NO_LIMIT } from "./format.ts";
+import { agoText, NEVER_EXPIRES, NO_LIMIT } from "./format.ts";
 import { revocationText } from "./peers.ts";
 import { fields, table } from "./table.ts";
 
@@ -37,7 +37,7 @@ export function statusText(status: ClusterStatus, now: number, paint?: Paint): s
 }
 
 function licenseText({ license_id, state, expires_at }: ClusterStatus["license"]): string {
-  return `${license_id}: ${state}${expires_at === NO_END ? "" : `, until ${expires_at}`}`;
+  return `${license_id}: ${state}${expires_at === NEVER_EXPIRES ? "" : `, until ${expires_at}`}`;
 }
 
 function ofLimit(count: number, limit: number): string {

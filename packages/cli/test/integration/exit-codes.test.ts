@@ -49,7 +49,7 @@ test.each([
   [409, "ALREADY_BOOTSTRAPPED", 1],
   [422, "PEER_UNREACHABLE", 1],
   [503, "NOT_BOOTSTRAPPED", 1],
-])("%i %s ends with %i", async (status, code, exitCode) => {
+])("%i %s exits with %i", async (status, code, exitCode) => {
   answer = { status, body: { error: "it said no", code } };
   const { code: exit, stdout, stderr } = await ask("--json");
   expect(exit).toBe(exitCode);
@@ -70,7 +70,7 @@ test.each([
   [200, "<html>"],
   [502, "<html>Bad Gateway</html>"],
   [200, { peers: "none" }],
-])("a proxy that answers %i %j in the agent's place ends with 4", async (status, body) => {
+])("a proxy that answers %i %j in the agent's place exits with 4", async (status, body) => {
   answer = { status, body };
   const { code, stdout, stderr } = await ask("--json");
   expect([code, stdout]).toEqual([4, ""]);
@@ -79,7 +79,7 @@ test.each([
   expect(failure.error).toContain(url);
 });
 
-test("a TLS proxy with another certificate ends with 4 before a secret is sent", async () => {
+test("a TLS proxy with another certificate exits with 4 before a secret is sent", async () => {
   const { port } = server.address() as AddressInfo;
   const over = ["--url", `https://127.0.0.1:${port}`, "--tls-fingerprint", "0".repeat(64)];
   const { code, stderr } = await runArctic(["peers", "list", ...over], { ARCTIC_TOKEN: SECRET });
@@ -87,20 +87,20 @@ test("a TLS proxy with another certificate ends with 4 before a secret is sent",
   expect(stderr).toContain(`127.0.0.1:${port}`);
 });
 
-test("no answer ends with 4 after the timeout", async () => {
+test("no answer exits with 4 after the timeout", async () => {
   answer = "never";
   const { code, stderr } = await ask("--timeout", "1");
   expect(code).toBe(4);
   expect(stderr).toContain("no answer within 1000 ms");
 });
 
-test("a port where nothing listens ends with 4 and names the address", async () => {
+test("a port where nothing listens exits with 4 and names the address", async () => {
   const { code, stdout, stderr } = await runArctic(["peers", "list", "--url", "http://127.0.0.1:1"]);
   expect([code, stdout]).toEqual([4, ""]);
   expect(stderr).toContain("http://127.0.0.1:1");
 });
 
-test("a configuration that other users can open ends with 3 and the chmod command", async () => {
+test("a configuration that other users can open exits with 3 and the chmod command", async () => {
   const path = join(directory, "open.yaml");
   writeFileSync(path, "{}\n");
   chmodSync(path, 0o644);
@@ -108,7 +108,7 @@ test("a configuration that other users can open ends with 3 and the chmod comman
   expect([code, stderr]).toEqual([3, expect.stringContaining(`chmod 600 ${path}`)]);
 });
 
-test("a broken configuration ends with 3 and its line", async () => {
+test("a broken configuration exits with 3 and its line", async () => {
   const path = join(directory, "broken.yaml");
   writeFileSync(path, "clusters:\n  a: [\n", { mode: 0o600 });
   const { code, stderr } = await runArctic(["peers", "list", "--json"], { ARCTIC_CONFIG: path });
@@ -116,7 +116,7 @@ test("a broken configuration ends with 3 and its line", async () => {
   expect(JSON.parse(stderr)).toMatchObject({ code: "CONFIGURATION", error: expect.stringContaining(`${path}:`) });
 });
 
-test("health ends with 6 if some agents do not answer", async () => {
+test("health exits with 6 if some agents do not answer", async () => {
   const path = join(directory, "two.yaml");
   const peer = (letter: string, endpoint: string) => ({
     peer_id: `peer_01JD${letter.repeat(22)}`,
@@ -171,13 +171,13 @@ test.each([
   [["compose", "validate", "-f", "/nonexistent"], 2, "no such file"],
   [["services", "create", "--target-peer", "b", "--fully-transparent"], 2, "--requires-interface"],
   [["routes", "add", "--service", "s", "--dest-cidr", "10.0.0.1/08"], 2, "not a canonical CIDR"],
-])("%j ends with %i", async (args, exitCode, word) => {
+])("%j exits with %i", async (args, exitCode, word) => {
   const { code, stdout, stderr } = await runArctic(args, { ARCTIC_CONFIG: "/nonexistent/config" });
   expect([code, stdout]).toEqual([exitCode, ""]);
   expect(stderr).toContain(word);
 });
 
-test("help goes to stdout and ends with 0", async () => {
+test("help goes to stdout and exits with 0", async () => {
   for (const args of [[], ["--help"], ["peers"], ["help", "compose", "apply"]]) {
     const { code, stdout, stderr } = await runArctic(args);
     expect([code, stderr]).toEqual([0, ""]);

@@ -70,7 +70,7 @@ test("the next host joins with the ticket, and a service to it needs only a netw
   });
 });
 
-test("on the host that joined, root sees the cluster without any configuration, and cannot decide about it", async () => {
+test("on the host that joined, root sees the cluster without any configuration, but cannot invite hosts", async () => {
   const here = [...on("site-b"), "--config", at("none.yaml")];
   expect(await ok("peers", "list", ...here)).toMatch(/site-a .*\nsite-b \*/);
   const invited = await arctic("peers", "invite", ...here);

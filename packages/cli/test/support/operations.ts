@@ -36,7 +36,7 @@ cluster, and to invite the next host:`);
   record.say(`If a command is interrupted, run it again. Keep a ticket secret until it is used: the first host that uses it joins.
 
 The rest of this page shows the same by hand and from a file, for clusters with a vendor's license or with many hosts. It also
-shows what comes up later, which is the same for every cluster.`);
+covers day-to-day tasks, which are the same for every cluster.`);
   await Promise.all([record.stop("site-a"), record.stop("site-b")]);
 }
 
@@ -153,14 +153,14 @@ plane, so they report a warning. \`cluster status --watch\` updates the status u
 async function troubles(record: Recorder): Promise<void> {
   record.say(`## Find out why something does not work
 
-A \`degraded\` service works only in part, and its reason says what does not. Run these commands where your configuration is: elsewhere,
+A \`degraded\` service works only in part, and its reason says what does not. Run these commands on the machine with your configuration. Elsewhere,
 root sees only that host. First, \`doctor\` has every peer check itself and its host, and says what to do about each finding:`);
   await record.run("arctic doctor", 1);
   record.say(`Then \`arctic trace CLIENT SERVER:PORT\` follows a connection through the cluster, tries each hop, and names the first one that fails.
 Without a client, it begins at the answering peer:`);
   await record.run("arctic trace 192.168.2.10:443", 1);
   record.say(
-    `The log of the host that they name says more: \`journalctl -u arctic-agent -u arctic-dataplane\`. If you need help, \`arctic bugreport\`
+    `For details, read the log of the affected host: \`journalctl -u arctic-agent -u arctic-dataplane\`. If you need help, \`arctic bugreport\`
 writes the states, rules and recent logs of all peers into one file. It contains no secrets.`,
   );
 }
@@ -176,10 +176,10 @@ access on all peers, but its decisions stay. If its secret was stolen, \`--decis
 machine. Replace \`client_id\` and \`client_secret\` there, and set the file's mode to 0600.`);
   await record.run(["arctic credentials list", `arctic credentials delete ${client} --yes`]);
   record.say(`You can replace the secret of the shared client at any time. The previous secret works for another 24 hours, so that other
-operators can switch. If it may be stolen, or somebody leaves who had your \`config.yaml\`, \`--now\` ends it at once. Then delete the
+operators can switch. If it may be stolen, or a former colleague had your \`config.yaml\`, \`--now\` ends it at once. Then delete the
 peers and clients that you do not know: \`arctic peers list\` and \`arctic credentials list\` show them.`);
   await record.run(["arctic credentials rotate --update-config --yes", "arctic peers list"]);
-  record.say(`If somebody leaves who could read \`license.key\`, you need a new cluster: that key stands above all operators, and a cluster cannot
+  record.say(`If a former colleague could read \`license.key\`, you need a new cluster: that key stands above all operators, and a cluster cannot
 replace it. Delete the key, [start over on every host](#remove-hosts), and run \`arctic init\`.`);
 }
 
@@ -241,7 +241,7 @@ would undo the changes of the other. \`arctic cluster status\` warns about that.
   await record.until("arctic cluster status --json | grep -q '\"converged\": true'");
   await record.run("arctic peers list");
   record.say(`To replace a broken host, restore its backup on the new one. Without a backup, [revoke the old peer](#remove-hosts) and invite the new
-host. Redirect the services that led to the old one, and create those again that began there.`);
+host. Redirect the services whose target was the old peer, and recreate those whose source it was.`);
 }
 
 async function leaving(record: Recorder): Promise<void> {

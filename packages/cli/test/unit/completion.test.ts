@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { answerTo, type KnownNames } from "../../src/completion/answer.ts";
+import { completionsFor, type KnownNames } from "../../src/completion/candidates.ts";
 import { loadCommands } from "../../src/completion/complete.ts";
 
 const commands = await loadCommands();
@@ -14,7 +14,7 @@ const names: KnownNames = {
 
 /** The candidates for the last word, or `files`. */
 function after(line: string): string[] | "files" {
-  const answer = answerTo(line.split(" "), commands, names);
+  const answer = completionsFor(line.split(" "), commands, names);
   return answer.type === "files" ? "files" : answer.candidates.map(({ value }) => value);
 }
 

@@ -1,6 +1,6 @@
 import * as Flags from "@oclif/core/flags";
-import { composeText } from "../../compose/canonical-text.ts";
 import { composeFrom } from "../../compose/export.ts";
+import { composeText } from "../../compose/format.ts";
 import { writeNew } from "../../host/files.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import * as Flags from "@oclif/core/flags";
-import { formatCompose } from "../../compose/canonical-text.ts";
+import { formatCompose } from "../../compose/format.ts";
 import { fileFlag } from "../../flags/compose-flags.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { readSource } from "../../host/files.ts";
+import { readText } from "../../host/files.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ComposeFmt extends BaseCommand {
@@ -20,7 +20,7 @@ export default class ComposeFmt extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeFmt);
-    const text = readSource(flags.file, "the compose file");
+    const text = readText(flags.file, "the compose file");
     const formatted = formatCompose(text, flags.file);
     const isFormatted = formatted === text;
     if (flags.check && !isFormatted) {

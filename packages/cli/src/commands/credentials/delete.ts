@@ -1,6 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { instantFrom } from "../../flags/time-flag.ts";
+import { timeFrom } from "../../flags/time-flag.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickCredential } from "../../session/pick.ts";
@@ -27,7 +27,7 @@ export default class CredentialsDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CredentialsDelete);
-    const until = instantFrom(flags, "decisions-until");
+    const until = timeFrom(flags, "decisions-until");
     const { client } = await this.connect(flags);
     const { client_id } = pickCredential(await client.allCredentials(), args.client);
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;

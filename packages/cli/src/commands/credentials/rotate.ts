@@ -4,7 +4,7 @@ import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import type { Session } from "../../session/session.ts";
-import { entryOf, saveClient } from "../../session/update-config.ts";
+import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 
@@ -33,7 +33,7 @@ export default class CredentialsRotate extends ClusterCommand {
     }
     const end = flags.now ? "at once" : "in 24 hours";
     await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
-    const entry = isSaved ? await entryOf(session) : undefined;
+    const entry = isSaved ? await configEntryOf(session) : undefined;
     const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
     if (entry !== undefined) saveClient(session, entry, rotated);
     const { client_secret, ...rest } = rotated;

@@ -1,6 +1,6 @@
 import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { instantFrom } from "../../flags/time-flag.ts";
+import { timeFrom } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, readLicense, signLicense } from "../../license/license-file.ts";
@@ -67,11 +67,7 @@ export default class LicenseRenew extends BaseCommand {
       );
     }
     const { signature: _signature, key_id: _keyId, ...terms } = old;
-    const ends = withRevocations(
-      old.ends,
-      flags.end ?? [],
-      instantFrom(flags, "decisions-until") ?? rfc3339FromMs(now),
-    );
+    const ends = withRevocations(old.ends, flags.end ?? [], timeFrom(flags, "decisions-until") ?? rfc3339FromMs(now));
     const license = signLicense(key, {
       ...terms,
       ...(ends.length === 0 ? {} : { ends }),
@@ -92,12 +88,12 @@ export default class LicenseRenew extends BaseCommand {
 }
 
 /** The operator of the new license. Replacing an existing operator would undo all its decisions, so that is refused. */
-function operatorOf({ operator: held }: License, text: string | undefined): Pick<License, "operator"> {
+function operatorOf({ operator: current }: License, text: string | undefined): Pick<License, "operator"> {
   if (text === undefined) return {};
   const operator = operatorFrom(text);
-  if (held === undefined || held.client_id === operator.client_id) return { operator };
+  if (current === undefined || current.client_id === operator.client_id) return { operator };
   throw usageFailure(
-    `the license already names the operator ${held.client_id}. Replacing it would undo all its decisions.`,
+    `the license already names the operator ${current.client_id}. Replacing it would undo all its decisions.`,
     "Use that operator to create more clients: arctic credentials create",
   );
 }
@@ -105,12 +101,12 @@ function operatorOf({ operator: held }: License, text: string | undefined): Pick
 type Ends = NonNullable<License["ends"]>;
 
 /** The revocations of a renewed license: those of the old license, and the new ones, which replace entries with the same id. */
-function withRevocations(held: Ends | undefined, ids: readonly string[], decisionsUntil: string): Ends {
+function withRevocations(current: Ends | undefined, ids: readonly string[], decisionsUntil: string): Ends {
   const named = ids.map((id): Ends[number] => {
     if (isId("peer", id)) return { id };
     if (isId("cli", id)) return { id, decisions_until: decisionsUntil };
     throw usageFailure(`--end ${id} is not the id of a peer or client.`, "Ids start with peer_ or cli_.");
   });
-  const kept = (held ?? []).filter(({ id }) => !named.some((other) => other.id === id));
+  const kept = (current ?? []).filter(({ id }) => !named.some((other) => other.id === id));
   return [...kept, ...named];
 }

@@ -5,7 +5,7 @@ import { usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import type { Session } from "../../session/session.ts";
-import { entryOf, saveClient } from "../../session/update-config.ts";
+import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 
 export default class LicenseUpdate extends ClusterCommand {
@@ -25,11 +25,11 @@ export default class LicenseUpdate extends ClusterCommand {
     const { args, flags } = await this.parse(LicenseUpdate);
     const document = readLicense(args.license);
     const session = await this.connect(flags);
-    await requireAllEndings(session, document);
+    await requireAllRevocations(session, document);
     const { license_operator: prepared } = session.config;
     const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
     if (operator !== undefined) requireWritable(session.configPath);
-    const entry = operator === undefined ? undefined : await entryOf(session);
+    const entry = operator === undefined ? undefined : await configEntryOf(session);
     const reply = await session.client.putLicense(document);
     if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
     this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
@@ -38,7 +38,7 @@ export default class LicenseUpdate extends ClusterCommand {
 }
 
 /** Refuses a license that lacks a revocation or the operator of the present one: it was renewed from an older license. */
-async function requireAllEndings(session: Session, next: License): Promise<void> {
+async function requireAllRevocations(session: Session, next: License): Promise<void> {
   const { license } = await session.client.getLicense();
   const lost = lostRevocations(license, next);
   if (lost.length === 0) return;
@@ -49,11 +49,11 @@ async function requireAllEndings(session: Session, next: License): Promise<void>
 }
 
 /** The ids that the present license revokes or names as operator, and the next one does not. */
-function lostRevocations(held: License, next: License): string[] {
+function lostRevocations(current: License, next: License): string[] {
   const named = new Set([...(next.ends ?? []).map(({ id }) => id), next.operator?.client_id]);
   const required = [
-    ...(held.ends ?? []).map(({ id }) => id),
-    ...(held.operator === undefined ? [] : [held.operator.client_id]),
+    ...(current.ends ?? []).map(({ id }) => id),
+    ...(current.operator === undefined ? [] : [current.operator.client_id]),
   ];
   return required.filter((id) => !named.has(id));
 }

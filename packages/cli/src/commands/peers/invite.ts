@@ -1,5 +1,5 @@
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { invite, invitedText } from "../../ticket/invite.ts";
+import { invite, joinInstructions } from "../../ticket/invite.ts";
 
 export default class PeersInvite extends ClusterCommand {
   static override summary = "Create a ticket with which a new host can join this cluster.";
@@ -13,6 +13,6 @@ export default class PeersInvite extends ClusterCommand {
     const { flags } = await this.parse(PeersInvite);
     const session = await this.connect(flags);
     const invited = await invite(session.client, session.cluster);
-    this.print(flags, invited, () => invitedText(invited));
+    this.print(flags, invited, () => joinInstructions(invited));
   }
 }

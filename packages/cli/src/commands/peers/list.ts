@@ -1,7 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { keepNames } from "../../session/name-cache.ts";
+import { cacheNames } from "../../session/name-cache.ts";
 import { isEnded } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { peersTable } from "../../view/peers.ts";
@@ -23,7 +23,7 @@ export default class PeersList extends ClusterCommand {
     await watch(flags, async () => {
       const all = await session.client.allPeers();
       savePeers(session, all);
-      keepNames(session, { peers: all });
+      cacheNames(session, { peers: all });
       const peers = all.filter(
         (peer) => (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
       );

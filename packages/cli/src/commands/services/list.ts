@@ -1,7 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { keepNames } from "../../session/name-cache.ts";
+import { cacheNames } from "../../session/name-cache.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { namesOf, servicesTable } from "../../view/services.ts";
 
@@ -23,7 +23,7 @@ export default class ServicesList extends ClusterCommand {
     const session = await this.connect(flags);
     await watch(flags, async () => {
       const [peers, everything] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-      keepNames(session, { peers, services: everything });
+      cacheNames(session, { peers, services: everything });
       const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
       const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
       const services = everything.filter(

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { composeText } from "../../../src/compose/canonical-text.ts";
 import { composeFrom } from "../../../src/compose/export.ts";
+import { composeText } from "../../../src/compose/format.ts";
 import { composePlan } from "../../../src/compose/plan.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 import { samplePeer, sampleService } from "../../support/samples.ts";

@@ -31,7 +31,10 @@ function steps(...args: Parameters<typeof plan>): string[] {
 
 describe("a compose plan", () => {
   test("bootstraps the first peer, then the others, adds them, and creates the services", () => {
-    const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [name, { type: "blank" }]);
+    const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [
+      name,
+      { type: "not_bootstrapped" },
+    ]);
     expect(steps(FILE, blank, [])).toEqual([
       "bootstrap alpha at alpha:8080: the first peer of the cluster",
       "bootstrap beta at beta:8080",
@@ -43,7 +46,10 @@ describe("a compose plan", () => {
   });
 
   test("bootstraps the server first, if the file names one", () => {
-    const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [name, { type: "blank" }]);
+    const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [
+      name,
+      { type: "not_bootstrapped" },
+    ]);
     const planned = steps(`${FILE}server: {peer: gamma}\n`, blank, []);
     expect(planned[0]).toBe("bootstrap gamma at gamma:8080: the first peer of the cluster");
     expect(planned).toContain("update peer gamma: entry: none → server");
@@ -63,7 +69,7 @@ describe("a compose plan", () => {
     const peers: [string, ObservedPeer][] = [
       ["alpha", { type: "member", peer: samplePeer("alpha") }],
       ["beta", { type: "stranger", peerId: peerId("b") }],
-      ["gamma", { type: "blank" }],
+      ["gamma", { type: "not_bootstrapped" }],
     ];
     expect(steps(FILE, peers, [])).toEqual([
       "bootstrap gamma at gamma:8080",

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { TEMPLATE } from "../../../src/commands/compose/init.ts";
-import { formatCompose } from "../../../src/compose/canonical-text.ts";
+import { formatCompose } from "../../../src/compose/format.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 
 const HEAD = `version: v1

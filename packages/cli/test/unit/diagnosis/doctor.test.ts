@@ -2,12 +2,12 @@ import type { Report } from "@arctic/agent/client";
 import { expect, test } from "vitest";
 import { type HostHealth, healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
 import { findingsOn } from "../../../../dataplane/test/unit/support/conflict-findings.ts";
-import type { Answered } from "../../../src/diagnosis/ask-members.ts";
+import type { MemberReply } from "../../../src/diagnosis/ask-members.ts";
 import { diagnose } from "../../../src/diagnosis/diagnose.ts";
 import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 
 /** Three healthy peers. `beta` reports what `more` says. */
-function cluster(more: Partial<Report> = {}): Answered<Report>[] {
+function cluster(more: Partial<Report> = {}): MemberReply<Report>[] {
   const names = ["alpha", "beta", "gamma"];
   return names.map((name) => {
     const peer = samplePeer(name);
@@ -58,8 +58,8 @@ const dropping = (hook: "input" | "forward") => ({
 });
 const service = sampleService("lan");
 
-/** Each fault, seeded into a healthy cluster, and what the doctor has to say of it. */
-const FAULTS: readonly (readonly [fault: string, answers: readonly Answered<Report>[], told: RegExp])[] = [
+/** Faults to inject into a healthy cluster, each with the expected diagnosis. */
+const FAULTS: readonly (readonly [fault: string, answers: readonly MemberReply<Report>[], told: RegExp])[] = [
   ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* what TPROXY captured/],
   ["a firewall drops the links of Pegasus", onHost(dropping("input")), /failing beta: .* on TCP port 61000/],
   ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
@@ -131,7 +131,7 @@ const FAULTS: readonly (readonly [fault: string, answers: readonly Answered<Repo
 const told = (...args: Parameters<typeof diagnose>) =>
   diagnose(...args).map(({ severity, peer = "cluster", text }) => `${severity} ${peer}: ${text}`);
 
-test.each(FAULTS)("%s is named, with what to do", (_, answers, expected) => {
+test.each(FAULTS)("%s is reported with a remedy", (_, answers, expected) => {
   expect(told(answers, [service])).toContainEqual(expect.stringMatching(expected));
 });
 
@@ -139,7 +139,7 @@ test("a healthy cluster has no faults", () => {
   expect(told(cluster(), [service])).toEqual([]);
 });
 
-test("a route that another service hides is named", () => {
+test("a route that another service shadows is reported", () => {
   const hidden = sampleService("web");
   expect(told(cluster(), [hidden, service])).toEqual([
     expect.stringMatching(/^warning alpha: the service web gets no traffic for any → 10\.9\.0\.0\/16, because lan has/),

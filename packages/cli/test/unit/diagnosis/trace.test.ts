@@ -38,7 +38,7 @@ describe("the connection to trace", () => {
 describe("the hops of both ends", () => {
   const hop = (name: Hop["name"], status: Hop["status"], text = ""): Hop => ({ name, status, text });
 
-  test("are joined up to the first that fails, each by the end that knows it best", () => {
+  test("are merged up to the first failure, and each end reports on its own host", () => {
     const near = [hop("service", "ok"), hop("entry", "ok"), hop("link", "ok"), hop("exit", "failing", "refused")];
     const far = [hop("exit", "failing", "exit_allow does not name it")];
     expect(joinHops(near, far).map(({ text }) => text)).toEqual(["", "", "", "exit_allow does not name it"]);
@@ -47,7 +47,7 @@ describe("the hops of both ends", () => {
   });
 });
 
-describe("a text for others", () => {
+describe("a redacted text", () => {
   test.each([
     ["a client's secret", `sec_${"a".repeat(43)}`],
     ["a token", `eyJ${"a".repeat(20)}.eyJ${"b".repeat(20)}.${"c".repeat(20)}`],
@@ -65,7 +65,7 @@ describe("a text for others", () => {
     expect(kept).not.toMatch(/hunter2|a{20}|x{20}/i);
   });
 
-  test("keeps what helps", () => {
+  test("keeps everything that is not secret", () => {
     const line = '{"level":"warn","event":"api.token_refused","remote_address":"10.0.0.9","public_key":"AAAA"}';
     expect(redact(line)).toBe(line);
   });

@@ -12,7 +12,7 @@ export interface Candidate {
 }
 
 /** The candidates for the word that is being typed. With `files` the shell offers file names. */
-export type Answer =
+export type Completions =
   | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
   | { readonly type: "files" };
 
@@ -24,7 +24,7 @@ export interface KnownNames {
 }
 
 /** Completes a line. `words` are the words after `arctic`. The last one is being typed and may be empty. */
-export function answerTo(words: readonly string[], commands: Commands, names: KnownNames): Answer {
+export function completionsFor(words: readonly string[], commands: Commands, names: KnownNames): Completions {
   const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
   const found = commandIn(before, commands);
@@ -33,16 +33,16 @@ export function answerTo(words: readonly string[], commands: Commands, names: Kn
 
   const [, inlineFlag, inlineValue] = /^--([\w-]+)=(.*)$/.exec(typed) ?? [];
   if (inlineFlag !== undefined && inlineValue !== undefined) {
-    const answer = valuesOfFlag(inlineFlag, command.flags[inlineFlag], inlineValue, names);
-    if (answer.type === "files") return answer;
-    const whole = answer.candidates.map(({ value, description }) => ({
+    const completions = valuesOfFlag(inlineFlag, command.flags[inlineFlag], inlineValue, names);
+    if (completions.type === "files") return completions;
+    const whole = completions.candidates.map(({ value, description }) => ({
       value: `--${inlineFlag}=${value}`,
       description,
     }));
     return { type: "candidates", candidates: whole };
   }
-  const { positionals, open } = readWords(rest, command);
-  if (open !== undefined) return valuesOfFlag(open, command.flags[open], typed, names);
+  const { positionals, pendingFlag } = readWords(rest, command);
+  if (pendingFlag !== undefined) return valuesOfFlag(pendingFlag, command.flags[pendingFlag], typed, names);
   if (typed.startsWith("-")) return matching(typed, flagsOf(command, rest));
   const arg = Object.values(command.args)[positionals];
   if (arg === undefined) return matching(typed, flagsOf(command, rest));
@@ -72,18 +72,21 @@ function nextWords(before: readonly string[], commands: Commands): Candidate[] {
 }
 
 /** Counts the arguments, and finds the flag whose value is being typed. */
-function readWords(words: readonly string[], command: KnownCommand): { positionals: number; open: string | undefined } {
+function readWords(
+  words: readonly string[],
+  command: KnownCommand,
+): { positionals: number; pendingFlag: string | undefined } {
   let positionals = 0;
-  let open: string | undefined;
+  let pendingFlag: string | undefined;
   for (const word of words) {
-    if (open !== undefined) open = undefined;
+    if (pendingFlag !== undefined) pendingFlag = undefined;
     else if (!word.startsWith("-")) positionals += 1;
     else if (!word.includes("=")) {
       const name = nameOfFlag(word, command);
-      if (name !== undefined && command.flags[name]?.type === "option") open = name;
+      if (name !== undefined && command.flags[name]?.type === "option") pendingFlag = name;
     }
   }
-  return { positionals, open };
+  return { positionals, pendingFlag };
 }
 
 function nameOfFlag(word: string, command: KnownCommand): string | undefined {
@@ -101,15 +104,20 @@ function flagsOf(command: KnownCommand, given: readonly string[]): Candidate[] {
     .filter(({ value }) => !given.some((word) => word === value || word.startsWith(`${value}=`)));
 }
 
-function valuesOfFlag(name: string, flag: Command.Flag.Cached | undefined, typed: string, names: KnownNames): Answer {
+function valuesOfFlag(
+  name: string,
+  flag: Command.Flag.Cached | undefined,
+  typed: string,
+  names: KnownNames,
+): Completions {
   if (flag?.type !== "option") return { type: "candidates", candidates: [] };
   if (flag.options !== undefined) return matching(typed, flag.options.map(plain));
   if (flag.helpValue === "FILE") return { type: "files" };
   return valuesNamed(name, typed, names);
 }
 
-/** Values of an argument or a flag, by its name. */
-function valuesNamed(name: string, typed: string, names: KnownNames): Answer {
+/** The values of the argument or flag with this name. */
+function valuesNamed(name: string, typed: string, names: KnownNames): Completions {
   switch (name) {
     case "peer":
     case "source-peer":
@@ -135,7 +143,7 @@ function namesAndIds(typed: string, all: readonly Named[]): Candidate[] {
   return typed === "" ? byName : [...byName, ...byId];
 }
 
-function matching(typed: string, candidates: readonly Candidate[]): Answer {
+function matching(typed: string, candidates: readonly Candidate[]): Completions {
   return { type: "candidates", candidates: candidates.filter(({ value }) => value.startsWith(typed)) };
 }
 
