@@ -31,7 +31,7 @@ const platform: Platform<number | ListenOptions> = {
     const key = await crypto.subtle.importKey("raw", publicKey as BufferSource, "Ed25519", false, ["verify"]);
     return crypto.subtle.verify("Ed25519", key, signature as BufferSource, message as BufferSource);
   },
-  onReturn(callback) {
+  onResume(callback) {
     const events = ["online", "pageshow", "visibilitychange"];
     for (const event of events) addEventListener(event, callback);
     return () => {

@@ -1,5 +1,5 @@
 import type { Peer, Report, Service } from "@arctic/agent/client";
-import type { Reported, State } from "./store.ts";
+import type { ReportPair, State } from "./store.ts";
 
 /** Derives findings from the reports of all peers. Pure. */
 
@@ -13,7 +13,7 @@ export interface ServiceState {
 
 const WORST_FIRST: readonly Service["state"][] = ["inactive", "degraded", "unknown", "active"];
 
-/** The answering agent knows its own ends of services. The reports of other peers tell which of theirs do not work. */
+/** The answering agent knows its own ends of services. Other peers list their failing ends in their reports. */
 export function serviceState(service: Service, reports: Reports): ServiceState {
   const ends = [service.source_peer_id, service.target_peer_id].map((peer): ServiceState => {
     const report = reports.get(peer)?.report;
@@ -57,7 +57,7 @@ export function pathsBetween(reports: Reports): Path[] {
       paths.set(`${a} ${b}`, {
         a,
         b,
-        state: worse(before?.state, link.state),
+        state: pathState(before?.state, link.state),
         rttMs: before?.rttMs ?? link.rtt_ms,
         loss: Math.max(before?.loss ?? 0, link.loss ?? 0) || (before?.loss ?? link.loss),
         bitsPerSecond: Math.max(before?.bitsPerSecond ?? 0, rate),
@@ -68,7 +68,8 @@ export function pathsBetween(reports: Reports): Path[] {
   return [...paths.values()];
 }
 
-function worse(before: Path["state"] | undefined, state: Link["state"]): Path["state"] {
+/** The better of the states that the two ends report. */
+function pathState(before: Path["state"] | undefined, state: Link["state"]): Path["state"] {
   if (state === "left" || state === "revoked") return before ?? "unreachable";
   if (before === "connected" || state === "connected") return "connected";
   return before === "idle" || state === "idle" ? "idle" : "unreachable";
@@ -76,7 +77,7 @@ function worse(before: Path["state"] | undefined, state: Link["state"]): Path["s
 
 /** Bits per second that a peer sends over a link and receives from it, since its previous report. */
 export function rateOf(
-  { report, previous }: Reported,
+  { report, previous }: ReportPair,
   link: Link,
 ): { readonly sent: number; readonly received: number } {
   const before = previous?.links.find(({ peer_id }) => peer_id === link.peer_id);
@@ -101,7 +102,7 @@ export interface Problem {
 }
 
 export function problemsIn({ peers, reportByPeer }: Pick<State, "peers" | "reportByPeer">): Problem[] {
-  const away = peers
+  const unreachable = peers
     .filter(({ state }) => state === "unreachable")
     .map(
       (peer): Problem => ({
@@ -113,7 +114,7 @@ export function problemsIn({ peers, reportByPeer }: Pick<State, "peers" | "repor
     );
   const reported = [...reportByPeer.values()].flatMap(({ report }) => [
     ...report.checks.flatMap(({ name, status, reason }): Problem[] =>
-      // Each peer would name the same peers that are away.
+      // Each peer would name the same peers that are unreachable.
       status === "ok" || name === "peers"
         ? []
         : [
@@ -134,7 +135,7 @@ export function problemsIn({ peers, reportByPeer }: Pick<State, "peers" | "repor
       }),
     ),
   ]);
-  const all = [...away, ...reported];
+  const all = [...unreachable, ...reported];
   return [
     ...all.filter(({ severity }) => severity === "failing"),
     ...all.filter(({ severity }) => severity === "warning"),

@@ -27,7 +27,7 @@ export async function followCluster(): Promise<void> {
       await followOnce();
     } catch (error) {
       const isSignedOut = error instanceof RequestError && error.status === 401;
-      report(isSignedOut ? (refusal ?? error) : error);
+      showError(isSignedOut ? (refusal ?? error) : error);
       if (isSignedOut) return;
     }
     await sleep(RETRY_MS);
@@ -35,31 +35,31 @@ export async function followCluster(): Promise<void> {
 }
 
 export async function signOut(): Promise<void> {
-  await request("DELETE", "/v1/dashboard/session").catch(report);
+  await request("DELETE", "/v1/dashboard/session").catch(showError);
   location.reload();
 }
 
 /** Reads the cluster and follows its events until the stream ends. */
 async function followOnce(): Promise<void> {
   const session = await request<Session>("GET", "/v1/dashboard/session");
-  const ending = new AbortController();
+  const controller = new AbortController();
   try {
-    const stream = events<ClusterEvent>(ending.signal);
+    const stream = events<ClusterEvent>(controller.signal);
     // Events are not replayed, so the stream is open before the lists are read.
     await stream.next();
     await Promise.all([readPeers(), readServices(), readLicense(), readReport(session.peer_id)]);
-    update({ session, trouble: undefined });
-    void pollReports(session.peer_id, ending.signal);
-    for await (const event of stream) take(event);
+    update({ session, errorText: undefined });
+    void pollReports(session.peer_id, controller.signal);
+    for await (const event of stream) applyEvent(event);
   } finally {
-    ending.abort();
+    controller.abort();
   }
 }
 
-function report(error: unknown): void {
+function showError(error: unknown): void {
   const message = error instanceof Error ? error.message : String(error);
   const isSignedOut = error instanceof RequestError && error.status === 401;
-  update({ trouble: message, ...(isSignedOut ? { session: "signed_out" } : {}) });
+  update({ errorText: message, ...(isSignedOut ? { session: "signed_out" } : {}) });
 }
 
 /** The data that events have made stale. One reload covers many events. */
@@ -67,9 +67,9 @@ const stale = { peers: false, license: false, services: new Set<string>() };
 let isRefreshing = false;
 const REFRESH_AFTER_MS = 200;
 /** Beyond this many changed services, the whole list is read. */
-const MANY = 10;
+const FULL_RELOAD_ABOVE = 10;
 
-function take(event: ClusterEvent): void {
+function applyEvent(event: ClusterEvent): void {
   const { changes, peers, services } = currentState();
   if (event.type !== "opened") update({ changes: [{ at: new Date(), event }, ...changes].slice(0, KEPT_CHANGES) });
   switch (event.type) {
@@ -93,7 +93,7 @@ function take(event: ClusterEvent): void {
       const { kind, id } = event.type === "record" ? event.record : event;
       const isGone = event.type === "record_dropped" || "deleted" in event.record;
       if (kind !== "service") stale.peers = true;
-      else if (isGone) keepService(id, undefined);
+      else if (isGone) setService(id, undefined);
       else stale.services.add(id);
       break;
     }
@@ -117,8 +117,8 @@ async function refresh(): Promise<void> {
   await Promise.all([
     ...(peers ? [readPeers()] : []),
     ...(license ? [readLicense()] : []),
-    ...(services.length > MANY ? [readServices()] : services.map(readService)),
-  ]).catch(report);
+    ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
+  ]).catch(showError);
 }
 
 async function readPeers(): Promise<void> {
@@ -144,11 +144,11 @@ async function readService(id: string): Promise<void> {
     if (error instanceof RequestError && error.status === 404) return undefined;
     throw error;
   });
-  keepService(id, service);
+  setService(id, service);
 }
 
 /** Shows a service at once, such as one that was just saved. */
-export function keepService(id: string, service: Service | undefined): void {
+export function setService(id: string, service: Service | undefined): void {
   const others = currentState().services.filter((other) => other.id !== id);
   update({ services: service === undefined ? others : [...others, service].sort(byName) });
 }

@@ -10,7 +10,7 @@ export interface Session {
 }
 
 /** A peer's latest report, and the one before it, from which rates follow. */
-export interface Reported {
+export interface ReportPair {
   readonly report: Report;
   readonly previous: Report | undefined;
 }
@@ -24,18 +24,18 @@ export interface Change {
 export interface State {
   readonly session: Session | "loading" | "signed_out";
   /** The problem that keeps the page from being up to date. */
-  readonly trouble: string | undefined;
+  readonly errorText: string | undefined;
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
   readonly license: LicenseReply | undefined;
-  readonly reportByPeer: ReadonlyMap<string, Reported>;
+  readonly reportByPeer: ReadonlyMap<string, ReportPair>;
   /** The latest first. */
   readonly changes: readonly Change[];
 }
 
 let state: State = {
   session: "loading",
-  trouble: undefined,
+  errorText: undefined,
   peers: [],
   services: [],
   license: undefined,
@@ -43,7 +43,7 @@ let state: State = {
   changes: [],
 };
 const listeners = new Set<() => void>();
-let isTelling = false;
+let isRenderScheduled = false;
 
 export function currentState(): State {
   return state;
@@ -52,11 +52,11 @@ export function currentState(): State {
 /** Changes the state. The pages are drawn again once for all changes of a frame. */
 export function update(change: Partial<State>): void {
   state = { ...state, ...change };
-  if (isTelling) return;
-  isTelling = true;
-  // A frame never comes in a tab in the background.
+  if (isRenderScheduled) return;
+  isRenderScheduled = true;
+  // requestAnimationFrame does not fire in a background tab.
   setTimeout(() => {
-    isTelling = false;
+    isRenderScheduled = false;
     for (const listener of listeners) listener();
   }, 16);
 }

@@ -29,8 +29,8 @@ export function App() {
     if (!isFirst.current) main.current?.focus();
     isFirst.current = false;
   }, [path]);
-  if (state.session === "signed_out") return <SignedOut trouble={state.trouble} />;
-  if (state.session === "loading") return <main class="alone">{state.trouble ?? "Connecting…"}</main>;
+  if (state.session === "signed_out") return <SignedOut errorText={state.errorText} />;
+  if (state.session === "loading") return <main class="alone">{state.errorText ?? "Connecting…"}</main>;
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
@@ -52,9 +52,9 @@ export function App() {
         </button>
       </header>
       <main id="main" ref={main} tabIndex={-1}>
-        {state.trouble !== undefined && (
+        {state.errorText !== undefined && (
           <p class="trouble" role="alert">
-            {state.trouble} What you see may be out of date.
+            {state.errorText} What you see may be out of date.
           </p>
         )}
         {page.content}
@@ -88,7 +88,7 @@ function pageAt(path: string, state: State): Page {
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
   if (topic === "changes") return { title: "Changes", content: <Changes state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };
-  return { title: "Not here", content: <p class="empty">This peer or service is gone, or never was here.</p> };
+  return { title: "Not here", content: <p class="empty">This peer or service does not exist.</p> };
 }
 
 /** The part of the address after `#`. */
@@ -102,7 +102,7 @@ function usePath(): string {
   return path.startsWith("#/") ? path : "#/";
 }
 
-function SignedOut({ trouble }: { readonly trouble: string | undefined }) {
+function SignedOut({ errorText }: { readonly errorText: string | undefined }) {
   return (
     <main class="alone">
       <h1>Arctic</h1>
@@ -110,7 +110,7 @@ function SignedOut({ trouble }: { readonly trouble: string | undefined }) {
         Run this where you use the <code>arctic</code> command, and open the link that it prints:
       </p>
       <pre>arctic dashboard --url {location.origin}</pre>
-      {trouble !== undefined && <p class="hint">{trouble}</p>}
+      {errorText !== undefined && <p class="hint">{errorText}</p>}
     </main>
   );
 }

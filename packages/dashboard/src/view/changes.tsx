@@ -3,17 +3,17 @@ import { nameOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 
 export function Changes({ state }: { readonly state: State }) {
-  const told = [...liveChanges(state), ...earlierChanges(state)];
+  const lines = [...liveChanges(state), ...earlierChanges(state)];
   return (
     <>
       <div class="page-head">
         <h1>Changes</h1>
       </div>
-      {told.length === 0 ? (
+      {lines.length === 0 ? (
         <p class="empty">Nothing has changed yet.</p>
       ) : (
         <ol class="changes">
-          {told.map(({ at, text }) => (
+          {lines.map(({ at, text }) => (
             <li key={`${at.getTime()} ${text}`}>
               <time dateTime={at.toISOString()}>{timeText(at)}</time>
               {text}
@@ -25,7 +25,7 @@ export function Changes({ state }: { readonly state: State }) {
   );
 }
 
-interface Told {
+interface ChangeLine {
   readonly at: Date;
   readonly text: string;
 }
@@ -33,7 +33,7 @@ interface Told {
 const EARLIER = 50;
 
 /** The events since the page was opened. */
-function liveChanges(state: State): Told[] {
+function liveChanges(state: State): ChangeLine[] {
   return state.changes.flatMap(({ at, event }) => {
     const text = changeText(event, state);
     return text === undefined ? [] : [{ at, text }];
@@ -41,7 +41,7 @@ function liveChanges(state: State): Told[] {
 }
 
 /** The agent does not replay events, but it knows since when peers and services exist. */
-function earlierChanges({ peers, services, changes }: State): Told[] {
+function earlierChanges({ peers, services, changes }: State): ChangeLine[] {
   const seen = new Set(changes.flatMap(({ event }) => (event.type === "record" ? [event.record.id as string] : [])));
   return [
     ...services.map(({ id, name, created_at }) => ({ id, created_at, text: `the service ${name} was created` })),

@@ -4,11 +4,11 @@ import { nameOf, type Path } from "../state/findings.ts";
 import { lossText, millisText, rateText } from "./format.ts";
 
 /** With more peers, only paths that services use are drawn, and names turn with the circle. */
-const FEW = 12;
-const MUCH_LOSS = 0.02;
-const ROOM_FOR_NAMES = 120;
+const DENSE_ABOVE = 12;
+const HIGH_LOSS = 0.02;
+const LABEL_MARGIN = 120;
 
-interface Place {
+interface Position {
   readonly peer: Peer;
   readonly x: number;
   readonly y: number;
@@ -19,25 +19,25 @@ interface Place {
 /** The peers on a circle, and the paths between them: thicker with more traffic, colored if something is wrong. */
 export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; readonly paths: readonly Path[] }) {
   const [frame, width] = useWidth();
-  const isDense = peers.length > FEW;
+  const isDense = peers.length > DENSE_ABOVE;
   const height = Math.min(isDense ? 640 : 420, Math.max(280, width * (isDense ? 0.9 : 0.55)));
-  const places = placesOf(peers, width, height, isDense);
-  const placeById = new Map(places.map((place) => [place.peer.id as string, place]));
+  const positions = layOut(peers, width, height, isDense);
+  const positionById = new Map(positions.map((position) => [position.peer.id as string, position]));
   const shown = paths.filter(
-    ({ flowsOpen, bitsPerSecond, loss }) => !isDense || flowsOpen > 0 || bitsPerSecond > 0 || (loss ?? 0) > MUCH_LOSS,
+    ({ flowsOpen, bitsPerSecond, loss }) => !isDense || flowsOpen > 0 || bitsPerSecond > 0 || (loss ?? 0) > HIGH_LOSS,
   );
   return (
     <figure class="map" ref={frame} aria-label="Map of the sites">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: the figure has a label, and each site and path its own. */}
       <svg width={width} height={height}>
         {shown.map((path) => {
-          const [from, to] = [placeById.get(path.a), placeById.get(path.b)];
+          const [from, to] = [positionById.get(path.a), positionById.get(path.b)];
           return from === undefined || to === undefined ? null : (
             <Line key={`${path.a} ${path.b}`} from={from} to={to} path={path} hasText={!isDense && width > 560} />
           );
         })}
-        {places.map((place) => (
-          <Site key={place.peer.id} place={place} isDense={isDense} />
+        {positions.map((position) => (
+          <Site key={position.peer.id} position={position} isDense={isDense} />
         ))}
       </svg>
       <ul class="unseen" aria-label="Paths between the sites">
@@ -51,9 +51,9 @@ export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; 
   );
 }
 
-function Line({ from, to, path, hasText }: { from: Place; to: Place; path: Path; hasText: boolean }) {
+function Line({ from, to, path, hasText }: { from: Position; to: Position; path: Path; hasText: boolean }) {
   const isBusy = path.bitsPerSecond > 0;
-  const tone = path.state === "unreachable" ? "bad" : (path.loss ?? 0) > MUCH_LOSS ? "warn" : isBusy ? "busy" : "calm";
+  const tone = path.state === "unreachable" ? "bad" : (path.loss ?? 0) > HIGH_LOSS ? "warn" : isBusy ? "busy" : "calm";
   const thickness = isBusy ? Math.min(7, 1.5 + Math.log10(1 + path.bitsPerSecond / 10_000)) : 1.5;
   // Away from the middle, where all lines cross.
   const [x, y] = [from.x * 0.6 + to.x * 0.4, from.y * 0.6 + to.y * 0.4];
@@ -71,7 +71,7 @@ function Line({ from, to, path, hasText }: { from: Place; to: Place; path: Path;
   );
 }
 
-function Site({ place: { peer, x, y, angle }, isDense }: { place: Place; isDense: boolean }) {
+function Site({ position: { peer, x, y, angle }, isDense }: { position: Position; isDense: boolean }) {
   const isRight = angle < 180;
   const turned = isDense
     ? { transform: `rotate(${isRight ? angle - 90 : angle + 90} ${x} ${y})`, x: x + (isRight ? 12 : -12), y: y + 4 }
@@ -91,11 +91,11 @@ function Site({ place: { peer, x, y, angle }, isDense }: { place: Place; isDense
   );
 }
 
-function placesOf(peers: readonly Peer[], width: number, height: number, isDense: boolean): Place[] {
-  const room = isDense ? ROOM_FOR_NAMES : 60;
-  const [radiusX, radiusY] = [Math.max(60, width / 2 - room), Math.max(60, height / 2 - (isDense ? room : 45))];
+function layOut(peers: readonly Peer[], width: number, height: number, isDense: boolean): Position[] {
+  const margin = isDense ? LABEL_MARGIN : 60;
+  const [radiusX, radiusY] = [Math.max(60, width / 2 - margin), Math.max(60, height / 2 - (isDense ? margin : 45))];
   const round = Math.min(radiusX, radiusY);
-  const places = peers.map((peer, index) => {
+  const positions = peers.map((peer, index) => {
     // Two sites are beside each other, and not above.
     const angle = ((index / peers.length) * 360 + (peers.length === 2 ? 270 : 0)) % 360;
     const radians = ((angle - 90) / 180) * Math.PI;
@@ -107,9 +107,9 @@ function placesOf(peers: readonly Peer[], width: number, height: number, isDense
     };
   });
   // Three sites reach further up than down.
-  const heights = places.map(({ y }) => y);
+  const heights = positions.map(({ y }) => y);
   const middle = (Math.min(...heights) + Math.max(...heights)) / 2;
-  return places.map((place) => ({ ...place, y: place.y - middle + height / 2 }));
+  return positions.map((position) => ({ ...position, y: position.y - middle + height / 2 }));
 }
 
 function textOf({ state, rttMs, loss, bitsPerSecond, flowsOpen }: Path): string {

@@ -10,7 +10,7 @@ export function Overview({ state }: { readonly state: State }) {
   const { peers, services, license, reportByPeer } = state;
   const paths = pathsBetween(reportByPeer);
   const problems = problemsIn(state);
-  const away = peers.filter((peer) => peer.state === "unreachable").length;
+  const unreachable = peers.filter((peer) => peer.state === "unreachable").length;
   const stopped = services.filter((service) => serviceState(service, reportByPeer).state === "inactive").length;
   const rate = paths.reduce((total, path) => total + path.bitsPerSecond, 0);
   const flows = paths.reduce((total, path) => total + path.flowsOpen, 0);
@@ -22,8 +22,8 @@ export function Overview({ state }: { readonly state: State }) {
           href="#/peers"
           name={peers.length === 1 ? "peer" : "peers"}
           value={peers.length}
-          note={away === 0 ? "all reachable" : `${away} unreachable`}
-          isBad={away > 0}
+          note={unreachable === 0 ? "all reachable" : `${unreachable} unreachable`}
+          isBad={unreachable > 0}
         />
         <Tile
           href="#/services"
@@ -56,7 +56,7 @@ export function Overview({ state }: { readonly state: State }) {
       <Card title={problems.length === 0 ? "Nothing is wrong" : countText(problems.length, "finding")}>
         {problems.length === 0 ? (
           <p class="empty">
-            Every peer reports that it is well. <code>arctic doctor</code> also checks the hosts.
+            Every peer reports that it is healthy. <code>arctic doctor</code> also checks the hosts.
           </p>
         ) : (
           <ul class="problems">

@@ -56,7 +56,7 @@ export function DescriptionList({ rows }: { readonly rows: readonly (readonly [s
 export interface Column<Row> {
   readonly head: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** Digits are easier to compare when they end at one line. */
+  /** Aligns the column to the right. */
   readonly isNumber?: boolean;
   /** Left out on a phone. */
   readonly isExtra?: boolean;

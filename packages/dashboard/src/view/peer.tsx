@@ -72,7 +72,7 @@ function Checks({ checks }: Pick<Report, "checks">) {
   );
 }
 
-/** Has the peer look for what stands in the way of services on its host. */
+/** Asks the peer to check its host for settings that block services. */
 function HostCheck({ peer }: { readonly peer: Peer }) {
   const [result, setResult] = useState<Report["findings"] | "checking" | RequestError>();
   const check = async () => {
@@ -89,7 +89,7 @@ function HostCheck({ peer }: { readonly peer: Peer }) {
         {result === "checking" ? "Checking…" : "Check the host"}
       </button>
       {result instanceof RequestError && <p class="reason">{result.message}</p>}
-      {Array.isArray(result) && result.length === 0 && <p>Nothing on the host stands in the way of its services.</p>}
+      {Array.isArray(result) && result.length === 0 && <p>Nothing on the host blocks its services.</p>}
       {Array.isArray(result) && result.length > 0 && (
         <ul class="problems">
           {result.map(({ part, text }) => (

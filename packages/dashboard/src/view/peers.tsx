@@ -1,5 +1,5 @@
 import type { Peer } from "@arctic/agent/client";
-import type { Reported, State } from "../state/store.ts";
+import type { ReportPair, State } from "../state/store.ts";
 import { millisText } from "./format.ts";
 import { StateBadge, Table } from "./parts.tsx";
 
@@ -37,7 +37,7 @@ export function Peers({ state }: { readonly state: State }) {
   );
 }
 
-function roundTrip({ id, is_local }: Peer, own: Reported | undefined): string {
+function roundTrip({ id, is_local }: Peer, own: ReportPair | undefined): string {
   if (is_local) return "this peer";
   return millisText(own?.report.links.find(({ peer_id }) => peer_id === id)?.rtt_ms);
 }

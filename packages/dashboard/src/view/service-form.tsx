@@ -2,7 +2,7 @@ import type { Peer, RouteInput, Service } from "@arctic/agent/client";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
-import { keepService } from "../state/live.ts";
+import { setService } from "../state/live.ts";
 import type { State } from "../state/store.ts";
 import { Card } from "./parts.tsx";
 
@@ -33,7 +33,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
   const changeRoute = (key: number, next: Partial<Draft["routes"][number]>) =>
     change({ routes: draft.routes.map((route) => (route.key === key ? { ...route, ...next } : route)) });
   const problemOf = (field: string) => refusal?.issues.find(({ path }) => path === `body.${field}`)?.message;
-  const isToldAtField = refusal?.issues.some(({ path }) => FIELDS.test(path)) === true;
+  const hasFieldError = refusal?.issues.some(({ path }) => FIELDS.test(path)) === true;
 
   const save = async (event: Event) => {
     event.preventDefault();
@@ -46,7 +46,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
               body: { ...bodyFrom(draft), source_peer_id: draft.source },
             })
           : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service) });
-      keepService(saved.id, saved);
+      setService(saved.id, saved);
       location.hash = `#/services/${saved.id}`;
     } catch (error) {
       setSaving(false);
@@ -169,7 +169,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
       </Card>
       {refusal !== undefined && (
         <p class="trouble" role="alert">
-          {isToldAtField ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
+          {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
         </p>
       )}
       <div class="actions">
@@ -219,8 +219,8 @@ function emptyRoute(): Draft["routes"][number] {
 
 function bodyFrom(draft: Draft, service?: Service) {
   const [ipv4, ipv6] = [draft.ipv4, draft.ipv6].map((text) => (draft.hasInterface ? text.trim() : ""));
-  const given = (name: string, value = "", held?: string) =>
-    value !== "" ? { [name]: value } : held === undefined ? {} : { [name]: null };
+  const given = (name: string, value = "", current?: string) =>
+    value !== "" ? { [name]: value } : current === undefined ? {} : { [name]: null };
   return {
     name: draft.name.trim(),
     target_peer_id: draft.target,

@@ -2,7 +2,7 @@ import type { Service } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
 import { nameOf, serviceState } from "../state/findings.ts";
-import { keepService } from "../state/live.ts";
+import { setService } from "../state/live.ts";
 import { mayWrite } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { type Sample, TrafficChart } from "./chart.tsx";
@@ -110,14 +110,14 @@ function useTraffic({ id, source_peer_id }: Service) {
 
 function DeleteButton({ service }: { readonly service: Service }) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [trouble, setTrouble] = useState<string>();
+  const [errorText, setErrorText] = useState<string>();
   const remove = async () => {
     try {
       await request("DELETE", `/v1/services/${service.id}`);
       location.hash = "#/services";
-      keepService(service.id, undefined);
+      setService(service.id, undefined);
     } catch (error) {
-      setTrouble(error instanceof RequestError ? error.message : String(error));
+      setErrorText(error instanceof RequestError ? error.message : String(error));
     }
   };
   return (
@@ -128,7 +128,7 @@ function DeleteButton({ service }: { readonly service: Service }) {
       <dialog ref={dialog} aria-labelledby="delete-title">
         <h2 id="delete-title">Delete {service.name}?</h2>
         <p>Its connections end at once, and its clients no longer reach the other network.</p>
-        {trouble !== undefined && <p role="alert">{trouble}</p>}
+        {errorText !== undefined && <p role="alert">{errorText}</p>}
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
             Keep it

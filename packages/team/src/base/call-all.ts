@@ -1,4 +1,4 @@
-/** Calls all listeners. An error of one is uncaught, as in an event listener, and the others are called all the same. */
+/** Calls all listeners. If a listener throws, the others still run, and its error is rethrown as an uncaught one. */
 export function callAll(listeners: Iterable<() => void>): void {
   for (const listener of [...listeners])
     try {

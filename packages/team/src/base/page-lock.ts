@@ -1,7 +1,7 @@
 import { TeamError } from "./team-error.ts";
 
 /**
- * Takes a lock that all pages of this origin know, until the returned function is called or the page ends. `undefined` if another page
+ * Holds a Web Lock for this origin until the returned function is called or the page ends. `undefined` if another page
  * holds it. Rejects with TeamError if the browser has no locks.
  */
 export async function lockPage(name: string): Promise<(() => void) | undefined> {

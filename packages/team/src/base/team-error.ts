@@ -29,7 +29,7 @@ export function errorFrom({ code, message }: Rejection): TeamError {
 }
 
 /** The error of a device that was removed. */
-export function removedFor(reason = ""): TeamError {
+export function removedError(reason = ""): TeamError {
   const why = reason === "" ? "" : ` (${reason})`;
   return new TeamError("peer_revoked", `this device was removed from the team${why}: an admin can invite it again`);
 }

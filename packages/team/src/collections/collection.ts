@@ -25,7 +25,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
   readonly list: () => readonly Item<Output>[];
   /** Deletes an item. Its id can be used again. */
   readonly delete: (id: string) => Promise<void>;
-  /** Calls back after each change, own ones included. Returns a function that ends it. */
+  /** Calls back after each change, own ones included. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;
   /** Resolves to all items as soon as they meet a condition. Rejects with TeamError if the team is closed before. */
   readonly until: (condition: (items: readonly Item<Output>[]) => boolean) => Promise<readonly Item<Output>[]>;
@@ -41,9 +41,9 @@ export interface CollectionHost {
   write(kind: string, id: string, body: JsonObject): Promise<LiveRecord>;
 }
 
-const VALUE_BYTES = 7_000;
-const MOST_VALUE_BYTES = 500_000;
-const ITEMS = 10_000;
+const DEFAULT_VALUE_BYTES = 7_000;
+const MAX_VALUE_BYTES = 500_000;
+const DEFAULT_MAX_ITEMS = 10_000;
 /** The largest envelope of a record: ids, keys and the signature. */
 const ENVELOPE_BYTES = 1_000;
 
@@ -55,9 +55,9 @@ export function kindOf(name: string, options: CollectionOptions): KindDefinition
       "option_invalid",
       `the collection ${name}: a name has letters, digits and _, and begins with a small letter`,
     );
-  const { maxBytes = VALUE_BYTES, maxItems = ITEMS, expires = false } = options;
-  if (!(maxBytes > 0 && maxBytes <= MOST_VALUE_BYTES))
-    throw new TeamError("option_invalid", `the collection ${name}: maxBytes is at most ${MOST_VALUE_BYTES}`);
+  const { maxBytes = DEFAULT_VALUE_BYTES, maxItems = DEFAULT_MAX_ITEMS, expires = false } = options;
+  if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
+    throw new TeamError("option_invalid", `the collection ${name}: maxBytes is at most ${MAX_VALUE_BYTES}`);
   return {
     name: `app.${kind}${expires ? "" : "!"}`,
     group: "others",
@@ -73,15 +73,15 @@ export function kindOf(name: string, options: CollectionOptions): KindDefinition
   };
 }
 
-/** A collection and the way in for its records. */
+/** A collection, with the methods by which its team updates it. */
 export interface OpenCollection {
   readonly kind: string;
   readonly collection: Collection<unknown, unknown>;
-  /** Takes records of this kind that became current. */
-  take(records: readonly LiveRecord[]): void;
+  /** Applies new or changed records of this kind. */
+  apply(records: readonly LiveRecord[]): void;
   /** Reads all records again, after the members have changed. */
   reload(): void;
-  /** Ends the loops over this collection. */
+  /** Ends the iterators over this collection. */
   close(): void;
 }
 
@@ -89,7 +89,7 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const { schema, writers = "everyone" } = options;
   const kind = kindOf(name, options).name;
   const listeners = new Set<() => void>();
-  const loops: Loops = { isClosed: false, wakes: new Set() };
+  const iterators: Iterators = { isClosed: false, wakes: new Set() };
   const mayWrite = (member: string) => writers !== "admins" || host.isAdmin(member);
   const items = new Items<unknown>({
     isPerMember: writers === "author",
@@ -100,23 +100,23 @@ export function openCollection(name: string, options: CollectionOptions, host: C
       return "value" in result ? result : undefined;
     },
   });
-  const tell = () => callAll(listeners);
-  const take = (records: readonly LiveRecord[]) => {
-    if (records.map((record) => items.take(record)).includes(true)) tell();
+  const notify = () => callAll(listeners);
+  const apply = (records: readonly LiveRecord[]) => {
+    if (records.map((record) => items.apply(record)).includes(true)) notify();
   };
   const reload = () => {
     const before = textOf(items.list());
     items.clear();
-    for (const record of host.records(kind)) items.take(record);
-    if (textOf(items.list()) !== before) tell();
+    for (const record of host.records(kind)) items.apply(record);
+    if (textOf(items.list()) !== before) notify();
   };
   const write = async (id: string, content: JsonObject) => {
     if (!mayWrite(host.me)) throw new TeamError("write_refused", `${name}: only admins may change it`);
     const body = { count: items.nextCount(id, host.me), ...content };
     try {
-      take([await host.write(kind, recordIdOf(id), body)]);
+      apply([await host.write(kind, recordIdOf(id), body)]);
     } catch (error) {
-      throw error instanceof TeamError ? explained(error, `${name} ${id}`, options) : error;
+      throw error instanceof TeamError ? collectionError(error, `${name} ${id}`, options) : error;
     }
   };
   const subscribe = (listener: () => void) => {
@@ -146,13 +146,13 @@ export function openCollection(name: string, options: CollectionOptions, host: C
       for await (const list of collection) if (condition(list)) return list;
       throw new TeamError("closed", `${name}: the team was closed before its items were as expected`);
     },
-    [Symbol.asyncIterator]: () => changesOf(() => items.list(), subscribe, loops),
+    [Symbol.asyncIterator]: () => changesOf(() => items.list(), subscribe, iterators),
   };
   const close = () => {
-    loops.isClosed = true;
-    for (const wake of loops.wakes) wake();
+    iterators.isClosed = true;
+    for (const wake of iterators.wakes) wake();
   };
-  return { kind, collection, take, reload, close };
+  return { kind, collection, apply, reload, close };
 }
 
 /** The value as a record carries it. A record can nest less deep than JSON, and refuses some names: such a value travels as text. */
@@ -165,9 +165,9 @@ function contentOf(value: JsonValue): JsonObject {
   }
 }
 
-/** The error in the words of a collection. */
-function explained({ code, message }: TeamError, item: string, options: CollectionOptions): TeamError {
-  const { maxBytes = VALUE_BYTES, maxItems = ITEMS } = options;
+/** Rewrites an error of core in terms of the collection's options. */
+function collectionError({ code, message }: TeamError, item: string, options: CollectionOptions): TeamError {
+  const { maxBytes = DEFAULT_VALUE_BYTES, maxItems = DEFAULT_MAX_ITEMS } = options;
   if (code === "record_too_large")
     return new TeamError(
       code,
@@ -181,13 +181,13 @@ function explained({ code, message }: TeamError, item: string, options: Collecti
   return new TeamError(code, `${item}: ${message}`);
 }
 
-/** Changes if an item does. */
+/** A text for comparing lists: it differs if an item has changed. */
 function textOf(items: readonly Item<unknown>[]): string {
   return JSON.stringify(items.map(({ id, by, at }) => [id, by, at]));
 }
 
-/** The loops over a collection, which end with it. */
-interface Loops {
+/** The running iterators over a collection. They end when it is closed. */
+interface Iterators {
   isClosed: boolean;
   readonly wakes: Set<() => void>;
 }
@@ -196,14 +196,14 @@ interface Loops {
 async function* changesOf<T>(
   read: () => T,
   subscribe: (listener: () => void) => () => void,
-  loops: Loops,
+  iterators: Iterators,
 ): AsyncGenerator<T> {
   let resume: () => void = () => undefined;
   const wake = () => resume();
-  loops.wakes.add(wake);
+  iterators.wakes.add(wake);
   const stop = subscribe(wake);
   try {
-    for (let last: T | undefined; !loops.isClosed; ) {
+    for (let last: T | undefined; !iterators.isClosed; ) {
       const next = read();
       if (next === last) {
         await new Promise<void>((resolve) => {
@@ -216,6 +216,6 @@ async function* changesOf<T>(
     }
   } finally {
     stop();
-    loops.wakes.delete(wake);
+    iterators.wakes.delete(wake);
   }
 }

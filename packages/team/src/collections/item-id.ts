@@ -1,6 +1,6 @@
 import { TeamError } from "../base/team-error.ts";
 
-const MOST_CHARS = 128;
+const MAX_ID_LENGTH = 128;
 const PLAIN = /^[A-Za-z0-9._-]$/;
 
 /** The id of the record that keeps an item: characters that a record's id cannot have become `:` and their UTF-8 in hex. */
@@ -12,7 +12,7 @@ export function recordIdOf(itemId: string): string {
   });
   const id = parts.join("");
   if (id === "") throw new TeamError("value_refused", "an item's id is a text that is not empty");
-  if (id.length > MOST_CHARS)
+  if (id.length > MAX_ID_LENGTH)
     throw new TeamError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
   return id;
 }

@@ -11,7 +11,7 @@ export interface Item<Value> {
   readonly at: Date;
 }
 
-/** What one device says about an item. */
+/** One device's record of an item. */
 interface Entry<Value> {
   readonly id: string;
   readonly by: string;
@@ -49,8 +49,8 @@ export class Items<Value> {
     this.#options = options;
   }
 
-  /** Takes a record in its present version. True if the items may have changed. */
-  take({ id: recordId, owner, version, body }: LiveRecord): boolean {
+  /** Applies the current version of a record. True if the items may have changed. */
+  apply({ id: recordId, owner, version, body }: LiveRecord): boolean {
     const id = itemIdOf(recordId);
     if (id === undefined) return false;
     const { memberOf, read } = this.#options;

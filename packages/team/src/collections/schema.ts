@@ -4,18 +4,18 @@ import { TeamError } from "../base/team-error.ts";
 
 /** How a collection keeps its items. A schema alone stands for `{ schema }`. */
 export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSchemaV1> {
-  /** Judges the values: a schema of zod, valibot, arktype or another library that follows standardschema.dev. */
+  /** Validates the values: a schema of zod, valibot, arktype or another library that follows standardschema.dev. */
   readonly schema: Schema;
   /**
-   * Who may change an item. `everyone` (without it): all members share the items, and the latest change counts. `author`: each
+   * Who may change an item. `everyone` (default): all members share the items, and the latest change counts. `author`: each
    * member has items of its own, which only its devices change. `admins`: only those who may invite and remove others.
    */
   readonly writers?: "everyone" | "author" | "admins";
-  /** Items vanish 30 days after the device that wrote them was last in use, and when it is removed. Without it they stay. */
+  /** Items vanish 30 days after the device that wrote them was last in use, and when it is removed. By default they stay. */
   readonly expires?: boolean;
-  /** The longest value, as JSON in bytes: at most 500,000, and 7,000 without it. */
+  /** The longest value, as JSON in bytes: at most 500,000. Default: 7,000. */
   readonly maxBytes?: number;
-  /** How many items one device may write, deleted ones included: 10,000 without it. */
+  /** How many items one device may write, deleted ones included. Default: 10,000. */
   readonly maxItems?: number;
 }
 

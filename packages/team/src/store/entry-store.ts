@@ -6,10 +6,10 @@ import type { Backend } from "./backend.ts";
 export class EntryStore implements Store {
   readonly refusal = undefined;
   readonly #backend: Backend;
-  /** What the backend holds, as values. It shares them with the node. */
+  /** The parsed entries of the backend. The node shares these objects. */
   readonly #saved: Map<string, unknown>;
-  /** What the backend does not hold yet. */
-  #waiting = new Map<string, unknown>();
+  /** Changes that are not written yet. */
+  #pending = new Map<string, unknown>();
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(backend: Backend, saved: Map<string, unknown>) {
@@ -29,20 +29,20 @@ export class EntryStore implements Store {
 
   /** Keeps a single value beside the node's state. It is saved with the next `flush`. */
   set(name: string, value: unknown): void {
-    this.#waiting.set(name, value);
+    this.#pending.set(name, value);
   }
 
-  /** Returns a function that brings back what is saved now. The next `flush` saves that. */
+  /** Returns a function that rolls back to the entries that are saved now. The next `flush` saves the rollback. */
   checkpoint(): () => void {
     const before = new Map(this.#saved);
     return () => {
-      this.#waiting = new Map(before);
-      for (const key of this.#saved.keys()) if (!before.has(key)) this.#waiting.set(key, undefined);
+      this.#pending = new Map(before);
+      for (const key of this.#saved.keys()) if (!before.has(key)) this.#pending.set(key, undefined);
     };
   }
 
   load(): StoredState {
-    this.#waiting.clear();
+    this.#pending.clear();
     this.#writing = this.#writing.catch(() => undefined);
     const under = (prefix: string) =>
       [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
@@ -55,18 +55,18 @@ export class EntryStore implements Store {
   }
 
   write({ records = [], drop = [], book = [], license, flags }: Change): void {
-    for (const key of drop) this.#waiting.set(`record ${key}`, undefined);
-    for (const record of records) this.#waiting.set(`record ${recordKey(record)}`, record);
-    for (const entry of book) this.#waiting.set(`peer ${entry.peer}`, entry);
-    if (license !== undefined) this.#waiting.set("license", license);
-    if (flags !== undefined) this.#waiting.set("flags", flags);
+    for (const key of drop) this.#pending.set(`record ${key}`, undefined);
+    for (const record of records) this.#pending.set(`record ${recordKey(record)}`, record);
+    for (const entry of book) this.#pending.set(`peer ${entry.peer}`, entry);
+    if (license !== undefined) this.#pending.set("license", license);
+    if (flags !== undefined) this.#pending.set("flags", flags);
   }
 
   /** After a failure it rejects until the next `load`, because later changes may follow from the lost ones. */
   flush(): Promise<void> {
-    const entries = this.#waiting;
+    const entries = this.#pending;
     if (entries.size > 0) {
-      this.#waiting = new Map();
+      this.#pending = new Map();
       this.#writing = this.#writing.then(() => this.#save(entries));
     }
     return this.#writing;

@@ -9,7 +9,7 @@ import type { Member } from "./members.ts";
 export interface TeamOptions<C extends Collections, Listen = never> {
   /** What the team shares. Every device lists the same collections. */
   readonly collections: C;
-  /** Where this device keeps everything, its keys too: a file, or a database of the browser. Without it in memory. */
+  /** Where this device keeps everything, its keys too: a file, or a database of the browser. Default: memory. */
   readonly store?: string | Backend;
   /** Another member's invite. Needed once: afterwards the store knows the team. Without it the first start founds a team. */
   readonly invite?: string;
@@ -22,7 +22,7 @@ export interface TeamOptions<C extends Collections, Listen = never> {
 }
 
 export interface InviteOptions {
-  /** `member` (without it): another person. `admin`: one who may invite and remove others. `device`: another device of yours. */
+  /** `member` (default): another person. `admin`: a member who may invite and remove others. `device`: another device of yours. */
   readonly as?: "member" | "admin" | "device";
 }
 
@@ -36,12 +36,12 @@ export interface TeamMethods {
   invite(options?: InviteOptions): string;
   /**
    * Removes a member with all devices, one device, or an invite that nobody has used, by its text. Unused invites of a removed member
-   * or device end, too. Resolves once it is saved, and the devices that are connected here have been told.
+   * or device end, too. Resolves once the removal is saved and sent to the connected devices.
    */
   remove(id: string, reason?: string): Promise<void>;
   /** All members, this one included. */
   members(): readonly Member[];
-  /** Calls back when members come, go, connect or disconnect. Returns a function that ends it. */
+  /** Calls back when members come, go, connect or disconnect. Returns a function that unsubscribes. */
   onMembers(listener: () => void): () => void;
   /** Uses an open connection to another member: a MessagePort, a WebSocket or a WebRTC data channel. The other side accepts it. */
   connect(connection: Connection): void;
@@ -49,7 +49,7 @@ export interface TeamMethods {
   accept(connection: Connection): void;
   /**
    * Resolves to true once this device has a connection, and has the same items as all devices that are connected with it. Resolves to
-   * false if that takes longer than `withinMs`: 30 seconds without it.
+   * false if that takes longer than `withinMs` (default: 30 seconds).
    */
   synced(withinMs?: number): Promise<boolean>;
   /** `false`: disconnects, and works offline until `true`. Pass connections of your own to `connect` again. */

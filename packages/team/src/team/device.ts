@@ -15,7 +15,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { type Clock, Driver, type Log, StoreError, type Transport } from "@arctic/core/host";
-import { errorFrom, removedFor, TeamError } from "../base/team-error.ts";
+import { errorFrom, removedError, TeamError } from "../base/team-error.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { Profile } from "./profile.ts";
 
@@ -36,9 +36,9 @@ const HEARTBEAT_MS = 60_000;
 const POLL_MS = 20;
 const SYNCED_WITHIN_MS = 30_000;
 /** How often a device without a connection tries the others: a user sees that they are back within three seconds. */
-const TRY_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 /** How often a device with a connection tries those that it does not reach. */
-const TRY_MISSING_MS = 30_000;
+const RETRY_UNREACHABLE_MS = 30_000;
 
 /** This device's node, driven by its store and its connections. */
 export class Device {
@@ -57,7 +57,7 @@ export class Device {
       clock,
       log,
       onNotice: (notice) => {
-        if (notice.type === "peer_unlinked" || notice.type === "peer_unreachable") this.tryAgain();
+        if (notice.type === "peer_unlinked" || notice.type === "peer_unreachable") this.scheduleRedial();
         onNotice(notice);
       },
       createNode: (stored, startedAt) => {
@@ -83,12 +83,12 @@ export class Device {
     return this.#driver.node;
   }
 
-  /** @param name the one that the store has if it is undefined */
+  /** @param name `undefined` keeps the stored name */
   start(name: string | undefined, addresses: readonly string[]): void {
     this.#driver.start();
     // A removed device writes nothing more.
-    if (this.node.cluster.standing === "member") this.#describe(name, addresses);
-    this.tryAgain();
+    if (this.node.cluster.standing === "member") this.#writePeerRecord(name, addresses);
+    this.scheduleRedial();
   }
 
   /** Feeds an input to the node. Throws TeamError if it is refused, and then nothing has changed. */
@@ -96,7 +96,7 @@ export class Device {
     if (this.#isClosed) throw new TeamError("closed", "the team is closed: open it again");
     try {
       const { rejection, record } = this.#driver.feed(input);
-      if (rejection?.code === "peer_revoked") throw removedFor(this.node.cluster.ending?.reason);
+      if (rejection?.code === "peer_revoked") throw removedError(this.node.cluster.ending?.reason);
       if (rejection !== undefined) throw errorFrom(rejection);
       return record;
     } catch (error) {
@@ -125,13 +125,13 @@ export class Device {
   /** True once the connected members hold the same items as this device. False if that takes longer. */
   async synced(withinMs = SYNCED_WITHIN_MS): Promise<boolean> {
     const until = this.#options.clock.elapsedMs() + withinMs;
-    // The first answers may have been on their way before.
+    // Compare twice, because the first answers may predate this call.
     for (let [times, waitMs] = [0, POLL_MS]; times < 2; ) {
       const isSame = await this.#isSameAsOthers(until);
       if (isSame === undefined) return false;
       times = isSame ? times + 1 : 0;
       if (!isSame) await this.pause(waitMs);
-      waitMs = Math.min(2 * waitMs, TRY_AGAIN_MS);
+      waitMs = Math.min(2 * waitMs, RETRY_MS);
     }
     // Items are shown once they are on disk.
     await this.saved();
@@ -144,13 +144,13 @@ export class Device {
   }
 
   /** Dials the other members again and again, until one is connected and none is missing. */
-  tryAgain(): void {
+  scheduleRedial(): void {
     this.#cancelRetry?.();
     if (this.#isClosed) return;
-    this.#cancelRetry = this.#options.clock.after(this.#isAlone() ? TRY_AGAIN_MS : TRY_MISSING_MS, () => {
-      if (!this.#isAlone() && !this.#isMissingOne()) return;
+    this.#cancelRetry = this.#options.clock.after(this.#isAlone() ? RETRY_MS : RETRY_UNREACHABLE_MS, () => {
+      if (!this.#isAlone() && !this.#hasUnreachableMember()) return;
       if (this.#driver.storageError === undefined) this.#driver.feed({ type: "sync" });
-      this.tryAgain();
+      this.scheduleRedial();
     });
   }
 
@@ -165,10 +165,10 @@ export class Device {
   async #isSameAsOthers(until: number): Promise<boolean | undefined> {
     const before = new Map(this.node.peers.hashes());
     for (let polls = 0; this.#options.clock.elapsedMs() < until; polls += 1) {
-      if (polls % (TRY_AGAIN_MS / POLL_MS) === 0) this.feed({ type: "sync" });
+      if (polls % (RETRY_MS / POLL_MS) === 0) this.feed({ type: "sync" });
       await this.pause();
       const { cluster, peers, registry } = this.node;
-      if (cluster.standing !== "member") throw removedFor(cluster.ending?.reason);
+      if (cluster.standing !== "member") throw removedError(cluster.ending?.reason);
       const answers = [...peers.hashes()];
       if (answers.length > 0 && answers.every(([peer, hashes]) => hashes !== before.get(peer)))
         return answers.every(([, { others }]) => others === registry.hashes.others);
@@ -181,7 +181,7 @@ export class Device {
   }
 
   /** True if a member cannot be reached that this device has reached by an address before. */
-  #isMissingOne(): boolean {
+  #hasUnreachableMember(): boolean {
     const members = this.node.peers.list().filter(({ standing }) => standing === "member");
     return members.some(
       ({ reachability, provenAddresses }) => reachability === "unreachable" && provenAddresses.length > 0,
@@ -189,10 +189,10 @@ export class Device {
   }
 
   /** Writes the record by which others find this device, if it has changed. */
-  #describe(newName: string | undefined, addresses: readonly string[]): void {
+  #writePeerRecord(newName: string | undefined, addresses: readonly string[]): void {
     const { identity, clock } = this.#options;
-    const held = this.node.registry.get("peer", identity.peerId, identity.peerId) as LiveRecord | undefined;
-    const before = held?.body as PeerBody | undefined;
+    const record = this.node.registry.get("peer", identity.peerId, identity.peerId) as LiveRecord | undefined;
+    const before = record?.body as PeerBody | undefined;
     const name = newName ?? before?.name ?? "";
     if (before?.name === name && before.addresses.join() === addresses.join()) return;
     const body: JsonObject = {
@@ -200,7 +200,7 @@ export class Device {
       description: "",
       addresses,
       created_at: before?.created_at ?? rfc3339FromMs(clock.now()),
-      // The record is also that of an agent, which has these.
+      // Peer records require these fields, which only agents use.
       api_access: "internal",
       agent_version: "",
       tls_fingerprint: "0".repeat(64),

@@ -36,7 +36,7 @@ export interface TeamDevice {
   readonly isConnected: boolean;
 }
 
-/** The member that a device belongs to. It still does after its end. */
+/** The member that a device belongs to. This also works for a removed device. */
 export function memberOf(node: ClusterNode, device: PeerId): string {
   return node.cluster.ownerOf(device) ?? device;
 }
@@ -82,7 +82,11 @@ export function removalOf(node: ClusterNode, by: Decider, id: string, reason: st
       .list()
       .filter(({ peerId, standing }) => standing === "member" && memberOf(node, peerId) === id);
     const invites = unusedKeys(node, client.keys).filter(({ clientId }) => clientId !== id);
-    return [revoke(by, id, reason), ...devices.map(({ peerId }) => revoke(by, peerId, reason)), ...endOf(by, invites)];
+    return [
+      revoke(by, id, reason),
+      ...devices.map(({ peerId }) => revoke(by, peerId, reason)),
+      ...revokeKeys(by, invites),
+    ];
   }
   const standing = isId("peer", id) ? node.peers.get(id)?.standing : undefined;
   if (!isId("peer", id) || standing === undefined || standing === "unknown") throw unknown(id);
@@ -90,21 +94,21 @@ export function removalOf(node: ClusterNode, by: Decider, id: string, reason: st
   const admissions = node.registry.live("admission").filter((record) => record.id === id);
   const keys = admissions.flatMap(({ owner }) => (isId("peer", owner) ? [] : (node.cluster.clients.key(owner) ?? [])));
   const own = keys.filter(({ clientId }) => clientId === memberOf(node, id));
-  return [revoke(by, id, reason), ...endOf(by, unusedKeys(node, own))];
+  return [revoke(by, id, reason), ...revokeKeys(by, unusedKeys(node, own))];
 }
 
 /** The decision that ends an invite. Throws TeamError if it was used or has ended. */
-export function endOfInvite(node: ClusterNode, by: Decider, { secret, client }: Invite): readonly SignedRecord[] {
+export function revokeInvite(node: ClusterNode, by: Decider, { secret, client }: Invite): readonly SignedRecord[] {
   const key = node.cluster.clients.key(operatorKeyFrom(by.crypto, secret, { clientId: client }).keyId);
   if (key === undefined || !isValid(key))
     throw new TeamError(
       "option_invalid",
       "this device knows no such unused invite. If somebody has joined by it, remove that member or device: see members()",
     );
-  return endOf(by, [key]);
+  return revokeKeys(by, [key]);
 }
 
-/** These keys, and those that follow from their decisions and have admitted no member, as far as they are valid. */
+/** These keys and the unused invite keys that descend from them. Keys that have ended are left out. */
 function unusedKeys({ registry, peers, cluster }: ClusterNode, from: readonly ClientKey[]): readonly ClientKey[] {
   const made = [...registry.live("credential"), ...registry.live("rotation")];
   const admissions = registry.live("admission").filter(({ id }) => peers.isMember(id as PeerId));
@@ -119,11 +123,11 @@ function isValid({ decidesUntil }: ClientKey): boolean {
   return decidesUntil === Number.POSITIVE_INFINITY;
 }
 
-function endOf(by: Decider, keys: readonly ClientKey[]): readonly SignedRecord[] {
+function revokeKeys(by: Decider, keys: readonly ClientKey[]): readonly SignedRecord[] {
   return keys.map(({ keyId, clientId }) => {
     // Nobody keeps the secret of the key that takes its place.
-    const nobody = operatorKeyFrom(by.crypto, secretFrom(by.crypto), { clientId });
-    return rotateKey(by, nobody, [keyId], 0);
+    const throwaway = operatorKeyFrom(by.crypto, secretFrom(by.crypto), { clientId });
+    return rotateKey(by, throwaway, [keyId], 0);
   });
 }
 

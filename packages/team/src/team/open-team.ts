@@ -31,7 +31,7 @@ export async function openTeamOn<C extends Collections, Listen>(
   // The first use of the curve computes its tables. No signature check should wait for that.
   crypto.publicKeyOf(new Uint8Array(32));
   await platform.pause?.();
-  const { connect, onReturn } = platform;
+  const { connect, onResume } = platform;
   let transport: ChannelTransport | undefined;
   let listener: Listener | undefined;
   let team: RunningTeam | undefined;
@@ -45,7 +45,7 @@ export async function openTeamOn<C extends Collections, Listen>(
     await checks?.prepareConsents(store.load().records);
     transport = new ChannelTransport({ crypto, clock, connect });
     const addresses = listener?.addresses ?? [];
-    team = new RunningTeam({ crypto, checks, store, profile, kinds, transport, addresses, options, onReturn, close });
+    team = new RunningTeam({ crypto, checks, store, profile, kinds, transport, addresses, options, onResume, close });
     await platform.pause?.();
     team.start();
     return team;

@@ -11,12 +11,12 @@ export interface Platform<Listen = never> {
   connect(address: string): Promise<Pipe>;
   /** Accepts connections. Absent if the runtime cannot. */
   listen?(options: Listen, onPipe: (pipe: Pipe, remoteHost: string) => void): Promise<Listener>;
-  /** Resolves after the page has done what waited. Absent if signature checks are too fast to be noticed. */
+  /** Yields to the page's event loop. Absent if signature checks are too fast to be noticed. */
   pause?(): Promise<void>;
   /** Verifies a signature on another thread. Rejects if the runtime cannot. */
   verifyAsync?(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean>;
-  /** Calls back when the network or the user may have come back. */
-  onReturn?(callback: () => void): () => void;
+  /** Calls back when the page goes online or its visibility changes. */
+  onResume?(callback: () => void): () => void;
 }
 
 export interface Listener {

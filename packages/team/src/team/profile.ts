@@ -29,7 +29,7 @@ export interface Profile {
   readonly member: { readonly clientId: ClientId; readonly secret: string };
   readonly cluster: ClusterId;
   readonly root: LicenseRoot;
-  /** The secret of the invite that this device has used. It opens nothing any more. */
+  /** The secret of the invite that this device has used. It is no longer valid. */
   readonly invite?: string;
 }
 
@@ -42,7 +42,7 @@ export interface NewProfile {
 
 /** A license that never ends: the members decide about the team, nobody else. */
 const NEVER = "9999-12-31T23:59:59Z";
-const MOST_DEVICES = 1_000_000;
+const MAX_DEVICES = 1_000_000;
 
 /** Founds a team of one device, whose owner is its first admin. */
 export function foundTeam(crypto: Crypto, now: Millis): NewProfile {
@@ -61,7 +61,7 @@ export function foundTeam(crypto: Crypto, now: Millis): NewProfile {
       replaces: [],
       issued_at: rfc3339FromMs(now),
       expires_at: NEVER,
-      max_nodes: MOST_DEVICES,
+      max_nodes: MAX_DEVICES,
       max_services: 0,
       features: [],
     },

@@ -22,11 +22,11 @@ import { pipeOf } from "../transport/pipe.ts";
 import type { TeamMethods, TeamOptions } from "./contract.ts";
 import { Device } from "./device.ts";
 import { inviteFrom, textOfInvite } from "./invite.ts";
-import { endOfInvite, isAdmin, memberOf, membersOf, removalOf } from "./members.ts";
+import { isAdmin, memberOf, membersOf, removalOf, revokeInvite } from "./members.ts";
 import { clock, type Platform, silentLog } from "./platform.ts";
 import { identityOf, type Profile, secretFrom } from "./profile.ts";
 
-export interface TeamParts {
+export interface TeamDependencies {
   readonly crypto: Crypto;
   /** Absent if signature checks take no time that a user notices. */
   readonly checks: SignatureChecks | undefined;
@@ -34,36 +34,36 @@ export interface TeamParts {
   readonly profile: Profile;
   readonly kinds: readonly KindDefinition[];
   readonly transport: ChannelTransport;
-  /** By which others reach this device. */
+  /** The addresses at which others reach this device. */
   readonly addresses: readonly string[];
   readonly options: Pick<TeamOptions<Collections>, "collections" | "name" | "connection">;
-  readonly onReturn: Platform["onReturn"];
+  readonly onResume: Platform["onResume"];
   /** Ends the team and all that it uses. */
   readonly close: () => Promise<void>;
 }
 
 /** If a member has not let this device in after this time, it does not know the invite. */
 const REFUSAL_MS = 2_000;
-/** How long to wait until a removed device has been told. */
-const FAREWELL_MS = 2_000;
+/** How long to wait for a removal to reach the removed device. */
+const REMOVAL_DELIVERY_MS = 2_000;
 
 /** A team on this device: what its methods and collections do. */
 export class RunningTeam {
   readonly methods: TeamMethods;
   readonly collections: Readonly<Record<string, Collection<unknown, unknown>>>;
-  readonly #parts: TeamParts;
+  readonly #deps: TeamDependencies;
   readonly #device: Device;
   readonly #open: readonly ReturnType<typeof openCollection>[];
   readonly #memberListeners = new Set<() => void>();
   #stopWatching: (() => void) | undefined;
 
-  constructor(parts: TeamParts) {
-    const { crypto, checks, store, profile, kinds, transport, options } = parts;
-    this.#parts = parts;
+  constructor(deps: TeamDependencies) {
+    const { crypto, checks, store, profile, kinds, transport, options } = deps;
+    this.#deps = deps;
     const identity = identityOf(crypto, profile);
     const { license } = store.load();
     if (license === undefined) throw new TeamError("store_failed", "the store lacks a part: start with a new one");
-    const isHeld = ({ kind, owner, id, signature }: SignedRecord) =>
+    const isStored = ({ kind, owner, id, signature }: SignedRecord) =>
       device.node.registry.get(kind, owner, id)?.signature === signature;
     const device: Device = new Device({
       crypto,
@@ -74,7 +74,7 @@ export class RunningTeam {
       license,
       kinds,
       store,
-      transport: checks === undefined ? transport : new CheckedTransport(transport, checks, isHeld),
+      transport: checks === undefined ? transport : new CheckedTransport(transport, checks, isStored),
       onNotice: (notice) => this.#notice(notice),
     });
     this.#device = device;
@@ -112,7 +112,7 @@ export class RunningTeam {
         transport.setOnline(isOnline);
         if (isOnline) device.feed({ type: "sync" });
       },
-      close: parts.close,
+      close: deps.close,
       core: {
         get node() {
           return device.node;
@@ -124,15 +124,15 @@ export class RunningTeam {
 
   /** Connects with the others. Throws TeamError, and then has to be stopped. */
   start(): void {
-    const { options, addresses, onReturn } = this.#parts;
+    const { options, addresses, onResume } = this.#deps;
     this.#device.start(options.name, addresses);
     if (options.connection !== undefined) this.methods.connect(options.connection);
-    this.#stopWatching = onReturn?.(() => this.#device.feed({ type: "sync" }));
+    this.#stopWatching = onResume?.(() => this.#device.feed({ type: "sync" }));
   }
 
   /**
-   * What the first member that answers says about this device. `refused`: somebody answers, and does not know it. `unreachable`:
-   * nobody answers.
+   * This device's standing at the first member that answers. `refused`: that member does not know the device. `unreachable`:
+   * no member answers.
    */
   async contact(timeoutMs: number): Promise<"member" | "removed" | "refused" | "unreachable"> {
     const until = clock.elapsedMs() + timeoutMs;
@@ -159,7 +159,7 @@ export class RunningTeam {
   #notice(notice: Notice): void {
     if (notice.type === "applied") {
       const live = notice.records.filter((record): record is LiveRecord => "body" in record);
-      for (const { kind, take } of this.#open) take(live.filter((record) => record.kind === kind));
+      for (const { kind, apply } of this.#open) apply(live.filter((record) => record.kind === kind));
       if (!notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer")) return;
     }
     if (["applied", "peer_ended", "cluster_changed"].includes(notice.type))
@@ -168,7 +168,7 @@ export class RunningTeam {
   }
 
   #decider(): Decider {
-    const { crypto, profile } = this.#parts;
+    const { crypto, profile } = this.#deps;
     const { clientId, secret } = profile.member;
     const { customer_id: customerId } = this.#device.node.cluster.license;
     return { crypto, operator: operatorKeyFrom(crypto, secret, { clientId }), customerId, now: clock.now() };
@@ -177,7 +177,7 @@ export class RunningTeam {
   #invite(as: "member" | "admin" | "device"): string {
     const by = this.#decider();
     const { crypto, now, operator } = by;
-    const { cluster, root } = this.#parts.profile;
+    const { cluster, root } = this.#deps.profile;
     const { node } = this.#device;
     if (as !== "device" && !isAdmin(node, operator.clientId))
       throw new TeamError(
@@ -206,7 +206,7 @@ export class RunningTeam {
     const { node } = this.#device;
     const by = this.#decider();
     const isInvite = !/^(cli|peer)_/.test(id);
-    const records = isInvite ? endOfInvite(node, by, inviteFrom(id)) : removalOf(node, by, id, reason);
+    const records = isInvite ? revokeInvite(node, by, inviteFrom(id)) : removalOf(node, by, id, reason);
     try {
       this.#device.feed({ type: "decide", records });
     } catch (error) {
@@ -217,7 +217,7 @@ export class RunningTeam {
       );
     }
     await this.#device.saved();
-    const until = clock.elapsedMs() + FAREWELL_MS;
-    while (this.#parts.transport.isClosing && clock.elapsedMs() < until) await this.#device.pause();
+    const until = clock.elapsedMs() + REMOVAL_DELIVERY_MS;
+    while (this.#deps.transport.isClosing && clock.elapsedMs() < until) await this.#device.pause();
   }
 }

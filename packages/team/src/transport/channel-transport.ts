@@ -15,9 +15,9 @@ export const GIVEN = "given-connection:1";
 
 /** If more bytes than this wait for a slow receiver, its link is dropped. Gossip repairs the loss. */
 const SEND_BUFFER_BYTES = 4 * 1024 * 1024;
-const OPENING_MS = 10_000;
+const OPEN_TIMEOUT_MS = 10_000;
 /** Connections of others whose channel is not open yet. */
-const MOST_OPENING = 64;
+const MAX_HANDSHAKES = 64;
 
 interface Link {
   readonly id: LinkId;
@@ -46,7 +46,7 @@ export class ChannelTransport implements Transport {
     this.#listener = listener;
   }
 
-  /** True while another device may not have got what was sent to it before its link was closed. */
+  /** True while a link is closing, so its last messages may still be in flight. */
   get isClosing(): boolean {
     return [...this.#links.values()].some(({ state }) => state === "closing");
   }
@@ -77,7 +77,7 @@ export class ChannelTransport implements Transport {
 
   /** Takes a connection that the other side has opened. `remoteHost`: its address, as far as it is known. */
   accept(pipe: Pipe, remoteHost: string): void {
-    this.#makeRoom();
+    this.#evictHandshake();
     const opened = (link: LinkId, binding: Uint8Array) =>
       this.#emit({ type: "opened", direction: "in", link, binding, remoteHost });
     this.#adopt(pipe, remoteHost, opened, () => undefined);
@@ -112,11 +112,11 @@ export class ChannelTransport implements Transport {
   }
 
   /** If too many connections are opening, drops the oldest one of the host that has most. So strangers displace each other. */
-  #makeRoom(): void {
+  #evictHandshake(): void {
     const opening = [...this.#links.values()].filter(
       ({ state, remoteHost }) => state === "opening" && remoteHost !== undefined,
     );
-    if (opening.length < MOST_OPENING) return;
+    if (opening.length < MAX_HANDSHAKES) return;
     const countByHost = new Map<string | undefined, number>();
     for (const { remoteHost } of opening) countByHost.set(remoteHost, (countByHost.get(remoteHost) ?? 0) + 1);
     const most = Math.max(...countByHost.values());
@@ -139,7 +139,7 @@ export class ChannelTransport implements Transport {
     const channel = new Channel(this.#options.crypto, remoteHost === undefined ? "initiator" : "responder");
     const link: Link = { id: `link-${this.#count}`, pipe, channel, remoteHost, state: "opening" };
     this.#links.set(link.id, link);
-    const cancel = this.#options.clock.after(OPENING_MS, () => this.close(link.id));
+    const cancel = this.#options.clock.after(OPEN_TIMEOUT_MS, () => this.close(link.id));
     let isOpened = false;
     const onMessage = (message: Uint8Array) => {
       if (link.state === "closing") return;
@@ -154,7 +154,7 @@ export class ChannelTransport implements Transport {
         }
         if (text !== undefined) this.#emit({ type: "received", link: link.id, text });
       } catch {
-        // Changed on its way, or no channel at all.
+        // The message was tampered with, or the other side does not speak this protocol.
         link.state = "closing";
         pipe.close();
       }

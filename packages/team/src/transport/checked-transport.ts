@@ -5,16 +5,16 @@ import type { DialRequest, SignatureChecks, Transport, TransportEvent } from "@a
 export class CheckedTransport implements Transport {
   readonly #inner: Transport;
   readonly #checks: SignatureChecks;
-  readonly #isHeld: (record: SignedRecord) => boolean;
+  readonly #isStored: (record: SignedRecord) => boolean;
   readonly #waiting: TransportEvent[] = [];
   #isDelivering = false;
   #listener: ((event: TransportEvent) => void) | undefined;
 
-  /** @param isHeld whether the node has this very record, so that it need not be checked */
-  constructor(inner: Transport, checks: SignatureChecks, isHeld: (record: SignedRecord) => boolean) {
+  /** @param isStored whether the node has this very record, so that it need not be checked */
+  constructor(inner: Transport, checks: SignatureChecks, isStored: (record: SignedRecord) => boolean) {
     this.#inner = inner;
     this.#checks = checks;
-    this.#isHeld = isHeld;
+    this.#isStored = isStored;
   }
 
   start(listener: (event: TransportEvent) => void): void {
@@ -45,7 +45,7 @@ export class CheckedTransport implements Transport {
   async #deliver(): Promise<void> {
     this.#isDelivering = true;
     for (let event = this.#waiting.shift(); event !== undefined; event = this.#waiting.shift()) {
-      if (event.type === "received") await this.#checks.prepareMessage(event.text, this.#isHeld);
+      if (event.type === "received") await this.#checks.prepareMessage(event.text, this.#isStored);
       this.#listener?.(event);
     }
     this.#isDelivering = false;

@@ -4,7 +4,7 @@ import { type Pipe, type PortLike, pipeOf } from "./pipe.ts";
 
 /** Stands for the pages of this origin in an address. No DNS server knows it, so other devices fail at once. */
 const HOST = "pages.invalid";
-const OPENING_MS = 2_000;
+const OPEN_TIMEOUT_MS = 2_000;
 
 /**
  * Accepts connections from other pages of this origin, because a page cannot accept them from a network. Each connection has a
@@ -46,7 +46,7 @@ export function connectPage(address: string): Promise<Pipe> {
       channel.close();
       opening.close();
       reject(new Error(`${address}: no page answers`));
-    }, OPENING_MS);
+    }, OPEN_TIMEOUT_MS);
     const opened = () => {
       clearTimeout(timer);
       opening.close();

@@ -61,7 +61,7 @@ function socketPipe(socket: SocketLike): Pipe {
   };
 }
 
-/** Not every runtime tells a port that its other end was closed, so the ends tell each other by an empty message. */
+/** Not every runtime reports that the other end of a port was closed, so an empty message signals that. */
 function portPipe(port: PortLike): Pipe {
   let isOpen = true;
   let closed: () => void = () => undefined;

@@ -11,7 +11,7 @@ import { SUBPROTOCOL } from "./web-socket.ts";
 /** Where to accept connections. */
 export interface ListenOptions {
   readonly port?: number;
-  /** The local address. All of them without it. */
+  /** The local address. Default: all addresses. */
   readonly host?: string;
   /** An HTTP server that also serves other things, in place of `port`. Without `address` the team waits until it listens. */
   readonly server?: Server;
@@ -77,7 +77,7 @@ export async function listenWebSocket(
   };
 }
 
-/** The addresses of this host that others may reach, and at last loopback for programs on the same host. */
+/** The addresses of this host that others may reach, and finally loopback for programs on the same host. */
 function ownAddresses(host: string | undefined): string[] {
   if (host !== undefined && !["0.0.0.0", "::"].includes(host)) return [host];
   const all = Object.values(networkInterfaces()).flatMap((found) => found ?? []);

@@ -73,7 +73,7 @@ describe("team's transport", () => {
     await close();
   });
 
-  it("lets members in while silent strangers use up the room for new connections", async () => {
+  it("accepts members while silent strangers fill the limit of handshakes", async () => {
     const far = started(connectWebSocket);
     const accept = (host: string) => {
       const { port1, port2 } = new MessageChannel();

@@ -94,7 +94,7 @@ describe("a team on the application's own HTTP server", () => {
     other.close();
   });
 
-  it("ends WebSockets that nobody takes", async () => {
+  it("closes WebSockets that have no handler", async () => {
     const { address } = await serve();
     await once(upgrade(address, "other").resume(), "close");
   });

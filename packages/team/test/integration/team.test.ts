@@ -41,7 +41,7 @@ describe("a team of three", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it("shares typed items, and tells of each change", async () => {
+  it("shares typed items, and reports each change", async () => {
     const seen: unknown[] = [];
     const stop = ben.items.subscribe(() => seen.push(ben.items.get("drill")));
     await anna.items.put("drill", drill);
@@ -63,7 +63,7 @@ describe("a team of three", () => {
     await until(() => expect(ben.items.get("drill")).toEqual(drill));
   });
 
-  it("waits until connected devices have the same", async () => {
+  it("waits until connected devices have the same items", async () => {
     for (const count of [1, 2, 3, 4, 5]) {
       await anna.items.put("drill", { name: "Drill", count });
       expect(await ben.synced()).toBe(true);
@@ -117,19 +117,19 @@ describe("a team of three", () => {
     expect(anna.things.get("long")).toBe(values.long);
   });
 
-  it("keeps the items of each member apart where only authors write", async () => {
+  it("keeps the items of each member apart if writers is author", async () => {
     await Promise.all([anna.status.put("now", "at work"), ben.status.put("now", "away")]);
     await until(() => expect(anna.status.list()).toHaveLength(2));
     expect([anna.status.get("now"), anna.status.get("now", ben.me)]).toEqual(["at work", "away"]);
   });
 
-  it("lets only admins write where only admins may", async () => {
+  it("lets only admins write if writers is admins", async () => {
     await anna.settings.put("drills", { limit: 5 });
     await until(() => expect(ben.settings.get("drills")).toEqual({ limit: 5 }));
     await expect(ben.settings.put("drills", { limit: 50 })).rejects.toThrow("only admins may change it");
   });
 
-  it("lets nobody keep the others from changing an item", async () => {
+  it("does not let a member block changes to an item", async () => {
     const body = { count: Number.MAX_SAFE_INTEGER, value: { limit: 50, name: "Ben's", count: 50 } };
     for (const [name, id] of Object.entries({ settings: "drills", items: "saw" })) {
       ben.core.feed({ type: "write", kind: `app.${name}!`, id, body });
@@ -194,7 +194,7 @@ describe("a team of three", () => {
     await expect(open({ store: store("ben") })).rejects.toThrow("is open already");
   });
 
-  it("works offline, and brings what it wrote when it is online again", async () => {
+  it("works offline, and sends its changes when it is online again", async () => {
     ben.setOnline(false);
     await until(() => expect(anna.members().map(({ isConnected }) => isConnected)).toEqual([true, false, true]));
     await Promise.all([ben.items.put("ladder", { name: "Ladder", count: 3 }), anna.items.put("saw", drill)]);
@@ -318,7 +318,7 @@ describe("a device whose opening failed", () => {
     await Promise.all([anna.close(), joined.close()]);
   });
 
-  it("does not go on in the background, and leaves its store as it was", async () => {
+  it("does not keep running in the background, and leaves its store as it was", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     const backend = memoryBackend();
     await expect(open({ store: backend, name: "x".repeat(10_000) })).rejects.toThrow(TeamError);
@@ -361,7 +361,7 @@ describe("a device that was away for 40 days", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it("gets what it lacks, brings what it wrote, and brings back nothing that was deleted", async () => {
+  it("catches up, sends its changes, and does not restore deleted items", async () => {
     const anna = await open({ store: store("anna"), listen: 0 });
     let ben = await open({ store: store("ben"), invite: anna.invite() });
     for (const id of ["drill", "saw"]) await anna.items.put(id, drill);
@@ -428,7 +428,7 @@ describe("a connection of the application's own", () => {
 describe("a member that is away for five minutes", () => {
   afterAll(() => void vi.useRealTimers());
 
-  it("is tried again and again, also by a device that has another connection", async () => {
+  it("is redialled repeatedly, also by a device that has another connection", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"], shouldAdvanceTime: true });
     const anna = await open({ listen: { port: 0, host: "127.0.0.1" } });
     const { port } = new URL(`http://${anna.core.node.registry.live("peer")[0]?.body.addresses}`);

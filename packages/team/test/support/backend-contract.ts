@@ -33,7 +33,7 @@ export const backendContract: Readonly<Record<string, (open: OpenBackend) => Pro
   },
 };
 
-/** What a backend does that outlives a program. */
+/** An additional rule for persistent backends. */
 export async function refusesSecondOpening(open: OpenBackend): Promise<void> {
   const backend = await open();
   const refusal = await open().then(
