@@ -87,6 +87,17 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     expect(made?.routes).toMatchObject([{ dest_cidr: "192.168.2.0/24" }]);
   });
 
+  it("keeps the weight of a route, for which the form has no field", async () => {
+    const { client } = cluster.at(1);
+    const routes = [{ priority: 0, weight: 30, dest_cidr: "192.168.3.0/24" }];
+    for (const { id } of await client.allServices()) await client.updateService(id, { routes });
+    await page.getByText("192.168.3.0/24").waitFor();
+    await follow("Edit");
+    await press("Save");
+    await page.getByRole("heading", { name: "office", exact: true }).waitFor();
+    expect(await client.allServices()).toMatchObject([{ routes }]);
+  });
+
   it("changes and deletes it with the keyboard alone", async () => {
     await page.getByRole("link", { name: "Edit" }).focus();
     await page.keyboard.press("Enter");

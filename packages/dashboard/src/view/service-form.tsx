@@ -16,6 +16,8 @@ interface Draft {
     readonly from: string;
     readonly to: string;
     readonly priority: string;
+    /** The form has no field for it, and saves it unchanged. */
+    readonly weight?: number | undefined;
   }[];
   readonly hasInterface: boolean;
   readonly ipv4: string;
@@ -195,11 +197,12 @@ function draftFrom(service: Service | undefined, peers: readonly Peer[]): Draft 
     source,
     target: service?.target_peer_id ?? peers.find(({ id }) => id !== source)?.id ?? "",
     routes: (service?.routes ?? [{ priority: 0 } as RouteInput]).map(
-      ({ source_cidr = "", dest_cidr = "", priority }) => ({
+      ({ source_cidr = "", dest_cidr = "", priority, weight }) => ({
         ...emptyRoute(),
         from: source_cidr,
         to: dest_cidr,
         priority: String(priority),
+        weight,
       }),
     ),
     hasInterface: service?.requires_interface ?? false,
@@ -224,8 +227,9 @@ function bodyFrom(draft: Draft, service?: Service) {
   return {
     name: draft.name.trim(),
     target_peer_id: draft.target,
-    routes: draft.routes.map(({ from, to, priority }) => ({
+    routes: draft.routes.map(({ from, to, priority, weight }) => ({
       priority: Number(priority),
+      weight,
       ...given("source_cidr", from.trim()),
       ...given("dest_cidr", to.trim()),
     })),
