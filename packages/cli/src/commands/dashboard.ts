@@ -1,6 +1,7 @@
 import { isLoopbackHost, parseEndpoint } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
 import { fingerprintsOf } from "../config/config.ts";
+import { configFailure } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 
 export default class Dashboard extends ClusterCommand {
@@ -16,7 +17,13 @@ export default class Dashboard extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Dashboard);
-    const { client, cluster } = await this.connect(flags);
+    const { client, auth, cluster } = await this.connect(flags);
+    if (auth.type !== "credentials") {
+      throw configFailure(
+        "signing in to the dashboard needs a client's secret.",
+        "Run this without a token where the client is configured, usually on the host where arctic init ran.",
+      );
+    }
     const link = await client.createDashboardLink(flags["read-only"]);
     const fingerprints = cluster === undefined ? [] : fingerprintsOf(cluster);
     this.print(flags, link, () => [link.url, ...hintsFor(link.url, fingerprints)].join("\n"));

@@ -32,6 +32,7 @@ export interface SessionFlags {
 /** An open client with its configuration. */
 export interface Session {
   readonly client: Client;
+  readonly auth: ClientAuth;
   readonly config: Config;
   readonly configPath: string;
   /** The configured cluster. Absent with `--url`, because that agent may belong to another one. */
@@ -57,6 +58,7 @@ export async function openSession(given: SessionFlags, kind: "authenticated" | "
   const answering = flags.peer === undefined ? undefined : await peerNamed(client, flags.peer);
   return {
     client: client.viaPeer(answering),
+    auth,
     config,
     configPath,
     cluster: flags.url === undefined ? cluster : undefined,
