@@ -29,7 +29,7 @@ export function bytesText(bytes: number): string {
     value /= 1024;
     unit += 1;
   }
-  return unit === 0 ? `${bytes} B` : `${value.toPrecision(value >= 1000 ? 4 : 3)} ${units[unit]}`;
+  return unit === 0 ? `${bytes} B` : `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ${units[unit]}`;
 }
 
 /** `1 step`, `2 steps`. */

@@ -64,3 +64,7 @@ test("ages and sizes are short", () => {
     "1023 KiB",
   ]);
 });
+
+test("sizes around 1000 of a unit have no exponent", () => {
+  expect([999.7, 1010].map((kib) => bytesText(kib * 1024))).toEqual(["1000 KiB", "1010 KiB"]);
+});

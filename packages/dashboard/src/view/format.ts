@@ -19,7 +19,7 @@ export function bytesText(bytes: number): string {
     value /= 1024;
     unit += 1;
   }
-  return unit === 0 ? `${bytes} B` : `${value.toPrecision(3)} ${units[unit]}`;
+  return unit === 0 ? `${bytes} B` : `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ${units[unit]}`;
 }
 
 export function millisText(ms: number | undefined): string {
