@@ -145,7 +145,7 @@ function save(path: string, cluster: KnownCluster): void {
   }
 }
 
-async function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
+function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
   const client = openClient({ endpoints: [url], trust: pinned(tlsFingerprint), auth: credentialsOf(cluster) });
-  return await invite(client, cluster);
+  return invite(client, cluster);
 }

@@ -3,7 +3,7 @@ import { type ClusterId, founderOf } from "@arctic/core";
 import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
 import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
-import { BaseCommand } from "../../oclif/base-command.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { openClient, pinned } from "../../session/clients.ts";
 import { timeoutMsOf } from "../../session/session.ts";
 import { table } from "../../view/table.ts";
@@ -16,7 +16,7 @@ interface Outcome {
   readonly cluster_id?: ClusterId;
 }
 
-export default class ClusterUpgrade extends BaseCommand {
+export default class ClusterUpgrade extends ClusterCommand {
   static override summary = "Upgrade a cluster that was created with version 0.1.";
   static override description =
     "Run it once, after all agents are upgraded. Since version 0.2, operators sign the list of members. This command signs it " +
