@@ -11,10 +11,12 @@ import {
   type Trust,
 } from "@arctic/agent/client";
 import type { KnownCluster } from "../config/config.ts";
-import type { CredentialStore } from "../config/credential-store.ts";
+import { configPathOf, readConfig } from "../config/config-file.ts";
+import { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
 import { credentialsOf, identityOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
+import { givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 import { composePlan, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import { addressWithPort, type Compose } from "./schema.ts";
 
@@ -175,4 +177,21 @@ function noCredentials(names: readonly string[]): Failure {
     `${names.join(", ")}: the host belongs to a cluster that is not configured here.`,
     "Add --credentials-file or --config with the file that has its credentials, or --token and --tls-fingerprint.",
   );
+}
+
+/** The credentials and settings with which a compose command calls the cluster. */
+export function accessFrom(
+  flags: SessionFlags,
+  options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },
+): Access {
+  const configPath = configPathOf(flags);
+  const writable = [options.credentialsPath, options.isConfigSaved ? configPath : undefined].filter(
+    (path) => path !== undefined,
+  );
+  return {
+    given: givenAuth(flags),
+    trust: givenTrust(flags),
+    store: new CredentialStore(configPath, writable),
+    timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
+  };
 }

@@ -1,12 +1,7 @@
 import * as Flags from "@oclif/core/flags";
-import type { Access } from "../compose/prepare.ts";
 import { readEnvFile, type Variables } from "../compose/variables.ts";
-import { configPathOf, readConfig } from "../config/config-file.ts";
-import { CredentialStore } from "../config/credential-store.ts";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure } from "../host/failure.ts";
-import type { GlobalFlags } from "../oclif/base-command.ts";
-import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
 
 export const fileFlag = Flags.string({
@@ -43,21 +38,4 @@ export function sayWarnings(warnings: readonly string[], flags: { readonly stric
     throw new Failure(EXIT.configuration, "WARNINGS", message, { next: "Nothing was changed.", details: { warnings } });
   }
   for (const warning of warnings) say(`Warning: ${warning}.`);
-}
-
-/** The credentials and settings with which a compose command calls the cluster. */
-export function accessFrom(
-  flags: GlobalFlags,
-  options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },
-): Access {
-  const configPath = configPathOf(flags);
-  const writable = [options.credentialsPath, options.isConfigSaved ? configPath : undefined].filter(
-    (path) => path !== undefined,
-  );
-  return {
-    given: givenAuth(flags),
-    trust: givenTrust(flags),
-    store: new CredentialStore(configPath, writable),
-    timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
-  };
 }

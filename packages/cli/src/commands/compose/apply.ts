@@ -4,18 +4,11 @@ import * as Flags from "@oclif/core/flags";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
-import { type Prepared, prepare } from "../../compose/prepare.ts";
+import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import type { Compose } from "../../compose/schema.ts";
 import { planText, planValue, stepText } from "../../compose/step-text.ts";
-import {
-  accessFrom,
-  credentialsFileFlag,
-  fileFlag,
-  readingFlags,
-  sayWarnings,
-  variablesFrom,
-} from "../../flags/compose-flags.ts";
+import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
 import { EXIT, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";

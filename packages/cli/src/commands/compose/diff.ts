@@ -1,16 +1,9 @@
 import * as Flags from "@oclif/core/flags";
 import { fileWarnings } from "../../compose/checks.ts";
-import { prepare } from "../../compose/prepare.ts";
+import { accessFrom, prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import { planText, planValue } from "../../compose/step-text.ts";
-import {
-  accessFrom,
-  credentialsFileFlag,
-  fileFlag,
-  readingFlags,
-  sayWarnings,
-  variablesFrom,
-} from "../../flags/compose-flags.ts";
+import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
 const DIFFERENT = 2;
