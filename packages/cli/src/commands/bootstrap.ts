@@ -1,12 +1,12 @@
 import type { Interfaces } from "@oclif/core";
 import * as Flags from "@oclif/core/flags";
-import { withCluster } from "../config/config.ts";
+import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
-import { bootstrapHost, type Founded } from "../session/bootstrap.ts";
-import { currentCluster, givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
+import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
 import { fields } from "../view/table.ts";
 
@@ -19,9 +19,9 @@ export default class BootstrapCommand extends ClusterCommand {
     "fingerprint of the agent's certificate. To let the host join an existing cluster instead, name a peer of that cluster with " +
     "--accept-key. Within one hour, run arctic peers add there. --reopen does the same for a host that is a peer already.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.1:8080 --license-file license.json --name alpha",
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.2:8080 --license-file license.json --name beta --accept-key KEY",
-    "<%= config.bin %> <%= command.id %> --reopen --url https://10.0.0.2:8080 --accept-key KEY",
+    "arctic bootstrap --url https://10.0.0.1:8080 --license-file license.json --name alpha",
+    "arctic bootstrap --url https://10.0.0.2:8080 --license-file license.json --name beta --accept-key KEY",
+    "arctic bootstrap --reopen --url https://10.0.0.2:8080 --accept-key KEY",
   ];
   static override flags = {
     "license-file": Flags.string({
@@ -52,18 +52,17 @@ export default class BootstrapCommand extends ClusterCommand {
     await (flags["license-file"] === undefined ? this.#reopen(flags) : this.#bootstrap(flags, flags["license-file"]));
   }
 
-  #reopen(flags: BootstrapFlags): Promise<void> {
+  async #reopen(flags: BootstrapFlags): Promise<void> {
     const accepted = acceptedBy(flags);
     if (Object.keys(accepted).length === 0)
       throw usageFailure(
         "--reopen needs the cluster that may add the peer.",
         "Add --accept-key KEY, with the public key of a peer in that cluster. arctic cluster identity shows it there.",
       );
-    return this.withSession(flags, async (session) => {
-      const reply = await session.client.reopen(accepted);
-      this.print(flags, reply, () => fields([["open until", reply.open_until]]));
-      say(nextStep(flags, session.client.currentEndpoint()));
-    });
+    const { client } = await this.connect(flags);
+    const reply = await client.reopen(accepted);
+    this.print(flags, reply, () => fields([["open until", reply.open_until]]));
+    say(nextStep(flags, client.currentEndpoint()));
   }
 
   async #bootstrap(flags: BootstrapFlags, licenseFile: string): Promise<void> {
@@ -79,12 +78,7 @@ export default class BootstrapCommand extends ClusterCommand {
     requireWritable(path);
     const founded = await bootstrapHost({
       url,
-      body: {
-        license,
-        ...(flags.name === undefined ? {} : { name: flags.name }),
-        ...(flags.description === undefined ? {} : { description: flags.description }),
-        ...acceptedBy(flags),
-      },
+      body: { license, name: flags.name, description: flags.description, ...acceptedBy(flags) },
       trust: givenTrust(flags),
       auth: givenAuth(flags) ?? { type: "none" },
       timeoutMs: timeoutMsOf(flags, config),
@@ -108,7 +102,7 @@ export default class BootstrapCommand extends ClusterCommand {
 }
 
 /** Saves the new cluster. It becomes the current one, unless the host will join another cluster. */
-function save(path: string, { cluster }: Founded, flags: BootstrapFlags): boolean {
+function save(path: string, { cluster }: BootstrapResult, flags: BootstrapFlags): boolean {
   try {
     const config = readConfig(path);
     const isJoining = Object.keys(acceptedBy(flags)).length > 0;
@@ -121,7 +115,7 @@ function save(path: string, { cluster }: Founded, flags: BootstrapFlags): boolea
       "SECRET_NOT_SAVED",
       `the host is bootstrapped, but the secret could not be saved in ${path}.`,
       {
-        next: `${error instanceof Error ? error.message : error} Correct that. Then create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
+        next: `${messageOf(error)} Correct that. Then create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
       },
     );
   }

@@ -1,21 +1,17 @@
 import type { Client, Report } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { type Answered, askMembers } from "../diagnosis/ask-members.ts";
+import { askMembers, type MemberReply } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";
 import { writeNew } from "../host/files.ts";
-import { VERSION } from "../host/version.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer } from "../session/pick.ts";
 
 export default class Bugreport extends ClusterCommand {
-  static override summary = "Write one file with all that helps to find a fault.";
+  static override summary = "Collect diagnostic data from the cluster in one file.";
   static override description =
     "It has versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
     "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the scope admin.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --only gamma --out gamma.txt",
-  ];
+  static override examples = ["arctic bugreport", "arctic bugreport --only gamma --out gamma.txt"];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: arctic-bugreport-TIME.txt." }),
     only: Flags.string({ helpValue: "PEER", summary: "Name or id of the only peer to report on." }),
@@ -23,30 +19,29 @@ export default class Bugreport extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Bugreport);
-    await this.withSession(flags, async ({ client }) => {
-      const all = await client.allPeers();
-      const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
-      const answers = await askMembers(client, peers, factsFrom);
-      const text = reportText(answers, [
-        { name: "peers", text: JSON.stringify(all, null, 1) },
-        { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
-      ]);
-      const out = flags.out ?? `arctic-bugreport-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.txt`;
-      writeNew(out, redact(text), 0o600, "the report");
-      const missing = answers.flatMap(({ type, peer }) => (type === "silent" ? [peer.name] : []));
-      this.print(flags, { file: out, peers: answers.length - missing.length, missing }, () =>
-        [
-          `Wrote ${out}. It has no secrets, but names and addresses: look through it before you pass it on.`,
-          ...(missing.length === 0 ? [] : [`These peers did not answer: ${missing.join(", ")}`]),
-        ].join("\n"),
-      );
-    });
+    const { client } = await this.connect(flags);
+    const all = await client.allPeers();
+    const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
+    const answers = await askMembers(client, peers, sectionsFrom);
+    const text = reportText(this.config.version, answers, [
+      { name: "peers", text: JSON.stringify(all, null, 1) },
+      { name: "services", text: JSON.stringify(await client.allServices(), null, 1) },
+    ]);
+    const out = flags.out ?? `arctic-bugreport-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.txt`;
+    writeNew(out, redact(text), 0o600, "the report");
+    const missing = answers.flatMap(({ type, peer }) => (type === "silent" ? [peer.name] : []));
+    this.print(flags, { file: out, peers: answers.length - missing.length, missing }, () =>
+      [
+        `Wrote ${out}. It has no secrets, but names and addresses: look through it before you pass it on.`,
+        ...(missing.length === 0 ? [] : [`These peers did not answer: ${missing.join(", ")}`]),
+      ].join("\n"),
+    );
   }
 }
 
-type Text = NonNullable<Report["texts"]>[number];
+type Section = NonNullable<Report["texts"]>[number];
 
-async function factsFrom(member: Client): Promise<Text[]> {
+async function sectionsFrom(member: Client): Promise<Section[]> {
   // A peer with api_access internal answers only the first.
   const [{ texts = [], ...report }, status, metrics] = await Promise.all([
     member.getReport("texts"),
@@ -61,10 +56,10 @@ async function factsFrom(member: Client): Promise<Text[]> {
   ];
 }
 
-function reportText(answers: readonly Answered<Text[]>[], shared: readonly Text[]): string {
-  const section = (who: string, { name, text }: Text) => `━━ ${who}: ${name}\n${text.trimEnd()}\n`;
+function reportText(version: string, answers: readonly MemberReply<Section[]>[], shared: readonly Section[]): string {
+  const section = (who: string, { name, text }: Section) => `━━ ${who}: ${name}\n${text.trimEnd()}\n`;
   return [
-    `Arctic ${VERSION}, node ${process.versions.node}, ${process.platform}-${process.arch}, ${new Date().toISOString()}\n`,
+    `Arctic ${version}, node ${process.versions.node}, ${process.platform}-${process.arch}, ${new Date().toISOString()}\n`,
     ...shared.map((text) => section("cluster", text)),
     ...answers.flatMap((answer) =>
       answer.type === "answer"

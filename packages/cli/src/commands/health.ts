@@ -1,16 +1,17 @@
-import { createClient, fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
+import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { endpointsOf, fingerprintsOf } from "../config/config.ts";
+import { type Config, currentCluster, endpointsOf } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { checkedEndpoint, currentCluster, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { openClient, pinned, trustOfCluster } from "../session/clients.ts";
+import { checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { table } from "../view/table.ts";
 
 /** An agent to check. */
-interface Asked {
+interface Target {
   readonly context: string;
   readonly endpoint: string;
   /** `undefined` accepts any certificate, because no secret is sent. */
@@ -30,10 +31,7 @@ export default class Health extends ClusterCommand {
   static override description =
     "Asks all endpoints of the current cluster, or the agent at --url. It needs no credentials. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.1:8080",
-    "<%= config.bin %> <%= command.id %> --readyz --all-contexts",
-  ];
+  static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
     readyz: Flags.boolean({ summary: "Show the readiness checks." }),
     "all-contexts": Flags.boolean({ summary: "Check the agents of all configured clusters.", exclusive: ["url"] }),
@@ -43,17 +41,16 @@ export default class Health extends ClusterCommand {
     const { flags } = await this.parse(Health);
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
-    const agents = agentsToAsk(flags, flags["all-contexts"]);
+    const agents = agentsToAsk(config, flags, flags["all-contexts"]);
     const answers = await Promise.all(agents.map((agent) => ask(agent, flags.readyz, timeoutMs)));
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
   }
 }
 
-function agentsToAsk(flags: GlobalFlags, isEveryContext: boolean): Asked[] {
+function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Target[] {
   if (flags.url !== undefined)
     return [{ context: "--url", endpoint: checkedEndpoint(flags.url).text, trust: givenTrust(flags) }];
-  const config = readConfig(configPathOf(flags));
   const current = currentCluster(config);
   const clusters = isEveryContext ? Object.values(config.clusters) : current === undefined ? [] : [current];
   if (clusters.length === 0) {
@@ -66,23 +63,19 @@ function agentsToAsk(flags: GlobalFlags, isEveryContext: boolean): Asked[] {
     endpointsOf(cluster).map((endpoint) => ({
       context: cluster.name ?? cluster.cluster_id,
       endpoint: checkedEndpoint(endpoint).text,
-      trust: givenTrust(flags) ?? { type: "fingerprints", sha256: fingerprintsOf(cluster) },
+      trust: givenTrust(flags) ?? trustOfCluster(cluster),
     })),
   );
 }
 
-async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promise<Answer> {
+async function ask(agent: Target, isReadiness: boolean, timeoutMs: number): Promise<Answer> {
   const { context, endpoint } = agent;
   try {
-    const trust = agent.trust ?? (await firstSeen(endpoint, timeoutMs));
-    const client = createClient({ endpoints: [endpoint], timeoutMs, ...(trust === undefined ? {} : { trust }) });
-    try {
-      if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
-      const { status, checks } = await client.getReady();
-      return { context, endpoint, status, checks };
-    } finally {
-      client.close();
-    }
+    const trust = agent.trust ?? (await trustOnFirstUse(endpoint, timeoutMs));
+    const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
+    if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
+    const { status, checks } = await client.getReady();
+    return { context, endpoint, status, checks };
   } catch (error) {
     const failure = failureFromClient(error);
     if (!(failure instanceof Failure)) throw error;
@@ -90,9 +83,9 @@ async function ask(agent: Asked, isReadiness: boolean, timeoutMs: number): Promi
   }
 }
 
-async function firstSeen(endpoint: string, timeoutMs: number): Promise<Trust | undefined> {
+async function trustOnFirstUse(endpoint: string, timeoutMs: number): Promise<Trust | undefined> {
   if (!checkedEndpoint(endpoint).isTls) return undefined;
-  return { type: "fingerprints", sha256: [await fetchTlsFingerprint(endpoint, timeoutMs)] };
+  return pinned(await fetchTlsFingerprint(endpoint, timeoutMs));
 }
 
 function answersTable(answers: readonly Answer[]): string {

@@ -5,9 +5,8 @@ import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
-import { BaseCommand } from "../oclif/base-command.ts";
-import { failureFromClient } from "../session/client-failure.ts";
-import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireStanding } from "../session/local-agent.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
+import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
 import { isEnded } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
@@ -19,15 +18,12 @@ const POLL_MS = 500;
 /** For each address of the inviting host. It may have some that only its own site can reach. */
 const ADDRESS_LIMIT_SECONDS = 8;
 
-export default class Join extends BaseCommand {
+export default class Join extends ClusterCommand {
   static override summary = "Add this host to a cluster, with a ticket.";
   static override description =
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
     "is interrupted, run it again: within the hour, the ticket still works on this host.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> arctic1:7Qk… --name site-b",
-    "<%= config.bin %> <%= command.id %> - --name site-b < ticket",
-  ];
+  static override examples = ["arctic join arctic1:7Qk… --name site-b", "arctic join - --name site-b < ticket"];
   static override args = {
     ticket: Args.string({ required: true, ignoreStdin: true, description: "The ticket, or - to read it from stdin." }),
   };
@@ -41,17 +37,11 @@ export default class Join extends BaseCommand {
     process.title = "arctic join";
     const ticket = ticketFrom((args.ticket === "-" ? readFileSync(0, "utf8") : args.ticket).trim());
     const local = await openLocalAgent(flags);
-    try {
-      if (local.identity !== undefined) await requireStanding(local);
-      if (local.identity === undefined) await joinBy(ticket, local, flags);
-      else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
-      const status = await connectedStatus(local);
-      this.print(flags, status, () => joinedText(status, local.identity !== undefined));
-    } catch (error) {
-      throw failureFromClient(error);
-    } finally {
-      local.client.close();
-    }
+    if (local.identity !== undefined) await requireNotRemoved(local);
+    if (local.identity === undefined) await joinBy(ticket, local, flags);
+    else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
+    const status = await connectedStatus(local);
+    this.print(flags, status, () => joinedText(status, local.identity !== undefined));
   }
 }
 
@@ -62,13 +52,7 @@ async function joinBy(ticket: Ticket, local: LocalAgent, { name, timeout }: Join
   const { key_half, peer_id, ...rest } = redeemed;
   const half = bytesFromBase64url(key_half) ?? new Uint8Array();
   const { secretKey } = invitedIdentity(ticket.secret, half, mintedAt(peer_id));
-  await local.client.join({
-    ...rest,
-    peer_id,
-    secret_key: base64urlFromBytes(secretKey),
-    address,
-    ...(name === undefined ? {} : { name }),
-  });
+  await local.client.join({ ...rest, peer_id, secret_key: base64urlFromBytes(secretKey), address, name });
 }
 
 function memberElsewhere(clusterId: string): Failure {
@@ -96,8 +80,8 @@ function joinedText({ peers, peer_id, totals }: ClusterStatus, isRepeated: boole
   const self = peers.find((peer) => peer.peer_id === peer_id);
   const others = peers.filter((peer) => !peer.is_local && !isEnded(peer));
   const [first] = others;
-  const away = others.filter(({ state }) => state !== "connected").map(({ name }) => name);
-  const connected = away.length === 0 ? "all connected" : `not connected to ${away.join(", ")}`;
+  const disconnected = others.filter(({ state }) => state !== "connected").map(({ name }) => name);
+  const connected = disconnected.length === 0 ? "all connected" : `not connected to ${disconnected.join(", ")}`;
   const verb = isRepeated ? "is a member of" : "joined";
   return `${self?.name} ${verb} ${first?.name}'s cluster: ${countText(totals.members, "peer")}, ${connected}.`;
 }

@@ -10,8 +10,7 @@ import {
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";
-import { joinHops } from "../diagnosis/join-hops.ts";
-import { entryFor, type Target, targetFrom } from "../diagnosis/trace-target.ts";
+import { entryFor, joinHops, type Target, targetFrom } from "../diagnosis/trace.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer, pickService } from "../session/pick.ts";
@@ -21,12 +20,12 @@ export default class Trace extends ClusterCommand {
   static override summary = "Find out why a connection works or not, hop by hop.";
   static override description =
     "Write arctic trace DESTINATION, or arctic trace SOURCE DESTINATION. The source is a client's address, or the name of the peer " +
-    "that is the client's gateway. The command says which service takes the connection and by which route, tries the way over both " +
+    "that is the client's gateway. The command says which service takes the connection and by which route, tests the path through both " +
     "peers to the destination, and names the first hop that fails. With a port it tries TCP, else ICMP.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> 10.71.3.5:443",
-    "<%= config.bin %> <%= command.id %> 10.71.1.20 10.71.3.5:443",
-    "<%= config.bin %> <%= command.id %> alpha [fd71:3::5]:53 --protocol udp",
+    "arctic trace 10.71.3.5:443",
+    "arctic trace 10.71.1.20 10.71.3.5:443",
+    "arctic trace alpha [fd71:3::5]:53 --protocol udp",
   ];
   static override args = {
     address: Args.string({
@@ -50,23 +49,22 @@ export default class Trace extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Trace);
     const target = targetFrom(args, flags.protocol);
-    await this.withSession(flags, async ({ client }) => {
-      const peers = await client.allPeers();
-      const entry = await entryPeer(client, peers, target, flags.peer);
-      const service = flags.service === undefined ? undefined : pickService(await client.allServices(), flags.service);
-      const { source } = target;
-      const request = {
-        ...target.request,
-        ...(source.type === "address" ? { source: source.address } : {}),
-        ...(service === undefined ? {} : { service_id: service.id }),
-      };
-      const near = await client.viaPeer(entry.id).trace(request);
-      const far = await farSide(client, peers, request, near);
-      const hops = joinHops(near.hops, far);
-      const value = { entry: entry.name, source: near.source, ...target.request, hops };
-      this.print(flags, value, (paint) => traceText(value, paint));
-      if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
-    });
+    const { client } = await this.connect(flags);
+    const peers = await client.allPeers();
+    const entry = await entryPeer(client, peers, target, flags.peer);
+    const service = flags.service === undefined ? undefined : pickService(await client.allServices(), flags.service);
+    const { source } = target;
+    const request = {
+      ...target.request,
+      ...(source.type === "address" ? { source: source.address } : {}),
+      service_id: service?.id,
+    };
+    const near = await client.viaPeer(entry.id).trace(request);
+    const far = await exitHops(client, peers, request, near);
+    const hops = joinHops(near.hops, far);
+    const value = { entry: entry.name, source: near.source, ...target.request, hops };
+    this.print(flags, value, (paint) => traceText(value, paint));
+    if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
   }
 }
 
@@ -84,7 +82,7 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
 }
 
 /** The target peer's trace of its own side. */
-async function farSide(
+async function exitHops(
   client: Client,
   peers: readonly Peer[],
   request: TraceRequest,

@@ -1,7 +1,24 @@
-import { EXIT, Failure } from "../host/failure.ts";
-import { type Access, findHub, type Hub, observe, type Probe, probePeers } from "./observe.ts";
-import { composePlan, type Observed, type Plan } from "./plan.ts";
-import type { Compose } from "./schema.ts";
+import {
+  ApiError,
+  type Client,
+  type ClientAuth,
+  type ClusterIdentity,
+  ConnectionError,
+  fetchTlsFingerprint,
+  type Peer,
+  type Service,
+  TlsMismatchError,
+  type Trust,
+} from "@arctic/agent/client";
+import type { KnownCluster } from "../config/config.ts";
+import { configPathOf, readConfig } from "../config/config-file.ts";
+import { CredentialStore } from "../config/credential-store.ts";
+import { configFailure, EXIT, Failure } from "../host/failure.ts";
+import { credentialsOf, identityOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
+import { isEnded } from "../session/pick.ts";
+import { givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
+import { composePlan, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
+import { addressWithPort, type Compose } from "./schema.ts";
 
 /** The plan, with the state that it is based on. */
 export interface Prepared {
@@ -12,7 +29,7 @@ export interface Prepared {
   readonly plan: Plan;
 }
 
-/** Reads the state of all hosts and makes a plan. The caller closes the hub's client. */
+/** Reads the state of all hosts and makes a plan. */
 export async function prepare(
   compose: Compose,
   access: Access,
@@ -20,16 +37,11 @@ export async function prepare(
 ): Promise<Prepared> {
   const probes = await probePeers(compose, access.timeoutMs);
   const hub = findHub(compose, probes, access);
-  try {
-    const observed = await observe(compose, probes, hub);
-    const plan = composePlan(compose, observed, { isPruning: options.isPruning });
-    if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
-    if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
-    return { compose, probes, hub, observed, plan };
-  } catch (error) {
-    hub?.client.close();
-    throw error;
-  }
+  const observed = await observe(compose, probes, hub);
+  const plan = composePlan(compose, observed, { isPruning: options.isPruning });
+  if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
+  if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
+  return { compose, probes, hub, observed, plan };
 }
 
 function unreachable({ unreachable: peers }: Plan): Failure {
@@ -38,4 +50,148 @@ function unreachable({ unreachable: peers }: Plan): Failure {
     next: "Nothing was changed. Start their agents, or skip them with --ignore-unreachable.",
     details: peers,
   });
+}
+
+/** The unverified answer of a host. */
+type Probe =
+  | { readonly type: "not_bootstrapped"; readonly fingerprint: string }
+  | { readonly type: "peer"; readonly fingerprint: string; readonly identity: ClusterIdentity }
+  | { readonly type: "silent"; readonly reason: string };
+
+/** The peer through which the cluster is read and changed. */
+export interface Hub {
+  readonly name: string;
+  readonly publicKey: string;
+  readonly client: Client;
+  readonly auth: ClientAuth;
+  /** The configured cluster. Absent if the operator passed a token. */
+  readonly cluster: KnownCluster | undefined;
+}
+
+/** How a compose command authenticates. `given` and `trust` come from flags, and override the store. */
+export interface Access {
+  readonly given: ClientAuth | undefined;
+  readonly trust: Trust | undefined;
+  readonly store: CredentialStore;
+  readonly timeoutMs: number;
+}
+
+/** Asks every host in the file for its identity. */
+async function probePeers(compose: Compose, timeoutMs: number): Promise<Map<string, Probe>> {
+  const probes = compose.peers.map(
+    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(addressWithPort(address), timeoutMs)],
+  );
+  return new Map(await Promise.all(probes));
+}
+
+/** The first peer that we have credentials for, preferably in the current cluster. `undefined` if no host is bootstrapped yet. */
+function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub | undefined {
+  const peers = hubCandidates(compose).flatMap((name) => {
+    const seen = probes.get(name);
+    return seen?.type === "peer" ? [{ name, seen }] : [];
+  });
+  const known = access.store
+    .clusters()
+    .flatMap((cluster) =>
+      peers.filter(({ seen }) => isKnownIn(cluster, seen.identity)).map((peer) => ({ ...peer, cluster })),
+    );
+  for (const { name, seen, cluster } of [...known, ...peers.map((peer) => ({ ...peer, cluster: undefined }))]) {
+    const trust = access.trust ?? (cluster === undefined ? undefined : trustOfCluster(cluster));
+    const auth = access.given ?? (cluster === undefined ? undefined : credentialsOf(cluster));
+    if (trust === undefined || auth === undefined) continue;
+    const address = addressOf(compose, name);
+    const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
+    return { name, publicKey: seen.identity.public_key, client, auth, cluster };
+  }
+  if (peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
+  return undefined;
+}
+
+/** Combines the answers of the hosts with the state of the cluster. */
+async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub: Hub | undefined): Promise<Observed> {
+  const members = hub === undefined ? [] : await hub.client.allPeers();
+  const services: Service[] = hub === undefined ? [] : await hub.client.allServices();
+  const peerByName = new Map(
+    compose.peers.map(({ name, address }): [string, ObservedPeer] => [
+      name,
+      observedPeer(name, addressWithPort(address), probes.get(name), members),
+    ]),
+  );
+  return { peerByName, services };
+}
+
+export function addressOf(compose: Compose, name: string): string {
+  const peer = compose.peers.find((candidate) => candidate.name === name);
+  return peer === undefined ? "" : addressWithPort(peer.address);
+}
+
+async function probe(address: string, timeoutMs: number): Promise<Probe> {
+  try {
+    const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
+    const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
+    const identity = await identityOf(client);
+    return identity === undefined ? { type: "not_bootstrapped", fingerprint } : { type: "peer", fingerprint, identity };
+  } catch (error) {
+    if (error instanceof ConnectionError || error instanceof TlsMismatchError || error instanceof ApiError) {
+      return { type: "silent", reason: error.message };
+    }
+    throw error;
+  }
+}
+
+function observedPeer(name: string, address: string, seen: Probe | undefined, members: readonly Peer[]): ObservedPeer {
+  const live = members.filter((peer) => !isEnded(peer));
+  switch (seen?.type) {
+    case "not_bootstrapped":
+      return { type: "not_bootstrapped" };
+    case "peer": {
+      const { peer_id } = seen.identity;
+      const member = live.find((peer) => peer.id === peer_id);
+      if (member !== undefined) return { type: "member", peer: member };
+      const ended = members.find((peer) => peer.id === peer_id);
+      if (ended === undefined) return { type: "stranger", peerId: peer_id };
+      const change = ended.state === "left" ? "left the cluster" : "was revoked";
+      return {
+        type: "unreachable",
+        reason: `${peer_id} ${change}. Delete the state of its agent and bootstrap the host again`,
+      };
+    }
+    default: {
+      const named = live.filter((peer) => peer.name === name);
+      const found = named.length === 1 ? named : live.filter((peer) => peer.addresses.includes(address));
+      const [member] = found;
+      if (member !== undefined && found.length === 1 && member.state !== "unreachable")
+        return { type: "member", peer: member };
+      return { type: "unreachable", reason: seen?.reason ?? "no answer" };
+    }
+  }
+}
+
+/** Whether the peer is in this configured cluster. */
+export function isKnownIn({ cluster_id, peers }: KnownCluster, identity: ClusterIdentity): boolean {
+  return identity.cluster_id === cluster_id && peers.some(({ peer_id }) => peer_id === identity.peer_id);
+}
+
+function noCredentials(names: readonly string[]): Failure {
+  return configFailure(
+    `${names.join(", ")}: the host belongs to a cluster that is not configured here.`,
+    "Add --credentials-file or --config with the file that has its credentials, or --token and --tls-fingerprint.",
+  );
+}
+
+/** The credentials and settings with which a compose command calls the cluster. */
+export function accessFrom(
+  flags: SessionFlags,
+  options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },
+): Access {
+  const configPath = configPathOf(flags);
+  const writable = [options.credentialsPath, options.isConfigSaved ? configPath : undefined].filter(
+    (path) => path !== undefined,
+  );
+  return {
+    given: givenAuth(flags),
+    trust: givenTrust(flags),
+    store: new CredentialStore(configPath, writable),
+    timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
+  };
 }

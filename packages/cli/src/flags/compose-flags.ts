@@ -1,11 +1,7 @@
 import * as Flags from "@oclif/core/flags";
-import type { Access } from "../compose/observe.ts";
-import { readEnvFile, strictFailure, type Variables } from "../compose/variables.ts";
-import { configPathOf, readConfig } from "../config/config-file.ts";
-import { openCredentialStore } from "../config/credential-store.ts";
+import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { environmentOf } from "../host/environment.ts";
-import type { GlobalFlags } from "../oclif/base-command.ts";
-import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 
 export const fileFlag = Flags.string({
@@ -37,20 +33,9 @@ export function variablesFrom(flags: { readonly "env-file"?: string | undefined 
 
 /** Writes the warnings to stderr. With `--strict` it throws them as a Failure. */
 export function sayWarnings(warnings: readonly string[], flags: { readonly strict: boolean }): void {
-  if (warnings.length > 0 && flags.strict) throw strictFailure(warnings);
+  if (warnings.length > 0 && flags.strict) {
+    const message = `there are warnings, and --strict treats them as errors: ${warnings.join("; ")}.`;
+    throw new Failure(EXIT.configuration, "WARNINGS", message, { next: "Nothing was changed.", details: { warnings } });
+  }
   for (const warning of warnings) say(`Warning: ${warning}.`);
-}
-
-/** The credentials and settings with which a compose command calls the cluster. */
-export function accessFrom(
-  flags: GlobalFlags,
-  options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },
-): Access {
-  const configPath = configPathOf(flags);
-  return {
-    given: givenAuth(flags),
-    trust: givenTrust(flags),
-    store: openCredentialStore({ configPath, ...options }),
-    timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
-  };
 }

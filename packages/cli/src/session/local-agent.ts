@@ -1,28 +1,22 @@
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants } from "node:fs";
 import { dirname, join } from "node:path";
-import {
-  ApiError,
-  type Client,
-  type ClusterIdentity,
-  ConnectionError,
-  createClient,
-  TlsMismatchError,
-} from "@arctic/agent/client";
+import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } from "@arctic/agent/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
+import { identityOf, openClient, pinned } from "./clients.ts";
 
 const DEFAULT_URL = "https://127.0.0.1:8080";
 const DEFAULT_TOKEN_FILE = "/var/lib/arctic/agent/recovery.token";
 
-/** The agent on this host, as root speaks to it: with its recovery token, and by the certificate in its state directory. */
+/** The agent on this host. Root calls it with the recovery token and the certificate from its state directory. */
 export interface LocalAgent {
   readonly client: Client;
   readonly url: string;
   readonly tlsFingerprint: string;
   /** A secret of this host that does not change. */
   readonly hostKey: Uint8Array;
-  /** Absent if the host is no peer yet. */
+  /** Absent if the host is not bootstrapped. */
   readonly identity: ClusterIdentity | undefined;
 }
 
@@ -61,9 +55,9 @@ function readAccess(flags: LocalFlags): LocalAccess {
 /** Throws a Failure that says how to get the agent to answer. */
 export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
   const { url, token, tls, tlsFingerprint } = readAccess(flags);
-  const client = createClient({
+  const client = openClient({
     endpoints: [url],
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
+    trust: pinned(tlsFingerprint),
     auth: { type: "recovery", token },
     ...(flags.timeout === undefined ? {} : { timeoutMs: flags.timeout * 1000 }),
   });
@@ -71,13 +65,12 @@ export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
     const identity = await identityOf(client);
     return { client, url, tlsFingerprint, hostKey: Buffer.from(tls), identity };
   } catch (error) {
-    client.close();
     throw failureOf(error, url);
   }
 }
 
 /** Throws a Failure if this host's peer left its cluster, or was removed from it. Its id cannot be used again. */
-export async function requireStanding({ client }: Pick<LocalAgent, "client">): Promise<void> {
+export async function requireNotRemoved({ client }: Pick<LocalAgent, "client">): Promise<void> {
   const { standing, cluster_id } = await client.getStatus();
   if (standing !== "left" && standing !== "revoked") return;
   const how = standing === "left" ? "left" : "was removed from";
@@ -104,15 +97,6 @@ function readState(path: string): string {
     });
   }
   return readPrivate(path, "the agent's file") ?? "";
-}
-
-async function identityOf(client: Client): Promise<ClusterIdentity | undefined> {
-  try {
-    return await client.getIdentity();
-  } catch (error) {
-    if (error instanceof ApiError && error.code === "NOT_BOOTSTRAPPED") return undefined;
-    throw error;
-  }
 }
 
 function failureOf(error: unknown, url: string): unknown {

@@ -1,25 +1,18 @@
-import {
-  type Client,
-  type ClientAuth,
-  createClient,
-  fetchTlsFingerprint,
-  parseEndpoint,
-  type Trust,
-} from "@arctic/agent/client";
+import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/agent/client";
 import { isId, type PeerId } from "@arctic/core";
 import {
   type Config,
   clusterAt,
+  currentCluster,
   DEFAULT_TIMEOUT_SECONDS,
   endpointsOf,
-  fingerprintsOf,
   type KnownCluster,
 } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
-import { configFailure, EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { configFailure, EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
-import { failureFromClient } from "./client-failure.ts";
+import { credentialsOf, openClient, pinned, trustOfCluster } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
 import { pickPeer } from "./pick.ts";
 
@@ -39,6 +32,7 @@ export interface SessionFlags {
 /** An open client with its configuration. */
 export interface Session {
   readonly client: Client;
+  readonly auth: ClientAuth;
   readonly config: Config;
   readonly configPath: string;
   /** The configured cluster. Absent with `--url`, because that agent may belong to another one. */
@@ -49,10 +43,7 @@ export interface Session {
  * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
  * reaches this host's own agent. A `public` session sends no secret, so it accepts an unknown certificate.
  */
-export async function openSession(
-  given: SessionFlags,
-  kind: "authenticated" | "public" = "authenticated",
-): Promise<Session> {
+export async function openSession(given: SessionFlags, kind: "authenticated" | "public"): Promise<Session> {
   const configPath = configPathOf(given);
   const config = readConfig(configPath);
   const current = currentCluster(config);
@@ -63,10 +54,11 @@ export async function openSession(
   const timeoutMs = timeoutMsOf(flags, config);
   const auth: ClientAuth = kind === "public" ? { type: "none" } : authOf(flags, cluster);
   const trust = await trustOf(flags, cluster, endpoints, timeoutMs, kind);
-  const client = createClient({ endpoints, auth, timeoutMs, ...(trust === undefined ? {} : { trust }) });
+  const client = openClient({ endpoints, auth, timeoutMs, trust });
   const answering = flags.peer === undefined ? undefined : await peerNamed(client, flags.peer);
   return {
     client: client.viaPeer(answering),
+    auth,
     config,
     configPath,
     cluster: flags.url === undefined ? cluster : undefined,
@@ -82,10 +74,6 @@ function withLocalAccess(flags: SessionFlags): SessionFlags {
   const { url, token, tlsFingerprint } = access;
   const secret = givenAuth(flags) === undefined ? { "recovery-token": token } : {};
   return { ...flags, url, ...secret, "tls-fingerprint": tlsFingerprint };
-}
-
-export function currentCluster(config: Config): KnownCluster | undefined {
-  return config.current_cluster === undefined ? undefined : config.clusters[config.current_cluster];
 }
 
 export function timeoutMsOf(flags: SessionFlags, config: Config): number {
@@ -110,7 +98,7 @@ export function givenTrust(flags: SessionFlags): Trust | undefined {
   const sha256 = text.toLowerCase().replaceAll(":", "");
   if (!/^[0-9a-f]{64}$/.test(sha256))
     throw usageFailure("--tls-fingerprint is not a SHA-256 fingerprint.", "It has 64 hex digits. Colons are allowed.");
-  return { type: "fingerprints", sha256: [sha256] };
+  return pinned(sha256);
 }
 
 /** Throws a usage failure if the text is not the address of an agent. */
@@ -118,7 +106,7 @@ export function checkedEndpoint(text: string) {
   try {
     return parseEndpoint(text);
   } catch (error) {
-    throw usageFailure(`${error instanceof Error ? error.message : String(error)}.`);
+    throw usageFailure(`${messageOf(error)}.`);
   }
 }
 
@@ -126,7 +114,7 @@ function authOf(flags: SessionFlags, cluster: KnownCluster | undefined): ClientA
   const given = givenAuth(flags);
   if (given !== undefined) return given;
   if (cluster === undefined) return { type: "none" };
-  return { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret };
+  return credentialsOf(cluster);
 }
 
 /** Secrets are sent only to a verified server, or over plain HTTP on loopback. */
@@ -141,13 +129,11 @@ async function trustOf(
   const given = givenTrust(flags);
   if (given !== undefined) return given;
   const isPublicElsewhere = kind === "public" && flags.url !== undefined;
-  if (cluster !== undefined && !isPublicElsewhere) return { type: "fingerprints", sha256: fingerprintsOf(cluster) };
+  if (cluster !== undefined && !isPublicElsewhere) return trustOfCluster(cluster);
   const [first] = parsed;
   if (first === undefined || parsed.every((endpoint) => !endpoint.isTls)) return undefined;
-  const shown = await fetchTlsFingerprint(first.text, timeoutMs).catch((error: unknown) => {
-    throw failureFromClient(error);
-  });
-  if (kind === "public") return { type: "fingerprints", sha256: [shown] };
+  const shown = await fetchTlsFingerprint(first.text, timeoutMs);
+  if (kind === "public") return pinned(shown);
   throw new Failure(
     EXIT.configuration,
     "TLS_UNKNOWN",
@@ -181,10 +167,5 @@ function recoveryTokenIn(path: string | undefined): string | undefined {
 
 async function peerNamed(client: Client, text: string): Promise<PeerId> {
   if (isId("peer", text)) return text;
-  try {
-    return pickPeer(await client.allPeers(), text).id;
-  } catch (error) {
-    client.close();
-    throw failureFromClient(error);
-  }
+  return pickPeer(await client.allPeers(), text).id;
 }

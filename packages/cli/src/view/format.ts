@@ -29,7 +29,7 @@ export function bytesText(bytes: number): string {
     value /= 1024;
     unit += 1;
   }
-  return unit === 0 ? `${bytes} B` : `${value.toPrecision(value >= 1000 ? 4 : 3)} ${units[unit]}`;
+  return unit === 0 ? `${bytes} B` : `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ${units[unit]}`;
 }
 
 /** `1 step`, `2 steps`. */
@@ -41,14 +41,14 @@ export function yesNo(value: boolean): string {
   return value ? "yes" : "no";
 }
 
-/** A license without an end has this one, because each license needs one. */
-export const NO_END = "9999-12-31T23:59:59.999Z";
-/** A license without limits has this one. */
+/** The `expires_at` of a license that never expires. */
+export const NEVER_EXPIRES = "9999-12-31T23:59:59.999Z";
+/** The `max_nodes` and `max_services` of a license without limits. */
 export const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
 /** When a license expires: `2027-01-01T10:00:00.000Z (in 364 days)`. */
 export function expiryText(expiresAt: string, now: number): string {
-  if (expiresAt === NO_END) return "never";
+  if (expiresAt === NEVER_EXPIRES) return "never";
   const days = Math.floor((Date.parse(expiresAt) - now) / DAY_MS);
   return `${expiresAt} (${days >= 0 ? `in ${days} days` : `${-days} days ago`})`;
 }

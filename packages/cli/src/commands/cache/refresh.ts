@@ -1,44 +1,42 @@
 import { environmentOf } from "../../host/environment.ts";
-import { configFailure, EXIT, Failure } from "../../host/failure.ts";
+import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { namedPeers, namedServices, writeNames } from "../../session/cached-names.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { namedPeers, namedServices, writeNames } from "../../session/name-cache.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { countText } from "../../view/format.ts";
 
 export default class CacheRefresh extends ClusterCommand {
   static override summary = "Update the names that shell completion offers.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cache refresh"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CacheRefresh);
     const { cacheDirectory } = environmentOf();
-    await this.withSession(flags, async (session) => {
-      const { client, cluster } = session;
-      if (cluster === undefined) {
-        throw configFailure(
-          "completion uses configured clusters only, and --url was given.",
-          "Run the command without --url.",
-        );
-      }
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      savePeers(session, peers);
-      const names = {
-        cluster_id: cluster.cluster_id,
-        refreshed_at: new Date().toISOString(),
-        peers: namedPeers(peers),
-        services: namedServices(services),
-      };
-      try {
-        writeNames(cacheDirectory, names);
-      } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
-        throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${why}.`);
-      }
-      this.print(
-        flags,
-        names,
-        () => `${countText(names.peers.length, "peer")} and ${countText(names.services.length, "service")} cached.`,
+    const session = await this.connect(flags);
+    const { client, cluster } = session;
+    if (cluster === undefined) {
+      throw configFailure(
+        "completion uses configured clusters only, and --url was given.",
+        "Run the command without --url.",
       );
-    });
+    }
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    savePeers(session, peers);
+    const names = {
+      cluster_id: cluster.cluster_id,
+      refreshed_at: new Date().toISOString(),
+      peers: namedPeers(peers),
+      services: namedServices(services),
+    };
+    try {
+      writeNames(cacheDirectory, names);
+    } catch (error) {
+      throw new Failure(EXIT.general, "IO", `cannot write the cache in ${cacheDirectory}: ${messageOf(error)}.`);
+    }
+    this.print(
+      flags,
+      names,
+      () => `${countText(names.peers.length, "peer")} and ${countText(names.services.length, "service")} cached.`,
+    );
   }
 }

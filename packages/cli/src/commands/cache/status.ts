@@ -2,7 +2,7 @@ import { DEFAULT_CACHE_TTL_SECONDS } from "../../config/config.ts";
 import { configPathOf, readConfig } from "../../config/config-file.ts";
 import { environmentOf } from "../../host/environment.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
-import { readNames } from "../../session/cached-names.ts";
+import { readNames } from "../../session/name-cache.ts";
 import { agoText } from "../../view/format.ts";
 import { table } from "../../view/table.ts";
 
@@ -11,7 +11,7 @@ export default class CacheStatus extends BaseCommand {
   static override description =
     "arctic peers list and arctic services list update the names when they are older than cache_ttl (default: 3600 s). " +
     "arctic cache refresh updates them at once.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cache status"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CacheStatus);
@@ -23,8 +23,8 @@ export default class CacheStatus extends BaseCommand {
       const names = readNames(cacheDirectory, cluster_id);
       return {
         cluster_id,
-        ...(name === undefined ? {} : { name }),
-        ...(names === undefined ? {} : { refreshed_at: names.refreshed_at }),
+        name,
+        refreshed_at: names?.refreshed_at,
         stale: names === undefined || now - Date.parse(names.refreshed_at) > ttlMs,
         peers: names?.peers.length ?? 0,
         services: names?.services.length ?? 0,

@@ -5,19 +5,18 @@ import { statusText } from "../../view/status.ts";
 export default class ClusterStatus extends ClusterCommand {
   static override summary = "Show the state of the cluster, as one peer sees it.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --watch",
-    "<%= config.bin %> <%= command.id %> --peer beta --json",
+    "arctic cluster status",
+    "arctic cluster status --watch",
+    "arctic cluster status --peer beta --json",
   ];
   static override flags = { ...watchFlags };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterStatus);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const status = await session.client.getStatus();
-        this.print(flags, status, (paint) => statusText(status, Date.now(), paint));
-      }),
-    );
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const status = await client.getStatus();
+      this.print(flags, status, (paint) => statusText(status, Date.now(), paint));
+    });
   }
 }

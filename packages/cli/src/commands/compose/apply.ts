@@ -2,27 +2,19 @@ import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
-import { checkLimits } from "../../compose/limits.ts";
+import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
-import { type Prepared, prepare } from "../../compose/prepare.ts";
+import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import type { Compose } from "../../compose/schema.ts";
 import { planText, planValue, stepText } from "../../compose/step-text.ts";
-import { fileWarnings, planWarnings } from "../../compose/warnings.ts";
-import {
-  accessFrom,
-  credentialsFileFlag,
-  fileFlag,
-  readingFlags,
-  sayWarnings,
-  variablesFrom,
-} from "../../flags/compose-flags.ts";
+import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
 import { EXIT, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { countText } from "../../view/format.ts";
-import { say, sayMeanwhile } from "../../view/output.ts";
+import { say } from "../../view/output.ts";
 
 export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
@@ -33,9 +25,9 @@ export default class ComposeApply extends ClusterCommand {
     `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --save-config",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --license-file license.json --credentials-file credentials.yaml",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --prune --dry-run",
+    "arctic compose apply -f cluster.yaml --save-config",
+    "arctic compose apply -f cluster.yaml --license-file license.json --credentials-file credentials.yaml",
+    "arctic compose apply -f cluster.yaml --prune --dry-run",
   ];
   static override flags = {
     file: fileFlag,
@@ -63,32 +55,26 @@ export default class ComposeApply extends ClusterCommand {
     });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const prepared = await prepare(compose, access, options);
-    try {
-      const { plan } = prepared;
-      if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
-      if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
+    const { plan } = prepared;
+    if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
+    if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
 
-      const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
-      if (isBootstrapping && !access.store.canSave) {
-        throw usageFailure(
-          "this bootstraps a host, and there is no place to save the secret of the new client.",
-          "Add --save-config or --credentials-file FILE. Nothing was changed.",
-        );
-      }
-      const license = isBootstrapping
-        ? readLicense(licensePath(compose, flags.file, flags["license-file"]))
-        : undefined;
-      if (isValidating) await checkLicense(prepared, license);
-      if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
-      const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
-      if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
-      if (isBootstrapping) access.store.requireWritable();
-      const applied = await applyPlan(prepared, { access, license, ...options, report: say, begin: sayMeanwhile });
-      this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
-      if (applied.failed.length > 0) process.exitCode = EXIT.partial;
-    } finally {
-      prepared.hub?.client.close();
+    const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
+    if (isBootstrapping && !access.store.canSave) {
+      throw usageFailure(
+        "this bootstraps a host, and there is no place to save the secret of the new client.",
+        "Add --save-config or --credentials-file FILE. Nothing was changed.",
+      );
     }
+    const license = isBootstrapping ? readLicense(licensePath(compose, flags.file, flags["license-file"])) : undefined;
+    if (isValidating) await checkLicense(prepared, license);
+    if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
+    const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
+    if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
+    if (isBootstrapping) access.store.requireWritable();
+    const applied = await applyPlan(prepared, { access, license, ...options });
+    this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
+    if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }
 

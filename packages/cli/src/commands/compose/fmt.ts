@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import * as Flags from "@oclif/core/flags";
-import { formatCompose } from "../../compose/canonical-text.ts";
+import { formatCompose } from "../../compose/format.ts";
 import { fileFlag } from "../../flags/compose-flags.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { readSource } from "../../host/files.ts";
+import { readText } from "../../host/files.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ComposeFmt extends BaseCommand {
@@ -11,10 +11,7 @@ export default class ComposeFmt extends BaseCommand {
   static override description =
     "Orders fields and sets spaces; comments and values stay. The result goes to stdout, or into the file with --write. With " +
     "--check nothing is written, and the exit code is 1 if the file is not formatted.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --write",
-  ];
+  static override examples = ["arctic compose fmt -f cluster.yaml", "arctic compose fmt -f cluster.yaml --write"];
   static override flags = {
     file: fileFlag,
     write: Flags.boolean({ char: "w", summary: "Change the file.", exclusive: ["check"] }),
@@ -23,7 +20,7 @@ export default class ComposeFmt extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeFmt);
-    const text = readSource(flags.file, "the compose file");
+    const text = readText(flags.file, "the compose file");
     const formatted = formatCompose(text, flags.file);
     const isFormatted = formatted === text;
     if (flags.check && !isFormatted) {

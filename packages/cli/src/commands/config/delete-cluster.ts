@@ -1,14 +1,13 @@
 import * as Args from "@oclif/core/args";
-import { withoutCluster } from "../../config/config.ts";
+import { pickCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { confirm } from "../../host/prompt.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ConfigDeleteCluster extends BaseCommand {
   static override summary = "Remove a cluster and its secret from the configuration.";
   static override description = "The cluster itself does not change.";
-  static override examples = ["<%= config.bin %> <%= command.id %> test --yes"];
+  static override examples = ["arctic config delete-cluster test --yes"];
   static override args = {
     cluster: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the cluster." }),
   };

@@ -1,8 +1,7 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { withoutPeer } from "../../config/config.ts";
+import { pickCluster, withoutPeer } from "../../config/config.ts";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
-import { pickCluster } from "../../config/pick-cluster.ts";
 import { configFailure } from "../../host/failure.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
@@ -10,7 +9,7 @@ export default class ConfigDeletePeer extends BaseCommand {
   static override summary = "Remove a peer from the configuration.";
   static override description =
     "The cluster itself does not change. To remove a peer from the cluster, use arctic peers delete.";
-  static override examples = ["<%= config.bin %> <%= command.id %> gamma"];
+  static override examples = ["arctic config delete-peer gamma"];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
   };

@@ -3,8 +3,8 @@ import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { entryOf, saveClient } from "../../session/save-secret.ts";
 import type { Session } from "../../session/session.ts";
+import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 
@@ -15,8 +15,8 @@ export default class CredentialsRotate extends ClusterCommand {
     "previous secret then ends at once. Check arctic peers list and arctic credentials list for changes that you did not make. If " +
     "someone else has already replaced the secret, recover the cluster with its license: arctic license operator-key.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --update-config",
-    "<%= config.bin %> <%= command.id %> --update-config --now --yes",
+    "arctic credentials rotate --update-config",
+    "arctic credentials rotate --update-config --now --yes",
   ];
   static override flags = {
     now: Flags.boolean({ summary: "End the previous secret at once instead of after 24 hours." }),
@@ -26,27 +26,26 @@ export default class CredentialsRotate extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsRotate);
     const isSaved = flags["update-config"];
-    await this.withSession(flags, async (session) => {
-      if (isSaved) {
-        requireWritable(session.configPath);
-        await requireSharedClient(session);
-      }
-      const end = flags.now ? "at once" : "in 24 hours";
-      await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
-      const entry = isSaved ? await entryOf(session) : undefined;
-      const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
-      if (entry !== undefined) saveClient(session, entry, rotated);
-      const { client_secret, ...rest } = rotated;
-      this.print(flags, isSaved ? { ...rest, config: session.configPath } : rotated, () =>
-        fields([
-          ["client", rotated.client_id],
-          ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
-          ["rotated at", rotated.rotated_at],
-          ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
-        ]),
-      );
-      if (!isSaved) say("Save the secret now: it is not shown again.");
-    });
+    const session = await this.connect(flags);
+    if (isSaved) {
+      requireWritable(session.configPath);
+      await requireSharedClient(session);
+    }
+    const end = flags.now ? "at once" : "in 24 hours";
+    await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
+    const entry = isSaved ? await configEntryOf(session) : undefined;
+    const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
+    if (entry !== undefined) saveClient(session, entry, rotated);
+    const { client_secret, ...rest } = rotated;
+    this.print(flags, isSaved ? { ...rest, config: session.configPath } : rotated, () =>
+      fields([
+        ["client", rotated.client_id],
+        ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+        ["rotated at", rotated.rotated_at],
+        ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
+      ]),
+    );
+    if (!isSaved) say("Save the secret now: it is not shown again.");
   }
 }
 

@@ -1,9 +1,9 @@
-import { createId, isId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
+import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, signLicense } from "../../license/license-file.ts";
-import { readRootKey } from "../../license/root-key.ts";
+import { customerFrom, readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class LicenseIssue extends BaseCommand {
@@ -12,8 +12,8 @@ export default class LicenseIssue extends BaseCommand {
     "A license allows the hosts of one customer to form a cluster, and sets how many peers and services it may have. The " +
     "customer defaults to that of the license root. The license goes to stdout, or to a new file with --out.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --key root.key --max-nodes 10 --max-services 100 --expires 365d --out license.json",
-    "<%= config.bin %> <%= command.id %> --key root.key --customer cust_01JD0000000000000000000000 --max-nodes 3 --max-services 10 --expires 2030-01-31T00:00:00Z --out license.json",
+    "arctic license issue --key root.key --max-nodes 10 --max-services 100 --expires 365d --out license.json",
+    "arctic license issue --key root.key --customer cust_01JD0000000000000000000000 --max-nodes 3 --max-services 10 --expires 2030-01-31T00:00:00Z --out license.json",
   ];
   static override flags = {
     key: Flags.string({ required: true, helpValue: "FILE", summary: "Key file of the license root." }),
@@ -21,12 +21,7 @@ export default class LicenseIssue extends BaseCommand {
       helpValue: "CUSTOMER",
       summary: "Customer id. Default: the customer of the license root.",
     }),
-    "max-nodes": Flags.integer({
-      required: true,
-      min: 1,
-      helpValue: "COUNT",
-      summary: "Maximum number of peers.",
-    }),
+    "max-nodes": Flags.integer({ required: true, min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
     "max-services": Flags.integer({
       required: true,
       min: 0,
@@ -54,14 +49,9 @@ export default class LicenseIssue extends BaseCommand {
     if (customer === undefined) {
       throw usageFailure(`the license root ${key.root.key_id} has no customer.`, "Add --customer cust_…");
     }
-    if (!isId("cust", customer))
-      throw usageFailure(
-        `--customer ${customer} is not a customer id.`,
-        "It is cust_ and a ULID, such as cust_01JD0000000000000000000000.",
-      );
     const now = Date.now();
     const license = signLicense(key, {
-      customer_id: customer,
+      customer_id: customerFrom(customer),
       license_id: createId("lic", nobleCrypto, now),
       replaces: [],
       issued_at: rfc3339FromMs(now),

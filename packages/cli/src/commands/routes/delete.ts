@@ -5,7 +5,7 @@ import { pickRoute, pickService } from "../../session/pick.ts";
 
 export default class RoutesDelete extends ClusterCommand {
   static override summary = "Delete a route of a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --service lan --route 2 --yes"];
+  static override examples = ["arctic routes delete --service lan --route 2 --yes"];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     route: Flags.integer({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
@@ -13,12 +13,11 @@ export default class RoutesDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RoutesDelete);
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), flags.service);
-      const { route_id } = pickRoute(service, flags.route);
-      await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
-      await session.client.deleteRoute(service.id, route_id);
-      this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), flags.service);
+    const { route_id } = pickRoute(service, flags.route);
+    await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
+    await client.deleteRoute(service.id, route_id);
+    this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);
   }
 }

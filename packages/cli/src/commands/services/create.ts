@@ -15,8 +15,8 @@ export default class ServicesCreate extends ClusterCommand {
     "address in the source peer's LAN, and carries everything that clients send through that address as their gateway. The default " +
     "name is that of the target peer, such as to-gamma.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> --target-peer gamma --dest-cidr 192.168.3.0/24",
-    "<%= config.bin %> <%= command.id %> --source-peer alpha --target-peer gamma --requires-interface --desired-ipv4 10.0.0.9/24 --fully-transparent --name web",
+    "arctic services create --target-peer gamma --dest-cidr 192.168.3.0/24",
+    "arctic services create --source-peer alpha --target-peer gamma --requires-interface --desired-ipv4 10.0.0.9/24 --fully-transparent --name web",
   ];
   static override flags = {
     "target-peer": Flags.string({
@@ -42,19 +42,18 @@ export default class ServicesCreate extends ClusterCommand {
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];
-    await this.withSession(flags, async (session) => {
-      const peers = await session.client.allPeers();
-      const target = pickPeer(peers, flags["target-peer"]);
-      const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
-      const service = await session.client.createService({
-        ...fields,
-        name: fields.name ?? freeName(`to-${target.name}`, await session.client.allServices()),
-        routes,
-        target_peer_id: target.id,
-        ...(source === undefined ? {} : { source_peer_id: source }),
-      });
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
+    const { client } = await this.connect(flags);
+    const peers = await client.allPeers();
+    const target = pickPeer(peers, flags["target-peer"]);
+    const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
+    const service = await client.createService({
+      ...fields,
+      name: fields.name ?? freeName(`to-${target.name}`, await client.allServices()),
+      routes,
+      target_peer_id: target.id,
+      source_peer_id: source,
     });
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }
 

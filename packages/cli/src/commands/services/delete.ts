@@ -5,18 +5,17 @@ import { pickService } from "../../session/pick.ts";
 
 export default class ServicesDelete extends ClusterCommand {
   static override summary = "Delete a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> web --yes"];
+  static override examples = ["arctic services delete web --yes"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesDelete);
-    await this.withSession(flags, async (session) => {
-      const service = pickService(await session.client.allServices(), args.service);
-      await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
-      await session.client.deleteService(service.id);
-      this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
-    });
+    const { client } = await this.connect(flags);
+    const service = pickService(await client.allServices(), args.service);
+    await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
+    await client.deleteService(service.id);
+    this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
   }
 }

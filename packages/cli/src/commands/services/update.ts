@@ -11,8 +11,8 @@ export default class ServicesUpdate extends ClusterCommand {
   static override description =
     "Fields that you do not give stay as they are. The source peer cannot change: create a new service instead.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> web --bandwidth-limit 100",
-    "<%= config.bin %> <%= command.id %> web --target-peer beta --no-fully-transparent",
+    "arctic services update web --bandwidth-limit 100",
+    "arctic services update web --target-peer beta --no-fully-transparent",
   ];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
@@ -31,14 +31,13 @@ export default class ServicesUpdate extends ClusterCommand {
         "Add a flag, such as --name. arctic services update --help lists them.",
       );
     }
-    await this.withSession(flags, async (session) => {
-      const [peers, services] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-      const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
-      const service = await session.client.updateService(pickService(services, args.service).id, {
-        ...fields,
-        ...(target === undefined ? {} : { target_peer_id: target }),
-      });
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
+    const service = await client.updateService(pickService(services, args.service).id, {
+      ...fields,
+      target_peer_id: target,
     });
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import type { Peer, TraceRequest } from "@arctic/agent/client";
+import type { Hop, Peer, TraceRequest } from "@arctic/agent/client";
 import { usageFailure } from "../host/failure.ts";
 
 /** The connection to trace, from the words of the command line. */
@@ -38,14 +38,14 @@ export function entryFor(
   source: string,
   networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
 ): Peer | undefined {
-  const holding = networks.flatMap(({ peer, cidrs }) =>
-    cidrs.filter((cidr) => isNeighbour(cidr, source)).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
+  const containing = networks.flatMap(({ peer, cidrs }) =>
+    cidrs.filter((cidr) => isInSubnet(cidr, source)).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
   );
-  return holding.sort((a, b) => b.length - a.length)[0]?.peer;
+  return containing.sort((a, b) => b.length - a.length)[0]?.peer;
 }
 
 /** Whether the address is in the network of an interface with that address and prefix length. */
-function isNeighbour(cidr: string, address: string): boolean {
+function isInSubnet(cidr: string, address: string): boolean {
   const [own = "", length = ""] = cidr.split("/");
   if (isIP(own) !== isIP(address)) return false;
   const family = isIP(own) === 4 ? "ipv4" : "ipv6";
@@ -64,4 +64,20 @@ function partsOf(text: string): { readonly host: string; readonly port: number |
     `"${text}" is not an address.`,
     "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443. Clients resolve names themselves.",
   );
+}
+
+const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];
+
+/**
+ * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
+ * `exit`. The entry's trace is preferred for the others, because the entry has tested the whole path.
+ */
+export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
+  const hops = ORDER.flatMap((name) => {
+    const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
+    const first = name === "exit" ? (far ?? near) : (near ?? far);
+    return first === undefined ? [] : [first];
+  });
+  const end = hops.findIndex(({ status }) => status === "failing");
+  return end < 0 ? hops : hops.slice(0, end + 1);
 }
