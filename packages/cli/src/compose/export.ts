@@ -50,6 +50,16 @@ export function composeFrom(
 }
 
 function serviceValue(service: Service, source: string, target: string): ComposeValue {
+  if (!service.requires_interface && service.routes.length === 0) {
+    throw new Failure(
+      EXIT.general,
+      "NOT_EXPORTABLE",
+      `the service ${service.name} has neither a route nor an interface.`,
+      {
+        next: `A compose file needs one of them. Add a route with arctic routes add, or run: arctic services delete ${service.id}`,
+      },
+    );
+  }
   const { desired_ipv4_cidr: ipv4, desired_ipv6_cidr: ipv6 } = service;
   const hasInterface = service.requires_interface || ipv4 !== undefined || ipv6 !== undefined;
   return {

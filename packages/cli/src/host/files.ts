@@ -71,6 +71,15 @@ export function writeNew(path: string, text: string, mode: number, what: string)
   }
 }
 
+/** Writes a file in place, so that it keeps its owner and mode. Throws a Failure that names the file and the cause. */
+export function overwrite(path: string, text: string, what: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (error) {
+    throw new Failure(EXIT.general, "IO", `cannot write ${what} ${path}: ${reasonOf(error)}.`);
+  }
+}
+
 /** Replaces a file atomically, with mode 0600. After a power failure it has the old text or the new one. */
 export function replacePrivate(path: string, text: string, what: string): void {
   const target = linkTarget(resolve(path));

@@ -1,9 +1,8 @@
-import { writeFileSync } from "node:fs";
 import * as Flags from "@oclif/core/flags";
 import { formatCompose } from "../../compose/format.ts";
 import { fileFlag } from "../../flags/compose-flags.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { readText } from "../../host/files.ts";
+import { overwrite, readText } from "../../host/files.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ComposeFmt extends BaseCommand {
@@ -32,7 +31,7 @@ export default class ComposeFmt extends BaseCommand {
       process.stdout.write(formatted);
       return;
     }
-    if (flags.write && !isFormatted) writeFileSync(flags.file, formatted);
+    if (flags.write && !isFormatted) overwrite(flags.file, formatted, "the compose file");
     this.print(flags, { file: flags.file, changed: flags.write && !isFormatted }, () =>
       isFormatted ? `${flags.file} is formatted already.` : `${flags.file} is now formatted.`,
     );

@@ -40,3 +40,8 @@ test("two peers with the same name cannot be exported", () => {
   const twin = samplePeer("alpha", { id: beta.id });
   expect(() => composeFrom([alpha, twin], [], undefined)).toThrow('are both named "alpha"');
 });
+
+test("a service that a compose file would refuse cannot be exported", () => {
+  const empty = sampleService("empty", { routes: [] });
+  expect(() => composeFrom([alpha, beta], [empty], undefined)).toThrow("empty has neither a route nor an interface");
+});
