@@ -224,8 +224,7 @@ describe("links", () => {
     expect(await isUpWithin(links, 60_000)).toBe(true);
     known = [];
     server.dropRemovedPeers();
-    await sleep(300);
-    expect([links.openCount, server.links.size]).toEqual([0, 0]);
+    await expect.poll(() => [links.openCount, server.links.size]).toEqual([0, 0]);
     known = [identities.dialler.tlsFingerprint];
     expect(await isUpWithin(links, 60_000)).toBe(true);
   });

@@ -30,12 +30,16 @@ async function send(socket: net.Socket, seed: number, total: number): Promise<st
   return hash.digest("hex");
 }
 
-async function receive(socket: net.Socket): Promise<{ digest: string; bytes: number }> {
+async function receive(
+  socket: net.Socket,
+  onProgress?: (bytes: number) => void,
+): Promise<{ digest: string; bytes: number }> {
   const hash = createHash("sha256");
   let bytes = 0;
   for await (const piece of socket) {
     hash.update(piece);
     bytes += piece.length;
+    onProgress?.(bytes);
   }
   return { digest: hash.digest("hex"), bytes };
 }
@@ -218,16 +222,15 @@ describe("a splice", () => {
     const server = await next();
     const total = 100 * MEGABYTE;
     let cuts = 0;
-    const cutting = setInterval(() => {
-      cuts += world.cutLinks() > 0 ? 1 : 0;
-    }, 300);
+    const cutEvery20Megabytes = (bytes: number) => {
+      if (cuts < 4 && bytes > (cuts + 1) * 20 * MEGABYTE && world.cutLinks() > 0) cuts += 1;
+    };
     const [up, down, atServer, atClient] = await Promise.all([
       send(client, 5, total),
       send(server, 6, total),
-      receive(server),
+      receive(server, cutEvery20Megabytes),
       receive(client),
     ]);
-    clearInterval(cutting);
     expect(cuts).toBeGreaterThan(1);
     expect(atServer).toEqual({ digest: up, bytes: total });
     expect(atClient).toEqual({ digest: down, bytes: total });

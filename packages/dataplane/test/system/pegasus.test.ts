@@ -287,13 +287,12 @@ for (const workers of [1, 2])
     });
 
     test("when it stops, it accepts no new flows and waits for open ones", async () => {
-      const total = (20e6 / 8) * 2;
-      const open = fetch("10.71.3.64", 9000, 0, total);
-      await sleep(500);
-      const stopped = a.stop(20_000);
-      await sleep(200);
-      await expect(fetch(ADDRESSES.server[4], 9000, 10, 10)).rejects.toThrow(/ECONN/);
-      expect(await open).toMatchObject({ isDownWhole: true });
+      await client("hold", { key: "draining", host: ADDRESSES.server[4], port: 9000 });
+      const stopped = a.stop(100_000);
+      await expect.poll(() => fetch(ADDRESSES.server[4], 9000, 10, 10).then(() => "served", String)).toMatch(/ECONN/);
+      expect(await client("speak", "draining")).toBe(true);
+      await client("endAll", null);
+      expect(await client("outcome", "draining")).toBe("closed");
       await stopped;
       expect(workersOf(a.pid)).toEqual([]);
       a = await startRemotePegasus(world, "a", { stateDir: path.join(folder, "a"), workers });

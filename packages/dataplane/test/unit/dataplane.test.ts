@@ -165,9 +165,7 @@ test("services refuse their traffic while the agent is silent for too long", asy
   const running = await start(blindHost(), { reconcileEveryMs: 20, agentSilenceLimitMs: 100 });
   await running.apply(plan([routed("entry")]));
   const until = async (isRefused: boolean): Promise<void> => {
-    const endsAt = performance.now() + 5_000;
     while ((taken.at(-1)?.services[0]?.refuse !== undefined) !== isRefused) {
-      if (performance.now() > endsAt) throw new Error("it did not change");
       if (!isRefused) running.agentSeen();
       await sleep(10);
     }

@@ -45,6 +45,9 @@ async function answer(name: string, value: unknown): Promise<unknown> {
       return hold(value as { key: string; host: string; port: number });
     case "outcome":
       return held.get(value as string)?.ended;
+    case "endAll":
+      for (const { socket } of held.values()) socket.end();
+      return null;
     case "speak":
       return speak(value as string);
   }
