@@ -1,21 +1,5 @@
 import { DEFAULT_CONFIG_PATH } from "./config.ts";
-import { fileKeyOf, SETTINGS, type Setting } from "./settings.ts";
-
-/** The table of settings in docs/agent.md. A test compares the two. */
-export function settingsAsMarkdown(): string {
-  const rows = SETTINGS.map((setting) => [
-    `\`${setting.name}\``,
-    `\`${fileKeyOf(setting)}\``,
-    setting.fallback === "" ? "" : `\`${setting.fallback}\``,
-    setting.text,
-    TAKEN[setting.taken],
-  ]);
-  const head = ["variable", "in the file", "default", "meaning", "a change applies"];
-  const widths = head.map((text, column) => Math.max(text.length, ...rows.map((row) => row[column]?.length ?? 0)));
-  const line = (cells: readonly string[]) =>
-    `| ${cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(" | ")} |`;
-  return [line(head), line(widths.map((width) => "-".repeat(width))), ...rows.map(line)].join("\n");
-}
+import { SETTINGS, type Setting } from "./settings.ts";
 
 /** The text of `arctic-agent --help`. */
 export function helpText(): string {
@@ -39,5 +23,3 @@ SIGHUP reads the file again and applies the settings marked [SIGHUP]. The others
 SIGTERM and SIGINT end the agent within five seconds. Exit codes: 0 done, 1 failed, 2 wrong use, 3 wrong configuration.
 `;
 }
-
-const TAKEN = { reload: "at SIGHUP", restart: "at the next start" } as const;

@@ -50,13 +50,6 @@ export function createLog(options: LogOptions): AdjustableLog {
   };
 }
 
-export const silentLog: Log = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
-
 const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
 const SECRET_PATHS = SECRET_NAMES.flatMap((name) => [name, `*.${name}`]);
 

@@ -15,11 +15,11 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { recordKey } from "@arctic/core";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { createMemoryStore } from "../../src/store/memory-store.ts";
 import { MIGRATIONS, migrate } from "../../src/store/schema.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Store } from "../../src/store/store.ts";
 import { createAuthority } from "../helpers/authority.ts";
+import { createMemoryStore } from "../helpers/doubles/memory-store.ts";
 import { metadataOf, newIdentity, recordOf } from "../helpers/records.ts";
 
 interface Case {

@@ -5,10 +5,10 @@ import type { TransportEvent } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
 import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { createMemoryNetwork } from "../../src/transport/memory-transport.ts";
 import { createTlsIdentity } from "../../src/transport/tls.ts";
 import { createWebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "../helpers/agents.ts";
+import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
 import { crypto, customerId, newIdentity } from "../helpers/records.ts";
 
 let links = 0;

@@ -9,8 +9,8 @@ import {
 } from "@arctic/core";
 import { Driver, type DriverOptions } from "@arctic/core/host";
 import { systemClock } from "../../src/host/clock.ts";
-import { silentLog } from "../../src/host/log.ts";
 import type { Snapshot, Store } from "../../src/store/store.ts";
+import { silentLog } from "./doubles/silent-log.ts";
 import { crypto, foundedFor, newOperator } from "./records.ts";
 
 export interface BareDriverParts

@@ -15,7 +15,6 @@ import type { Client } from "../../src/api/client/index.ts";
 import type { RelayedRequest } from "../../src/api/relaying/relay.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { databasePath } from "../../src/state/agent-files.ts";
-import { createMemoryStore } from "../../src/store/memory-store.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Snapshot } from "../../src/store/store.ts";
 import type { Transport } from "../../src/transport/transport.ts";
@@ -24,6 +23,7 @@ import { until } from "./agents.ts";
 import type { Authority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
 import type { TestMember } from "./cluster.ts";
+import { createMemoryStore } from "./doubles/memory-store.ts";
 import { crypto, recordOf } from "./records.ts";
 import { stolenPeerKey } from "./tokens.ts";
 

@@ -1,9 +1,9 @@
 import type { Decider, Input, LicenseTerms, Millis, SignedRecord } from "@arctic/core";
 import type { LocalPeer } from "../../src/peer/local-peer.ts";
-import { createMemoryStore } from "../../src/store/memory-store.ts";
-import { createMemoryNetwork } from "../../src/transport/memory-transport.ts";
 import { createAuthority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
+import { createMemoryStore } from "./doubles/memory-store.ts";
+import { createMemoryNetwork } from "./doubles/memory-transport.ts";
 import { crypto, foundedFor, newIdentity, newOperator } from "./records.ts";
 
 /** A real node of one peer in memory, as the API sees it, and the operator who founded its cluster. */

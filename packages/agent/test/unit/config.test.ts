@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { configFromEnvironment, configFromFile, notifySettingsFromEnvironment } from "../../src/config/config.ts";
-import { helpText, settingsAsMarkdown } from "../../src/config/help.ts";
+import { helpText } from "../../src/config/help.ts";
 import { fileKeyOf, SETTINGS, settingsForNextStart } from "../../src/config/settings.ts";
 
 describe("the configuration", () => {
@@ -169,3 +169,21 @@ describe("notifications to the service manager", () => {
     });
   });
 });
+
+const TAKEN = { reload: "at SIGHUP", restart: "at the next start" } as const;
+
+/** The table of settings in docs/agent.md. */
+function settingsAsMarkdown(): string {
+  const rows = SETTINGS.map((setting) => [
+    `\`${setting.name}\``,
+    `\`${fileKeyOf(setting)}\``,
+    setting.fallback === "" ? "" : `\`${setting.fallback}\``,
+    setting.text,
+    TAKEN[setting.taken],
+  ]);
+  const head = ["variable", "in the file", "default", "meaning", "a change applies"];
+  const widths = head.map((text, column) => Math.max(text.length, ...rows.map((row) => row[column]?.length ?? 0)));
+  const line = (cells: readonly string[]) =>
+    `| ${cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(" | ")} |`;
+  return [line(head), line(widths.map((width) => "-".repeat(width))), ...rows.map(line)].join("\n");
+}

@@ -2,9 +2,9 @@ import type { PeerBody } from "@arctic/core";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "@arctic/dataplane";
 import { expect, test } from "vitest";
 import type { Clock } from "../../src/host/clock.ts";
-import { silentLog } from "../../src/host/log.ts";
 import { type DataplaneLink, DataplaneSync } from "../../src/network/dataplane-sync.ts";
 import { updatedPeerBody } from "../../src/peer/own-record.ts";
+import { silentLog } from "../helpers/doubles/silent-log.ts";
 
 const identityWith = (publicKey: string): DataplaneIdentity => ({
   version: "0.0.0",

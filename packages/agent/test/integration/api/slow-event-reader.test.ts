@@ -7,8 +7,8 @@ import { EventStreams } from "../../../src/api/events/event-streams.ts";
 import { writeReply } from "../../../src/api/pipeline/reply.ts";
 import type { ApiContext } from "../../../src/api/request/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../../src/host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 
 /** More than the buffers of both sockets and the stream's own queue hold together. */

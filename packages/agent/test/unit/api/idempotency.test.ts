@@ -4,7 +4,7 @@ import { Problem } from "../../../src/api/http/problem.ts";
 import { Outcomes, requestIdFrom } from "../../../src/api/request/idempotency.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { createJournalingStore } from "../../../src/store/idempotency-journal.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 
 const answerOf = (body: string, status = 201) => ({ status, body, contentType: "application/json" });
 const named = (id: string, change: object = {}) => ({

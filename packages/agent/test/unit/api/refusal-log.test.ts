@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { RefusalLog } from "../../../src/api/access/refusal-log.ts";
-import { silentLog } from "../../../src/host/log.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 
 it("logs at most one refused secret a second, with the number of unlogged ones", () => {

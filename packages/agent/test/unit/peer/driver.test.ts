@@ -1,11 +1,11 @@
 import { StoreError } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Store } from "../../../src/store/store.ts";
-import { createMemoryNetwork } from "../../../src/transport/memory-transport.ts";
 import { until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { newClusterId, newIdentity } from "../../helpers/records.ts";
 

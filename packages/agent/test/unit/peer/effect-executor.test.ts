@@ -2,10 +2,10 @@ import { type Effect, type Notice, type PeerBookEntry, recordKey } from "@arctic
 import { StoreError } from "@arctic/core/host";
 import { expect, it } from "vitest";
 import { EffectExecutor } from "../../../../core/src/host/effect-executor.ts";
-import { silentLog } from "../../../src/host/log.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Change } from "../../../src/store/store.ts";
 import { createAuthority } from "../../helpers/authority.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { newClusterId, newIdentity, recordOf } from "../../helpers/records.ts";
 

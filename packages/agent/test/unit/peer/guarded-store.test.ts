@@ -2,10 +2,10 @@ import { recordKey, type SignedRecord, versionAt } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
 import type { Clock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../../src/host/log.ts";
 import { createGuardedStore } from "../../../src/store/guarded-store.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Store } from "../../../src/store/store.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { metadataOf, newIdentity, recordOf } from "../../helpers/records.ts";
 
 /** A disk with space for a given number of changes. The reserve takes one of them and can be released. */

@@ -1,12 +1,12 @@
 import { base64urlFromBytes } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import { expect, it } from "vitest";
-import { silentLog } from "../../../src/host/log.ts";
 import { LocalPeer } from "../../../src/peer/local-peer.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Change } from "../../../src/store/store.ts";
-import { createMemoryNetwork } from "../../../src/transport/memory-transport.ts";
 import { createAuthority } from "../../helpers/authority.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { crypto, foundedFor, metadataOf, newIdentity, newOperator } from "../../helpers/records.ts";
 

@@ -1,12 +1,12 @@
 import { admitPeer, rfc3339FromMs } from "@arctic/core";
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Change, Store } from "../../../src/store/store.ts";
-import { createMemoryNetwork } from "../../../src/transport/memory-transport.ts";
 import type { Transport } from "../../../src/transport/transport.ts";
 import { until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
 import { crypto, foundedFor, newIdentity, newOperator } from "../../helpers/records.ts";
 
 const authority = createAuthority();

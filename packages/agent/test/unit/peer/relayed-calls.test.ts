@@ -4,7 +4,7 @@ import { requestDigest, signToken, type TokenTerms } from "../../../src/api/acce
 import { createApi } from "../../../src/api/pipeline/app.ts";
 import type { ApiContext } from "../../../src/api/request/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../../src/host/log.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";
 

@@ -1,9 +1,9 @@
 import type { ClusterNode, Effect } from "@arctic/core";
 import { Driver, StoreError } from "@arctic/core/host";
 import { expect, it } from "vitest";
-import { silentLog } from "../../../src/host/log.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
-import { createMemoryNetwork } from "../../../src/transport/memory-transport.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { newIdentity, recordOf } from "../../helpers/records.ts";
 

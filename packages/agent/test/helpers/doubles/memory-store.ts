@@ -6,7 +6,7 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "./store.ts";
+import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "../../../src/store/store.ts";
 
 /** A store without a disk, for tests. Its content survives `close`. */
 export function createMemoryStore(): Store {
