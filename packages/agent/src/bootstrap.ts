@@ -23,7 +23,8 @@ import {
 } from "@arctic/core";
 import { createSecret } from "./api/access/secret.ts";
 import { Problem, problemFromRejection } from "./api/http/problem.ts";
-import type { Bootstrap, Bootstrapped, Join } from "./api/schema/index.ts";
+import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
+import type { Join } from "./api/schema/ticket.ts";
 import { discardPreparedKey, preparePeerKey, settlePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 

@@ -1,4 +1,4 @@
-import { type ClusterEvent, eventSchema } from "../schema/index.ts";
+import { type ClusterEvent, eventSchema } from "../schema/event.ts";
 
 /** Reads server-sent events (WHATWG HTML, section 9.2.6). It skips events of unknown types. */
 export async function* eventsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<ClusterEvent, void, undefined> {

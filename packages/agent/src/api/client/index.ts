@@ -16,8 +16,11 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createSecret } from "../access/secret.ts";
-import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../operations/index.ts";
-import type { ClusterEvent, Credential, Peer, Service } from "../schema/index.ts";
+import type { Credential } from "../schema/credential.ts";
+import type { ClusterEvent } from "../schema/event.ts";
+import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
+import type { Peer } from "../schema/peer.ts";
+import type { Service } from "../schema/service.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./error.ts";
 import { allPages } from "./reply.ts";
@@ -27,46 +30,34 @@ import { type CallHeaders, type ClientOptions, Session } from "./session.ts";
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
+export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
+export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster } from "../schema/cluster.ts";
 export type {
-  AddPeer,
-  Bootstrap,
-  Bootstrapped,
   ClusterCredentials,
-  ClusterEvent,
-  ClusterIdentity,
-  ClusterStatus,
   CreateCredential,
   CreatedCredential,
-  CreateService,
   Credential,
-  Hop,
-  InitCluster,
-  InitiatedCluster,
-  LicenseReply,
-  Peer,
-  ProblemCode,
-  Readiness,
-  Redeemed,
-  Report,
   Rotated,
-  Route,
-  RouteInput,
-  Service,
   Token,
-  Trace,
-  TraceRequest,
-  Traffic,
-  UpdatePeer,
-  UpdateService,
-} from "../schema/index.ts";
+} from "../schema/credential.ts";
+export type { ClusterEvent } from "../schema/event.ts";
+export type { Readiness } from "../schema/health.ts";
+export type { LicenseReply } from "../schema/license.ts";
+export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
+export { PROBLEM_CODES, type ProblemCode } from "../schema/problem.ts";
+export type { Hop, Report, Trace, TraceRequest } from "../schema/report.ts";
 export {
-  addPeerSchema,
+  type CreateService,
   createServiceSchema,
-  PROBLEM_CODES,
+  type Route,
+  type RouteInput,
   routeInputSchema,
-  updatePeerSchema,
+  type Service,
+  type Traffic,
+  type UpdateService,
   updateServiceSchema,
-} from "../schema/index.ts";
+} from "../schema/service.ts";
+export type { Redeemed } from "../schema/ticket.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";
 export { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";

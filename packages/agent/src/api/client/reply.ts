@@ -1,4 +1,4 @@
-import { problemSchema } from "../schema/index.ts";
+import { problemSchema } from "../schema/problem.ts";
 import { ApiError } from "./error.ts";
 
 /** Parses the refusal in a reply. The reply may also come from a server that is not an agent. */

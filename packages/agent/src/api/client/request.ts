@@ -1,5 +1,5 @@
 import type { SignedRecord } from "@arctic/core";
-import type { Operation } from "../operations/operation.ts";
+import type { Operation } from "../schema/operation.ts";
 
 /** The variable parts of a request. */
 export interface Parts {

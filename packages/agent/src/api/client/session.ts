@@ -1,6 +1,10 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
-import { OPERATIONS, type Operation, TOKEN_PATH, tokenReplySchema } from "../operations/index.ts";
-import type { ClusterEvent, ClusterIdentity, LicenseReply, Token } from "../schema/index.ts";
+import type { ClusterIdentity } from "../schema/cluster.ts";
+import { type Token, tokenSchema } from "../schema/credential.ts";
+import type { ClusterEvent } from "../schema/event.ts";
+import type { LicenseReply } from "../schema/license.ts";
+import type { Operation } from "../schema/operation.ts";
+import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { Connection } from "./connection.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
@@ -106,7 +110,7 @@ export class Session {
     const headers = { "content-type": "application/x-www-form-urlencoded" };
     const { status, text, endpoint } = await this.#send("POST", TOKEN_PATH, headers, form.toString(), true);
     if (status !== 200) throw problemOf(endpoint, status, text);
-    const parsed = tokenReplySchema.safeParse(jsonOf(endpoint, text));
+    const parsed = tokenSchema.safeParse(jsonOf(endpoint, text));
     if (parsed.success) return parsed.data;
     throw new ApiError(endpoint, status, "REPLY_MALFORMED", "the agent's token reply is malformed");
   }

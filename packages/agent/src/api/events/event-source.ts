@@ -2,7 +2,7 @@ import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } 
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
 import { liveServices, liveState } from "../resources/service-records.ts";
-import type { ClusterEvent } from "../schema/index.ts";
+import type { ClusterEvent } from "../schema/event.ts";
 
 type Subscriber = (event: ClusterEvent) => void;
 

@@ -3,7 +3,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { ApiContext } from "../request/context.ts";
-import type { ClusterEvent } from "../schema/index.ts";
+import type { ClusterEvent } from "../schema/event.ts";
 import { EventSource } from "./event-source.ts";
 
 /** The reader of an event stream. */

@@ -2,7 +2,7 @@ import type { Rejection, RejectionCode } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type * as z from "zod";
 import { hideSecrets } from "../../host/hide-secrets.ts";
-import type { ProblemBody, ProblemCode } from "../schema/index.ts";
+import type { ProblemBody, ProblemCode } from "../schema/problem.ts";
 
 const STATUS_BY_CODE: Readonly<Record<ProblemCode, number>> = {
   INVALID_REQUEST: 400,

@@ -5,7 +5,6 @@ import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
-import { TOKEN_PATH } from "../operations/index.ts";
 import {
   type Answer,
   answerFromProblem,
@@ -17,6 +16,7 @@ import {
 import type { ApiContext } from "../request/context.ts";
 import { Outcomes } from "../request/idempotency.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
+import { TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";

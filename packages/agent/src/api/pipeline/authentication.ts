@@ -7,8 +7,8 @@ import { requestDigest } from "../access/sign-token.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
 import type { RequestHeaders } from "../http/headers.ts";
 import { Problem } from "../http/problem.ts";
-import type { Access, Operation } from "../operations/operation.ts";
 import type { ApiContext, RequestOrigin } from "../request/context.ts";
+import type { Access, Operation } from "../schema/operation.ts";
 
 /** The tokens in a request's headers. */
 export interface Credentials {

@@ -2,8 +2,8 @@ import { isIP } from "node:net";
 import { parseJson } from "@arctic/core";
 import type * as z from "zod";
 import { Problem, problemFromIssues } from "../http/problem.ts";
-import type { Operation } from "../operations/operation.ts";
 import type { ApiContext } from "../request/context.ts";
+import type { Operation } from "../schema/operation.ts";
 import type { IncomingRequest } from "./incoming-request.ts";
 
 /**

@@ -6,7 +6,7 @@ import { Problem } from "../http/problem.ts";
 import { type Answer, JSON_TYPE, wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../request/context.ts";
 import { requestIdFrom } from "../request/idempotency.ts";
-import { type DashboardSessionReply, signInSchema } from "../schema/index.ts";
+import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
 import type { AuthState } from "./authentication.ts";
 import { checkJson, jsonFrom } from "./browser-guard.ts";
 import type { IncomingRequest } from "./incoming-request.ts";

@@ -4,11 +4,11 @@ import { DECISION_HEADER, decisionIn, decisionOf, type WantedDecision } from "..
 import type { Caller } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import type { OperationName } from "../operations/index.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, relay, wantedPeer } from "../relaying/relay.ts";
 import { type AuditedWrite, callerName, logWrite } from "../request/audit.ts";
 import type { ApiContext, Call, Handler, Outcome } from "../request/context.ts";
 import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
+import type { OperationName } from "../schema/operations.ts";
 import { type AuthState, checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety, checkJson, parseParts } from "./browser-guard.ts";
 import { HANDLERS } from "./handler-table.ts";

@@ -1,7 +1,7 @@
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
-import type { OperationName } from "../operations/index.ts";
 import type { RequestOrigin } from "../request/context.ts";
+import type { OperationName } from "../schema/operations.ts";
 
 /** Operations that an internal peer answers to anyone. */
 const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set(["getLive", "getReady", "getIdentity", "redeemTicket"]);

@@ -1,6 +1,8 @@
 import * as z from "zod";
-import { OPERATIONS, type Operation, TOKEN_PATH } from "../operations/index.ts";
-import { problemSchema, tokenSchema } from "../schema/index.ts";
+import { tokenSchema } from "../schema/credential.ts";
+import type { Operation } from "../schema/operation.ts";
+import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
+import { problemSchema } from "../schema/problem.ts";
 
 /** The OpenAPI 3.1 document of the API, generated from the server's table of operations. */
 export function openApiDocument(version: string): object {

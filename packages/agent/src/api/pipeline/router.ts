@@ -1,4 +1,5 @@
-import { OPERATIONS, type Operation, type OperationName } from "../operations/index.ts";
+import type { Operation } from "../schema/operation.ts";
+import { OPERATIONS, type OperationName } from "../schema/operations.ts";
 
 /** The operation that a path leads to, and the values of the path's parameters. */
 export interface Route {

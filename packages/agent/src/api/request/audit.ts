@@ -1,6 +1,6 @@
 import type { Caller } from "../access/token.ts";
-import type { OperationName } from "../operations/index.ts";
 import type { Answer } from "../relaying/relay.ts";
+import type { OperationName } from "../schema/operations.ts";
 import type { ApiContext, RequestOrigin } from "./context.ts";
 
 /** The audit log's entry for a write: the caller, its address, the operation and its subject. Never the body. */

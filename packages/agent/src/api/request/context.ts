@@ -11,8 +11,9 @@ import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
 import type { StaticFiles } from "../http/static-files.ts";
-import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../operations/index.ts";
-import type { Bootstrap, Bootstrapped, Join } from "../schema/index.ts";
+import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
+import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
+import type { Join } from "../schema/ticket.ts";
 import type { OutcomeMemory } from "./idempotency.ts";
 
 /** Everything that the API needs from the agent. */

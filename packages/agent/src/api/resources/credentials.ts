@@ -20,7 +20,7 @@ import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { callerName } from "../request/audit.ts";
 import { type Handlers, reply } from "../request/context.ts";
-import type { Credential } from "../schema/index.ts";
+import type { Credential } from "../schema/credential.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
   listCredentials: ({ peer, query, caller }) => {

@@ -1,6 +1,6 @@
 import type { PeerBody, PeerView } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { Peer } from "../schema/index.ts";
+import type { Peer } from "../schema/peer.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
 export function stateOfPeer(view: PeerView): Peer["state"] {

@@ -5,7 +5,7 @@ import { parseHostPort } from "../../transport/address.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, relayTo, reply } from "../request/context.ts";
-import type { Peer } from "../schema/index.ts";
+import type { Peer } from "../schema/peer.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<Handlers, "listPeers" | "getPeer" | "addPeer" | "updatePeer"> = {

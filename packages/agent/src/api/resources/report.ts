@@ -4,7 +4,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { interfaceNetworks } from "../../peer/own-record.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../request/context.ts";
-import type { Report, Trace } from "../schema/index.ts";
+import type { Report, Trace } from "../schema/report.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
 import { bodyOf, liveServices, liveState } from "./service-records.ts";

@@ -1,7 +1,7 @@
 import type { LiveRecord, PeerId, ServiceBody, ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
-import type { Service } from "../schema/index.ts";
+import type { Service } from "../schema/service.ts";
 
 /** A service's record. Its owner is the source peer. */
 export type ServiceRecord = LiveRecord & { readonly owner: PeerId };

@@ -12,7 +12,7 @@ import { jsonFromBody } from "../../peer/own-record.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, relayTo, reply } from "../request/context.ts";
-import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/index.ts";
+import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
 import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
 
 export const serviceHandlers: Pick<

@@ -14,7 +14,7 @@ import { carryOut } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../request/context.ts";
-import type { ClusterCredentials } from "../schema/index.ts";
+import type { ClusterCredentials } from "../schema/credential.ts";
 
 export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rotateClusterCredentials"> = {
   getClusterCredentials: ({ peer, context }) => {

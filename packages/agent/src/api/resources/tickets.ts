@@ -11,7 +11,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../state/tickets.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../request/context.ts";
-import type { TicketTerms } from "../schema/index.ts";
+import type { TicketTerms } from "../schema/ticket.ts";
 
 /**
  * An operator admits a peer that does not exist yet. The host that redeems the ticket becomes that peer: its key needs

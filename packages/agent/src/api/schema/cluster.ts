@@ -1,9 +1,13 @@
 import * as z from "zod";
+import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
+import { eventSchema } from "./event.ts";
 import { clientId, clusterId, customerId, instant, licenseId, peerId, publicKey, tlsFingerprint } from "./fields.ts";
-import { licenseStateSchema } from "./license.ts";
+import { licenseReplySchema, licenseStateSchema, putLicenseSchema } from "./license.ts";
+import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
+import { joinSchema } from "./ticket.ts";
 
-export const identitySchema = z.object({
+const identitySchema = z.object({
   peer_id: peerId,
   public_key: publicKey,
   license_id: licenseId,
@@ -17,7 +21,7 @@ export type ClusterIdentity = z.infer<typeof identitySchema>;
 /** SHA-256 of each part of the registry, base64url. */
 const hashesSchema = z.object({ peers: z.string(), services: z.string(), others: z.string() });
 
-export const statusSchema = z.object({
+const statusSchema = z.object({
   peer_id: peerId,
   cluster_id: clusterId,
   customer_id: customerId,
@@ -80,13 +84,13 @@ export const statusSchema = z.object({
 });
 export type ClusterStatus = z.infer<typeof statusSchema>;
 
-export const initClusterSchema = z.strictObject({
+const initClusterSchema = z.strictObject({
   /** Replaces the present cluster: a new id, a new shared client, and no client of the old one. */
   force: z.boolean().optional(),
 });
 export type InitCluster = z.infer<typeof initClusterSchema>;
 
-export const initiatedClusterSchema = z.object({
+const initiatedClusterSchema = z.object({
   cluster_id: clusterId,
   client_id: clientId,
   /** The secret of a new shared client, only in this reply. Absent if nothing was changed. */
@@ -94,11 +98,135 @@ export const initiatedClusterSchema = z.object({
 });
 export type InitiatedCluster = z.infer<typeof initiatedClusterSchema>;
 
-export const syncSchema = z.object({ linked_peers: z.int() });
+const syncSchema = z.object({ linked_peers: z.int() });
 
 /** `client_secret` is from before the upgrade. The records found a cluster with its key, and make this peer a member. */
-export const upgradeClusterSchema = z.strictObject({
+const upgradeClusterSchema = z.strictObject({
   client_secret: z.string().max(256),
   cluster_id: clusterId,
   records: z.array(z.record(z.string(), z.unknown())).max(4096),
 });
+
+/** Operations on this peer, its cluster and its license. */
+export const clusterOperations = {
+  bootstrap: {
+    ...base,
+    method: "POST",
+    path: "/v1/bootstrap",
+    access: "own_rule",
+    before: "always",
+    effect: "write",
+    license: "exempt",
+    summary: "Makes this host a peer, with an identity and a cluster of its own",
+    body: bootstrapSchema,
+    reply: bootstrappedSchema,
+    status: 201,
+  },
+  join: {
+    ...base,
+    method: "POST",
+    path: "/v1/bootstrap/join",
+    access: "admin",
+    before: "always",
+    effect: "write",
+    license: "exempt",
+    summary: "Makes this host a member of a cluster that invited it; with the recovery token",
+    body: joinSchema,
+    reply: identitySchema,
+    status: 201,
+  },
+  reopen: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/bootstrap/reopen",
+    access: "admin",
+    effect: "write",
+    summary: "Allows a cluster to take over this peer within an hour: only the peer with the named key, or any",
+    body: reopenSchema,
+    reply: reopenedSchema,
+  },
+  getLicense: {
+    ...base,
+    method: "GET",
+    path: "/v1/license",
+    access: "any_token",
+    license: "exempt",
+    summary: "The license document and its state",
+    reply: licenseReplySchema,
+  },
+  getIdentity: {
+    ...base,
+    method: "GET",
+    path: "/v1/cluster/identity",
+    access: "public",
+    license: "exempt",
+    summary: "The identity of the answering peer and its cluster",
+    reply: identitySchema,
+  },
+  getStatus: {
+    ...base,
+    method: "GET",
+    path: "/v1/cluster/status",
+    access: "peers.read",
+    license: "exempt",
+    summary: "This peer's view of every other peer, and whether their state agrees",
+    reply: statusSchema,
+  },
+  sync: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/cluster/sync",
+    access: "admin",
+    license: "exempt",
+    summary: "Starts a gossip round now",
+    reply: syncSchema,
+  },
+  putLicense: {
+    ...base,
+    method: "PUT",
+    path: "/v1/license",
+    access: "admin",
+    effect: "write",
+    license: "exempt",
+    place: "entry",
+    summary: "Installs a successor of the license on all peers; installing the same one again changes nothing",
+    body: putLicenseSchema,
+    reply: licenseReplySchema,
+  },
+  initCluster: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/cluster/init",
+    access: "admin",
+    effect: "write",
+    summary:
+      "Creates a cluster on a standalone peer; force replaces the one it has, with a new id and shared client and without its old clients",
+    body: initClusterSchema,
+    reply: initiatedClusterSchema,
+  },
+  upgradeCluster: {
+    ...base,
+    method: "POST",
+    path: "/v1/cluster/upgrade",
+    access: "own_rule",
+    effect: "write",
+    license: "exempt",
+    summary: "Founds the cluster of a 0.1 agent again with an operator's key, once after the upgrade",
+    body: upgradeClusterSchema,
+    reply: undefined,
+    status: 204,
+  },
+  getEvents: {
+    ...base,
+    method: "GET",
+    path: "/v1/events",
+    access: "peers.read",
+    summary:
+      "Server-sent events: signed changes, and states of peers and services. Past events are never replayed, and Last-Event-ID is ignored: read the lists again after a gap",
+    reply: eventSchema,
+    format: "event_stream",
+  },
+} as const satisfies Record<string, Operation>;

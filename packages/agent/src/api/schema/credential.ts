@@ -1,6 +1,7 @@
 import { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
 import { clientId, clusterId, instant, nextCursor, pageQuery, queryFlag } from "./fields.ts";
+import { base, type Operation } from "./operation.ts";
 
 /** A scope's short or full name. */
 const scopeText = z.enum([...SCOPES, ...SCOPES.map(scopeName)]);
@@ -20,7 +21,7 @@ const scopeList = z
   });
 
 /** `scopes` defaults to the caller's own, also if it is empty. */
-export const createCredentialSchema = z.strictObject({ scopes: scopeList.optional() });
+const createCredentialSchema = z.strictObject({ scopes: scopeList.optional() });
 export type CreateCredential = z.infer<typeof createCredentialSchema>;
 
 const credentialSchema = z.object({
@@ -41,14 +42,14 @@ const credentialSchema = z.object({
 });
 export type Credential = z.infer<typeof credentialSchema>;
 
-export const credentialListSchema = z.object({ credentials: z.array(credentialSchema), next_cursor: nextCursor });
+const credentialListSchema = z.object({ credentials: z.array(credentialSchema), next_cursor: nextCursor });
 /** The list contains revoked clients only with `include_revoked`. */
-export const credentialListQuery = z.strictObject({ include_revoked: queryFlag.optional(), ...pageQuery });
+const credentialListQuery = z.strictObject({ include_revoked: queryFlag.optional(), ...pageQuery });
 
 /** The client's decisions up to `decisions_until` still count. It defaults to now. With `1970-01-01T00:00:00Z`, none count. */
-export const deleteCredentialQuery = z.strictObject({ decisions_until: z.iso.datetime().optional() });
+const deleteCredentialQuery = z.strictObject({ decisions_until: z.iso.datetime().optional() });
 
-export const createdCredentialSchema = z.object({
+const createdCredentialSchema = z.object({
   ...credentialSchema.shape,
   /** Only in this reply. Absent if the caller created the secret and sent the public key. */
   client_secret: z.string().optional(),
@@ -63,7 +64,7 @@ const secretSchema = z.object({
   accepted_until: instant.optional(),
 });
 
-export const clusterCredentialsSchema = z.object({
+const clusterCredentialsSchema = z.object({
   client_id: clientId,
   cluster_id: clusterId,
   scopes: z.array(z.string()),
@@ -74,9 +75,9 @@ export const clusterCredentialsSchema = z.object({
 export type ClusterCredentials = z.infer<typeof clusterCredentialsSchema>;
 
 /** `now`: the previous secret ends at once instead of after 24 hours. */
-export const rotateSchema = z.strictObject({ now: z.boolean().optional() });
+const rotateSchema = z.strictObject({ now: z.boolean().optional() });
 
-export const rotatedSchema = z.object({
+const rotatedSchema = z.object({
   client_id: clientId,
   /** Only in this reply. Absent if the caller created the secret and sent the public key. */
   client_secret: z.string().optional(),
@@ -86,3 +87,97 @@ export const rotatedSchema = z.object({
   previous_accepted_until: instant,
 });
 export type Rotated = z.infer<typeof rotatedSchema>;
+
+const oneClient = z.strictObject({ client_id: clientId });
+
+/** Operations on clients of the API and their secrets. */
+export const credentialOperations = {
+  listCredentials: {
+    ...base,
+    method: "GET",
+    path: "/v1/credentials",
+    access: "credentials.read",
+    summary: "The clients of the cluster, without their secrets",
+    query: credentialListQuery,
+    reply: credentialListSchema,
+  },
+  createCredential: {
+    ...base,
+    method: "POST",
+    path: "/v1/credentials",
+    access: "credentials.write",
+    effect: "write",
+    place: "entry",
+    summary: "Creates a client with at most the caller's scopes",
+    body: createCredentialSchema,
+    reply: createdCredentialSchema,
+    status: 201,
+  },
+  deleteCredential: {
+    ...base,
+    method: "DELETE",
+    path: "/v1/credentials/{client_id}",
+    access: "credentials.write",
+    effect: "write",
+    license: "exempt",
+    summary: "Revokes a client that the caller created, directly or through other clients; its tokens end, too",
+    params: oneClient,
+    query: deleteCredentialQuery,
+    reply: undefined,
+    status: 204,
+  },
+  getClusterCredentials: {
+    ...base,
+    method: "GET",
+    path: "/v1/cluster/credentials",
+    access: "admin",
+    summary: "The shared client, and until when each of its secrets is accepted; not the secrets themselves",
+    reply: clusterCredentialsSchema,
+  },
+  rotateClusterCredentials: {
+    ...base,
+    method: "POST",
+    path: "/v1/cluster/credentials/rotate",
+    access: "credentials.write",
+    effect: "write",
+    summary:
+      "Gives the shared client a new secret; only that client may request it. The previous secret works for another 24 hours, or ends now",
+    body: rotateSchema,
+    reply: rotatedSchema,
+  },
+} as const satisfies Record<string, Operation>;
+
+/** RFC 6749 section 5.1. */
+export const tokenSchema = z.object({
+  access_token: z.string(),
+  token_type: z.literal("Bearer"),
+  /** Seconds. */
+  expires_in: z.int(),
+  /** Full scope names, separated by spaces. */
+  scope: z.string(),
+});
+export type Token = z.infer<typeof tokenSchema>;
+
+/** The part of RFC 8414 that this server supports. */
+export const discoverySchema = z.looseObject({
+  issuer: z.string(),
+  token_endpoint: z.string(),
+  jwks_uri: z.string(),
+  grant_types_supported: z.array(z.string()),
+  token_endpoint_auth_methods_supported: z.array(z.string()),
+  scopes_supported: z.array(z.string()),
+});
+
+/** RFC 7517, Ed25519 keys (RFC 8037); `kid` is the key's id. */
+export const jwksSchema = z.object({
+  keys: z.array(
+    z.object({
+      kty: z.literal("OKP"),
+      crv: z.literal("Ed25519"),
+      x: z.string(),
+      kid: z.string(),
+      use: z.literal("sig"),
+      alg: z.literal("EdDSA"),
+    }),
+  ),
+});

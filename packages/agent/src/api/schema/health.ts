@@ -1,7 +1,9 @@
 import * as z from "zod";
+import { discoverySchema, jwksSchema } from "./credential.ts";
 import { instant } from "./fields.ts";
+import { base, type Operation } from "./operation.ts";
 
-export const liveSchema = z.object({ status: z.literal("ok"), timestamp: instant });
+const liveSchema = z.object({ status: z.literal("ok"), timestamp: instant });
 
 export const checkSchema = z.object({
   name: z.string(),
@@ -9,10 +11,52 @@ export const checkSchema = z.object({
   status: z.enum(["ok", "warning", "failing"]),
   reason: z.string().optional(),
 });
-export const readySchema = z.object({
+const readySchema = z.object({
   status: z.enum(["ready", "not_ready"]),
   timestamp: instant,
   checks: z.array(checkSchema),
 });
 export type Readiness = z.infer<typeof readySchema>;
 export type Check = z.infer<typeof checkSchema>;
+
+/** Health checks, and the keys that verify tokens. */
+export const healthOperations = {
+  getLive: {
+    ...base,
+    method: "GET",
+    path: "/livez",
+    access: "public",
+    before: "always",
+    license: "exempt",
+    summary: "Whether the process runs",
+    reply: liveSchema,
+  },
+  getReady: {
+    ...base,
+    method: "GET",
+    path: "/readyz",
+    access: "public",
+    before: "always",
+    license: "exempt",
+    summary: "Whether the peer can do its work, check by check; 503 if not",
+    reply: readySchema,
+  },
+  getDiscovery: {
+    ...base,
+    method: "GET",
+    path: "/.well-known/openid-configuration",
+    access: "public",
+    license: "exempt",
+    summary: "Authorization server metadata (RFC 8414)",
+    reply: discoverySchema,
+  },
+  getJwks: {
+    ...base,
+    method: "GET",
+    path: "/.well-known/jwks.json",
+    access: "public",
+    license: "exempt",
+    summary: "The public keys of all clients, which verify their tokens",
+    reply: jwksSchema,
+  },
+} as const satisfies Record<string, Operation>;

@@ -3,7 +3,7 @@ import * as z from "zod";
 
 export const licenseStateSchema = z.enum(["valid", "warning", "grace", "read_only", "suspended"]);
 
-export const licenseSchema = z
+const licenseSchema = z
   .custom<License>()
   .check((context) => {
     const complaint = complaintOfLicense(context.value);

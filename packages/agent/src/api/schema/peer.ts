@@ -12,13 +12,15 @@ import {
   queryFlag,
   tlsFingerprint,
 } from "./fields.ts";
+import { base, type Operation } from "./operation.ts";
+import { createTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
 
 const entrySchema = z.object({ role: z.enum(["server", "fallback", "none"]), claimed_at: instant });
 
 /** `connected`, `idle` and `unreachable` are the view of the answering peer. `left` and `revoked` are final. */
 export const peerStateSchema = z.enum(["connected", "idle", "unreachable", "left", "revoked"]);
 
-export const peerSchema = z.object({
+const peerSchema = z.object({
   id: peerId,
   name: z.string(),
   description: z.string(),
@@ -54,8 +56,8 @@ export const peerSchema = z.object({
 });
 export type Peer = z.infer<typeof peerSchema>;
 
-export const peerListSchema = z.object({ peers: z.array(peerSchema), next_cursor: nextCursor });
-export const peerListQuery = z.strictObject({ is_local: queryFlag.optional(), ...pageQuery });
+const peerListSchema = z.object({ peers: z.array(peerSchema), next_cursor: nextCursor });
+const peerListQuery = z.strictObject({ is_local: queryFlag.optional(), ...pageQuery });
 
 export const addPeerSchema = z.strictObject({
   address,
@@ -76,3 +78,94 @@ export const updatePeerSchema = z.strictObject({
   is_relay: z.boolean().optional(),
 });
 export type UpdatePeer = z.infer<typeof updatePeerSchema>;
+
+const onePeer = z.strictObject({ peer_id: peerId });
+
+/** Operations on the peers of the cluster. */
+export const peerOperations = {
+  listPeers: {
+    ...base,
+    method: "GET",
+    path: "/v1/peers",
+    access: "peers.read",
+    summary: "All peers, including those that left or were revoked",
+    query: peerListQuery,
+    reply: peerListSchema,
+  },
+  getPeer: {
+    ...base,
+    method: "GET",
+    path: "/v1/peers/{peer_id}",
+    access: "peers.read",
+    summary: "One peer",
+    params: onePeer,
+    reply: peerSchema,
+  },
+  addPeer: {
+    ...base,
+    method: "POST",
+    path: "/v1/peers",
+    access: "peers.write",
+    effect: "write",
+    summary: "Adds the peer at an address to this cluster",
+    body: addPeerSchema,
+    reply: peerSchema,
+    status: 201,
+  },
+  createTicket: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/tickets",
+    access: "peers.write",
+    effect: "write",
+    summary: "Lets one new host join this cluster within an hour, by a ticket",
+    body: createTicketSchema,
+    reply: ticketSchema,
+    status: 201,
+  },
+  redeemTicket: {
+    ...base,
+    method: "POST",
+    path: "/v1/tickets/redeem",
+    access: "own_rule",
+    effect: "write",
+    summary: "Gives the first host that proves a ticket's secret what it needs to join",
+    body: redeemSchema,
+    reply: redeemedSchema,
+  },
+  updatePeer: {
+    ...base,
+    method: "PUT",
+    path: "/v1/peers/{peer_id}",
+    access: "peers.write",
+    effect: "write",
+    summary: "Changes a peer's own record; relayed to that peer",
+    params: onePeer,
+    body: updatePeerSchema,
+    reply: peerSchema,
+  },
+  removeSelf: {
+    ...base,
+    isAboutItself: true,
+    method: "DELETE",
+    path: "/v1/peers/self",
+    access: "peers.write",
+    effect: "write",
+    license: "exempt",
+    summary: "Leaves the cluster permanently; this peer's id is never used again",
+    reply: undefined,
+    status: 204,
+  },
+  deletePeer: {
+    ...base,
+    method: "DELETE",
+    path: "/v1/peers/{peer_id}",
+    access: "peers.write",
+    effect: "write",
+    license: "exempt",
+    summary: "Revokes a peer everywhere",
+    params: onePeer,
+    reply: peerSchema,
+  },
+} as const satisfies Record<string, Operation>;

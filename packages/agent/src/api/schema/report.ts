@@ -1,6 +1,8 @@
 import * as z from "zod";
+import { createDashboardLinkSchema, dashboardLinkSchema } from "./dashboard.ts";
 import { instant, peerId, serviceId } from "./fields.ts";
 import { checkSchema } from "./health.ts";
+import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { serviceStateSchema } from "./service.ts";
 
@@ -8,10 +10,10 @@ const count = z.int().min(0);
 const address = z.union([z.ipv4(), z.ipv6()]);
 
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs `admin`. */
-export const reportQuery = z.strictObject({ detail: z.enum(["state", "host", "texts"]).optional() });
+const reportQuery = z.strictObject({ detail: z.enum(["state", "host", "texts"]).optional() });
 
 /** A peer's report about itself and its links. */
-export const reportSchema = z.object({
+const reportSchema = z.object({
   peer_id: peerId,
   name: z.string(),
   agent_version: z.string(),
@@ -43,7 +45,7 @@ export const reportSchema = z.object({
 });
 export type Report = z.infer<typeof reportSchema>;
 
-export const traceRequestSchema = z.strictObject({
+const traceRequestSchema = z.strictObject({
   /** The client. Default: the answering host's own address in one of its networks. */
   source: address.optional(),
   destination: address,
@@ -63,10 +65,49 @@ const hopSchema = z.object({
 });
 export type Hop = z.infer<typeof hopSchema>;
 
-export const traceSchema = z.object({
+const traceSchema = z.object({
   source: z.string().optional(),
   service_id: serviceId.optional(),
   /** In order, up to the first that fails. */
   hops: z.array(hopSchema),
 });
 export type Trace = z.infer<typeof traceSchema>;
+
+/** Operations for people who want to see how the cluster does: reports of a peer on itself, and the dashboard. */
+export const reportOperations = {
+  getReport: {
+    ...base,
+    isAboutItself: true,
+    method: "GET",
+    path: "/v1/report",
+    access: "peers.read",
+    license: "exempt",
+    summary: "The answering peer's state, its links, and what is wrong on its host",
+    query: reportQuery,
+    reply: reportSchema,
+  },
+  createDashboardLink: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/dashboard/links",
+    access: "any_token",
+    effect: "write",
+    license: "exempt",
+    summary: "A link that signs one browser in to this peer's dashboard, within 5 minutes",
+    body: createDashboardLinkSchema,
+    reply: dashboardLinkSchema,
+    status: 201,
+  },
+  trace: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/trace",
+    access: "services.write",
+    license: "exempt",
+    summary: "Follows a connection over the answering peer, and tries each hop for real",
+    body: traceRequestSchema,
+    reply: traceSchema,
+  },
+} as const satisfies Record<string, Operation>;

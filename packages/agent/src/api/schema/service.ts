@@ -1,7 +1,8 @@
 import * as z from "zod";
 import { cidr, instant, name, nextCursor, pageQuery, peerId, queryFlag, serviceId } from "./fields.ts";
+import { base, type Operation } from "./operation.ts";
 
-export const routeSchema = z.object({
+const routeSchema = z.object({
   /** Unique in its service. */
   route_id: z.int().min(1),
   /** Of several routes between the same networks, the highest priority is used first. */
@@ -21,9 +22,9 @@ export const routeInputSchema = z.strictObject({
 });
 export type RouteInput = z.infer<typeof routeInputSchema>;
 
-export const addRoutesSchema = z.strictObject({ routes: z.array(routeInputSchema).min(1).max(256) });
-export const addedRoutesSchema = z.object({ route_ids: z.array(z.int()), count: z.int() });
-export const routeListSchema = z.object({ routes: z.array(routeSchema), next_cursor: nextCursor });
+const addRoutesSchema = z.strictObject({ routes: z.array(routeInputSchema).min(1).max(256) });
+const addedRoutesSchema = z.object({ route_ids: z.array(z.int()), count: z.int() });
+const routeListSchema = z.object({ routes: z.array(routeSchema), next_cursor: nextCursor });
 
 const count = z.int().min(0);
 /** Counters since the answering peer's data plane started. `in` comes from the client, `out` goes to it. */
@@ -40,7 +41,7 @@ export const localRoleSchema = z.enum(["entry", "exit", "none"]);
 /** The state of the end on the answering peer. `unknown` if the service has no end there. */
 export const serviceStateSchema = z.enum(["active", "degraded", "inactive", "unknown"]);
 
-export const serviceSchema = z.object({
+const serviceSchema = z.object({
   id: serviceId,
   name: z.string(),
   source_peer_id: peerId,
@@ -63,8 +64,8 @@ export const serviceSchema = z.object({
 });
 export type Service = z.infer<typeof serviceSchema>;
 
-export const serviceListSchema = z.object({ services: z.array(serviceSchema), next_cursor: nextCursor });
-export const serviceListQuery = z.strictObject({
+const serviceListSchema = z.object({ services: z.array(serviceSchema), next_cursor: nextCursor });
+const serviceListQuery = z.strictObject({
   source_peer_id: peerId.optional(),
   target_peer_id: peerId.optional(),
   requires_interface: queryFlag.optional(),
@@ -98,3 +99,105 @@ export const updateServiceSchema = z.strictObject({
   desired_ipv6_cidr: z.cidrv6().nullable().optional(),
 });
 export type UpdateService = z.infer<typeof updateServiceSchema>;
+
+const oneService = z.strictObject({ service_id: serviceId });
+const oneRoute = z.strictObject({ service_id: serviceId, route_id: z.coerce.number().int().min(1) });
+
+/** Operations on services and their routes. */
+export const serviceOperations = {
+  listServices: {
+    ...base,
+    method: "GET",
+    path: "/v1/services",
+    access: "services.read",
+    summary: "All services of the cluster",
+    query: serviceListQuery,
+    reply: serviceListSchema,
+  },
+  getService: {
+    ...base,
+    method: "GET",
+    path: "/v1/services/{service_id}",
+    access: "services.read",
+    summary: "One service with its routes and live state",
+    params: oneService,
+    reply: serviceSchema,
+  },
+  createService: {
+    ...base,
+    method: "POST",
+    path: "/v1/services",
+    access: "services.write",
+    effect: "write",
+    summary: "Creates a service on its source peer; relayed to it",
+    body: createServiceSchema,
+    reply: serviceSchema,
+    status: 201,
+  },
+  updateService: {
+    ...base,
+    method: "PUT",
+    path: "/v1/services/{service_id}",
+    access: "services.write",
+    effect: "write",
+    summary: "Changes a service; relayed to its source peer",
+    params: oneService,
+    body: updateServiceSchema,
+    reply: serviceSchema,
+  },
+  deleteService: {
+    ...base,
+    method: "DELETE",
+    path: "/v1/services/{service_id}",
+    access: "services.write",
+    effect: "write",
+    summary: "Deletes a service; relayed to its source peer",
+    params: oneService,
+    reply: undefined,
+    status: 204,
+  },
+  listRoutes: {
+    ...base,
+    method: "GET",
+    path: "/v1/services/{service_id}/routes",
+    access: "services.read",
+    summary: "The routes of a service",
+    params: oneService,
+    query: z.strictObject(pageQuery),
+    reply: routeListSchema,
+  },
+  addRoutes: {
+    ...base,
+    method: "POST",
+    path: "/v1/services/{service_id}/routes",
+    access: "services.write",
+    effect: "write",
+    summary: "Adds routes to a service",
+    params: oneService,
+    body: addRoutesSchema,
+    reply: addedRoutesSchema,
+    status: 201,
+  },
+  updateRoute: {
+    ...base,
+    method: "PUT",
+    path: "/v1/services/{service_id}/routes/{route_id}",
+    access: "services.write",
+    effect: "write",
+    summary: "Replaces a route",
+    params: oneRoute,
+    body: routeInputSchema,
+    reply: routeSchema,
+  },
+  deleteRoute: {
+    ...base,
+    method: "DELETE",
+    path: "/v1/services/{service_id}/routes/{route_id}",
+    access: "services.write",
+    effect: "write",
+    summary: "Deletes a route",
+    params: oneRoute,
+    reply: undefined,
+    status: 204,
+  },
+} as const satisfies Record<string, Operation>;

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { OPERATIONS, type Operation } from "../../../src/api/operations/index.ts";
+import type { Operation } from "../../../src/api/schema/operation.ts";
+import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 
 const PATH = new URL("../../../../../docs/api.md", import.meta.url);
 const HEAD = "| route | access | done | license |";

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { OPERATIONS } from "../../../src/api/operations/index.ts";
 import { openApiDocument } from "../../../src/api/pipeline/openapi.ts";
+import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 import { AGENT_VERSION } from "../../../src/version.ts";
 
 const SNAPSHOT = new URL("../../../../../docs/openapi.json", import.meta.url);

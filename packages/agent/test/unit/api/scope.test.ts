@@ -1,7 +1,8 @@
 import { SCOPES, type Scope } from "@arctic/core";
 import { describe, expect, it } from "vitest";
-import { OPERATIONS, type Operation, type OperationName } from "../../../src/api/operations/index.ts";
 import { requireAccess } from "../../../src/api/pipeline/authentication.ts";
+import type { Operation } from "../../../src/api/schema/operation.ts";
+import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 
 const names = Object.keys(OPERATIONS) as OperationName[];
 const nothing = { clientId: undefined, request: undefined, requestId: undefined, peer: undefined, operator: undefined };

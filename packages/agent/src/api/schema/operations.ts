@@ -1,14 +1,11 @@
 import type * as z from "zod";
-import { tokenSchema } from "../schema/index.ts";
 import { clusterOperations } from "./cluster.ts";
-import { credentialOperations } from "./credentials.ts";
+import { credentialOperations } from "./credential.ts";
 import { healthOperations } from "./health.ts";
 import type { Operation } from "./operation.ts";
-import { peerOperations } from "./peers.ts";
-import { reportOperations } from "./reports.ts";
-import { serviceOperations } from "./services.ts";
-
-export type { Operation } from "./operation.ts";
+import { peerOperations } from "./peer.ts";
+import { reportOperations } from "./report.ts";
+import { serviceOperations } from "./service.ts";
 
 /** The API as one table. The server, the client and the OpenAPI document are derived from it. */
 export const OPERATIONS = {
@@ -29,4 +26,3 @@ export type QueryOf<N extends OperationName> = z.infer<(typeof OPERATIONS)[N]["q
 
 /** The token endpoint is not in the table, because its body is a form and its errors follow RFC 6749. */
 export const TOKEN_PATH = "/v1/oauth/token";
-export const tokenReplySchema = tokenSchema;

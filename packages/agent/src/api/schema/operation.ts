@@ -1,6 +1,5 @@
 import type { Scope } from "@arctic/core";
 import * as z from "zod";
-import { pageQuery } from "../schema/fields.ts";
 
 /** The access rule. It requires nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
 export type Access = "public" | "any_token" | "own_rule" | Scope;
@@ -31,8 +30,7 @@ export interface Operation {
   readonly status: 200 | 201 | 204;
 }
 
-export const none = z.strictObject({});
-export const page = z.strictObject(pageQuery);
+const none = z.strictObject({});
 
 /** Defaults for the rows. */
 export const base = {
