@@ -11,10 +11,10 @@ import {
 import { helpText } from "./config/help.ts";
 import type { AgentConfig } from "./config/settings.ts";
 import { systemClock } from "./host/clock.ts";
+import { AGENT_VERSION } from "./host/version.ts";
 import { connectServiceManager, noServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./state/backup.ts";
 import { restore } from "./state/restore.ts";
-import { AGENT_VERSION } from "./version.ts";
 
 /** The same exit codes as `arctic`: 0 done, 1 failed, 2 wrong use, 3 wrong configuration. */
 const EXIT = { failed: 1, usage: 2, configuration: 3 } as const;

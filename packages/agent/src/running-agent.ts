@@ -1,4 +1,6 @@
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
+import { fileURLToPath } from "node:url";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -19,13 +21,13 @@ import type { Join } from "./api/schema/ticket.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
 import type { AgentConfig } from "./config/settings.ts";
-import { dashboardFolder } from "./dashboard-folder.ts";
 import type { Clock } from "./host/clock.ts";
 import type { Log } from "./host/log.ts";
+import { AGENT_VERSION } from "./host/version.ts";
 import { HashWatch } from "./metrics/hash-watch.ts";
 import { createMeters } from "./metrics/meters.ts";
+import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
-import { interfaceAddresses, interfaceNetworks } from "./peer/own-record.ts";
 import { ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
@@ -36,7 +38,6 @@ import type { LocalMetadata } from "./store/store.ts";
 import { parseHostPort, resolvePermitted } from "./transport/address.ts";
 import { fingerprintOf } from "./transport/tls.ts";
 import { createWebSocketTransport, type WebSocketTransport } from "./transport/websocket-transport.ts";
-import { AGENT_VERSION } from "./version.ts";
 
 export interface Dependencies {
   readonly clock: Clock;
@@ -268,4 +269,12 @@ function notFromThere(license: License): Problem {
     "FORBIDDEN",
     `the root ${license.key_id} may sign for every customer, so its licenses can bootstrap a host only from that host: run the command there, or use the recovery token`,
   );
+}
+
+/** The folder of the built dashboard: next to the built agent, or in its own package if the sources run. */
+function dashboardFolder(): string {
+  const folders = ["./dashboard/", "../../dashboard/dist/"].map((path) =>
+    fileURLToPath(new URL(path, import.meta.url)),
+  );
+  return folders.find(existsSync) ?? "";
 }

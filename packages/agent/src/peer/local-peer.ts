@@ -29,11 +29,11 @@ import { type DataplaneLink, type DataplaneStatus, DataplaneSync } from "../netw
 import { PeerAddresses } from "../network/peer-addresses.ts";
 import { planFromRegistry } from "../network/plan-from-registry.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
-import type { Transport } from "../transport/transport.ts";
+import type { Transport } from "../transport/websocket-transport.ts";
 import { createNode } from "./create-node.ts";
 import { logNotice } from "./log-notice.ts";
+import { RecordUpkeep } from "./own-record.ts";
 import { Pending } from "./pending.ts";
-import { RecordUpkeep } from "./record-upkeep.ts";
 
 export interface LocalPeerOptions {
   readonly identity: Identity;

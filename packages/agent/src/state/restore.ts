@@ -2,7 +2,7 @@ import { copyFileSync, existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { bytesFromBase64url } from "@arctic/core";
 import { checkSound, lockFor } from "../store/database-file.ts";
-import { migrate } from "../store/schema.ts";
+import { migrate } from "../store/migrations.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
 import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 import { BACKUP_TABLE } from "./backup.ts";

@@ -10,8 +10,16 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
-import { isSpaceError, isSqliteError, lockFor, openDatabaseFile, type SqliteError } from "./database-file.ts";
-import { type Migration, schemaVersionOf } from "./schema.ts";
+import {
+  isSpaceError,
+  isSqliteError,
+  lockFor,
+  openDatabaseFile,
+  openWriteAheadLog,
+  type SqliteError,
+  type WriteAheadLog,
+} from "./database-file.ts";
+import { type Migration, schemaVersionOf } from "./migrations.ts";
 import {
   type Change,
   type LocalMetadata,
@@ -20,7 +28,6 @@ import {
   type Store,
   type StoredOutcome,
 } from "./store.ts";
-import { openWriteAheadLog, type WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
  * Opens or creates the database at the path. Throws an Error that says what to do if the file is damaged, was written by a

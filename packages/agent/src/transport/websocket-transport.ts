@@ -1,16 +1,22 @@
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
 import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
-import { LIMITS, type LinkId } from "@arctic/core";
-import type { DialRequest, TransportEvent } from "@arctic/core/host";
+import {
+  base64urlFromBytes,
+  bytesFromBase64url,
+  complaintOfVoucher,
+  LIMITS,
+  type LinkId,
+  parseJson,
+  type Voucher,
+} from "@arctic/core";
+import type { DialRequest, Transport as NodeTransport, TransportEvent } from "@arctic/core/host";
 import { type ClientOptions, WebSocket, WebSocketServer } from "ws";
 import type { Clock } from "../host/clock.ts";
 import { type HostPort, hostPortText, isLoopback, parseHostPort, plainAddress, resolvePermitted } from "./address.ts";
 import { channelBinding } from "./tls.ts";
 import { Traffic } from "./traffic.ts";
-import type { Transport } from "./transport.ts";
-import { headersFromVoucher, voucherFromHeaders } from "./voucher-header.ts";
 
 /** If more bytes than this wait for a slow receiver, its link is dropped. Anti-entropy repairs the loss. */
 const SEND_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -35,6 +41,12 @@ const PINGS_PER_WINDOW = 30;
 const PING_WINDOW_MS = 10_000;
 
 const CHECK_ADDRESSES_EVERY_MS = 2_000;
+
+/** Carries links between agents, and knows where they lead. */
+export interface Transport extends NodeTransport {
+  /** The address and port of a live link's other end. */
+  remoteOf(link: LinkId): HostPort | undefined;
+}
 
 export interface WebSocketTransportOptions {
   readonly clock: Clock;
@@ -283,3 +295,29 @@ function reasonOf(error: unknown): string {
   if (/handshake has timed out/.test(error.message)) return "no answer in time";
   return code === undefined ? error.message : `the connection failed (${code})`;
 }
+
+/** The headers by which a newcomer sends its voucher with the upgrade request. */
+function headersFromVoucher(voucher: Voucher | undefined): Record<string, string> {
+  if (voucher === undefined) return {};
+  const text = base64urlFromBytes(Buffer.from(JSON.stringify(voucher), "utf8"));
+  return { "x-voucher": text, "x-voucher-from": voucher.signer };
+}
+
+/** The voucher in the headers, or `undefined` if it is missing or malformed. Core verifies it. */
+function voucherFromHeaders(headers: IncomingHttpHeaders): Voucher | undefined {
+  const text = headers["x-voucher"];
+  const from = headers["x-voucher-from"];
+  if (typeof text !== "string" || text.length > MAX_HEADER_CHARS) return undefined;
+  const bytes = bytesFromBase64url(text);
+  if (bytes === undefined) return undefined;
+  try {
+    const value: unknown = parseJson(bytes);
+    if (complaintOfVoucher(value) !== undefined) return undefined;
+    const voucher = value as Voucher;
+    return voucher.signer === from ? voucher : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+const MAX_HEADER_CHARS = 4096;

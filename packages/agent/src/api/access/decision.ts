@@ -10,7 +10,7 @@ import {
 } from "@arctic/core";
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import type { RequestHeaders } from "../http/message.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 

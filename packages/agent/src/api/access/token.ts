@@ -140,3 +140,7 @@ function checkLifetime(payload: JWTPayload, now: Millis): void {
 function unauthorized(reason: string): Problem {
   return new Problem("UNAUTHORIZED", `the token is not accepted: ${reason}`);
 }
+
+export function callerName(caller: Caller | undefined): string {
+  return caller === undefined ? "nobody" : (caller.clientId ?? "the recovery token");
+}

@@ -23,9 +23,7 @@ import type { Peer } from "../schema/peer.ts";
 import type { Service } from "../schema/service.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./error.ts";
-import { allPages } from "./reply.ts";
-import type { Parts } from "./request.ts";
-import { type CallHeaders, type ClientOptions, Session } from "./session.ts";
+import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { hideSecrets } from "../../host/hide-secrets.ts";
@@ -281,3 +279,18 @@ const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "getDiscovery",
   "getJwks",
 ]);
+
+/** Loads all pages of a list and returns their items. */
+async function allPages<P extends { readonly next_cursor?: string | undefined }, T>(
+  load: (cursor: { readonly cursor?: string }) => Promise<P>,
+  itemsOf: (page: P) => readonly T[],
+): Promise<T[]> {
+  const items: T[] = [];
+  let page = await load({});
+  items.push(...itemsOf(page));
+  while (page.next_cursor !== undefined) {
+    page = await load({ cursor: page.next_cursor });
+    items.push(...itemsOf(page));
+  }
+  return items;
+}

@@ -5,13 +5,12 @@ import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
 import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
+import { problemSchema } from "../schema/problem.ts";
 import { Connection } from "./connection.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
 import type { Trust } from "./opening.ts";
-import { jsonOf, problemOf } from "./reply.ts";
-import { type Parts, pathOf } from "./request.ts";
 import { type RequestToSign, Signer } from "./signer.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
@@ -32,6 +31,15 @@ export interface ClientOptions {
   readonly peer?: PeerId;
   /** The time limit for a request, including opening its connection. 30 s by default. */
   readonly timeoutMs?: number;
+}
+
+/** The variable parts of a request. */
+export interface Parts {
+  readonly params?: Readonly<Record<string, unknown>>;
+  readonly query?: Readonly<Record<string, unknown>>;
+  readonly body?: unknown;
+  /** The caller's signed decision. */
+  readonly decision?: SignedRecord | undefined;
 }
 
 /** Headers that a client adds to each call. */
@@ -275,4 +283,45 @@ function summaryOf(failures: readonly (ConnectionError | TlsMismatchError)[]): E
     [first.message.slice(first.endpoint.length + 2), ...rest].join("; "),
     false,
   );
+}
+
+/** The path with its parameters and query. Throws a TypeError if a parameter is missing. */
+function pathOf(operation: Pick<Operation, "path">, parts: Parts): string {
+  const path = operation.path.replace(/\{(\w+)\}/g, (_, name: string) => {
+    const value = parts.params?.[name];
+    if (value === undefined || value === "") throw new TypeError(`${operation.path} needs ${name}`);
+    return encodeURIComponent(String(value));
+  });
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(parts.query ?? {}))
+    if (value !== undefined) query.set(name, String(value));
+  return query.size === 0 ? path : `${path}?${query}`;
+}
+
+/** Parses the refusal in a reply. The reply may also come from a server that is not an agent. */
+function problemOf(endpoint: string, status: number, text: string): ApiError {
+  try {
+    const parsed = problemSchema.safeParse(JSON.parse(text));
+    if (parsed.success) {
+      const { error, code, details, error_description } = parsed.data;
+      const message = typeof error_description === "string" ? error_description : error;
+      return new ApiError(endpoint, status, code, message, details);
+    }
+  } catch {
+    // Not JSON: reported below.
+  }
+  return new ApiError(
+    endpoint,
+    status,
+    "REPLY_MALFORMED",
+    `${endpoint} answered ${status} without an Arctic problem; is it an agent?`,
+  );
+}
+
+function jsonOf(endpoint: string, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new ApiError(endpoint, 200, "REPLY_MALFORMED", `${endpoint} did not answer with JSON; is it an agent?`);
+  }
 }

@@ -2,7 +2,7 @@ import { includesScope, type Scope } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import type { ApiContext } from "../request/context.ts";
+import type { ApiContext } from "../resources/context.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import { EventSource } from "./event-source.ts";
 

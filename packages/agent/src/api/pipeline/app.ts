@@ -3,26 +3,19 @@ import type { PeerId } from "@arctic/core";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
+import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
-import {
-  type Answer,
-  answerFromProblem,
-  createRelayAnswerer,
-  JSON_TYPE,
-  type RelayedRequest,
-  wantedPeer,
-} from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
+import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import { Outcomes } from "../request/idempotency.ts";
+import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
-import { checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
+import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
 import { type ApiState, freshId, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
-import { checkInternal } from "./internal-access.ts";
 import { metricsText } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
 import { type Reply, writeReply } from "./reply.ts";

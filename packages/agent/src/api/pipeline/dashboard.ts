@@ -1,15 +1,14 @@
 import { rfc3339FromMs } from "@arctic/core";
 import type { DashboardSession } from "../access/dashboard-sessions.ts";
 import { requestDigest, signToken } from "../access/sign-token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import { type Answer, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
-import { type Answer, JSON_TYPE, wantedPeer } from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
+import { wantedPeer } from "../relaying/relay.ts";
 import { requestIdFrom } from "../request/idempotency.ts";
+import type { ApiContext } from "../resources/context.ts";
 import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
 import type { AuthState } from "./authentication.ts";
-import { checkJson, jsonFrom } from "./browser-guard.ts";
-import type { IncomingRequest } from "./incoming-request.ts";
+import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
 
 /**

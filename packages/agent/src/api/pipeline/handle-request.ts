@@ -1,22 +1,56 @@
 import { base64urlFromBytes, type PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { DECISION_HEADER, decisionIn, decisionOf, type WantedDecision } from "../access/decision.ts";
-import type { Caller } from "../access/token.ts";
+import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
+import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import { type Answer, answerFromProblem, JSON_TYPE, relay, wantedPeer } from "../relaying/relay.ts";
-import { type AuditedWrite, callerName, logWrite } from "../request/audit.ts";
-import type { ApiContext, Call, Handler, Outcome } from "../request/context.ts";
+import { relay, wantedPeer } from "../relaying/relay.ts";
 import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
+import { clusterHandlers } from "../resources/cluster.ts";
+import type { ApiContext, Call, Handler, Handlers, Outcome } from "../resources/context.ts";
+import { credentialHandlers } from "../resources/credentials.ts";
+import { dashboardHandlers } from "../resources/dashboard.ts";
+import { eventHandlers } from "../resources/events.ts";
+import { healthHandlers } from "../resources/health.ts";
+import { initHandlers } from "../resources/init.ts";
+import { licenseHandlers } from "../resources/license.ts";
+import { peerHandlers } from "../resources/peers.ts";
+import { reportHandlers } from "../resources/report.ts";
+import { serviceHandlers } from "../resources/services.ts";
+import { sharedClientHandlers } from "../resources/shared-client.ts";
+import { ticketHandlers } from "../resources/tickets.ts";
 import type { OperationName } from "../schema/operations.ts";
-import { type AuthState, checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
-import { checkBrowserSafety, checkJson, parseParts } from "./browser-guard.ts";
-import { HANDLERS } from "./handler-table.ts";
-import { type IncomingRequest, queryOf } from "./incoming-request.ts";
-import { checkInternal } from "./internal-access.ts";
+import { type AuditedWrite, logWrite } from "./audit.ts";
+import {
+  type AuthState,
+  checkBinding,
+  checkInternal,
+  credentialsFrom,
+  identifyCaller,
+  requireAccess,
+} from "./authentication.ts";
+import { checkBrowserSafety } from "./browser-guard.ts";
+import { checkJson, type IncomingRequest, parseParts, queryOf } from "./incoming-request.ts";
 import { atEntry } from "./relay-to-entry.ts";
 import type { Reply } from "./reply.ts";
 import type { Route } from "./router.ts";
+
+/** The handler of each operation. */
+const HANDLERS: Handlers = {
+  ...healthHandlers,
+  ...clusterHandlers,
+  ...initHandlers,
+  ...licenseHandlers,
+  ...eventHandlers,
+  ...peerHandlers,
+  ...ticketHandlers,
+  ...serviceHandlers,
+  ...credentialHandlers,
+  ...sharedClientHandlers,
+  ...reportHandlers,
+  ...dashboardHandlers,
+};
 
 /** State that all requests share. */
 export interface ApiState extends AuthState {

@@ -1,14 +1,15 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { LIMITS, type PeerId } from "@arctic/core";
+import { LIMITS, type PeerId, parseJson } from "@arctic/core";
+import type * as z from "zod";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
 import { DECISION_HEADER } from "../access/decision.ts";
-import type { RequestHeaders } from "../http/headers.ts";
-import { Problem } from "../http/problem.ts";
+import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/message.ts";
+import { Problem, problemFromIssues } from "../http/problem.ts";
 import { markProven } from "../http/server.ts";
-import { JSON_TYPE, type RelayedRequest } from "../relaying/relay.ts";
-import type { RequestOrigin } from "../request/context.ts";
+import type { RelayedRequest } from "../relaying/relay.ts";
+import type { Operation } from "../schema/operation.ts";
 
 /** A request that arrived over HTTP, or over a member's link. */
 export interface IncomingRequest {
@@ -137,4 +138,41 @@ const NO_BODY = Promise.resolve(new Uint8Array());
 
 function tooLarge(): Problem {
   return new Problem("TOO_LARGE", "the body is larger than 1 MiB");
+}
+
+/** Parses a request by the operation's schemas. Throws Problem that names the wrong field. */
+export function parseParts(
+  operation: Operation,
+  parts: { params: unknown; query: unknown; contentType: string; body: Uint8Array },
+) {
+  const params = checked("path", operation.params, parts.params);
+  const query = checked("query", operation.query, parts.query);
+  if (operation.body === undefined) {
+    if (parts.body.length > 0) throw new Problem("INVALID_REQUEST", "this request takes no body");
+    return { params, query, body: undefined };
+  }
+  if (parts.body.length > 0) checkJson(parts.contentType);
+  const body = parts.body.length === 0 ? {} : jsonFrom(parts.body);
+  return { params, query, body: checked("body", operation.body, body) };
+}
+
+/** Throws Problem if the content type is not JSON. */
+export function checkJson(contentType: string): void {
+  if (/^application\/json\s*(;|$)/i.test(contentType)) return;
+  throw new Problem("INVALID_REQUEST", "the body has to be JSON: send Content-Type: application/json");
+}
+
+function checked(where: string, schema: z.ZodType, value: unknown): unknown {
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw problemFromIssues(where, parsed.error);
+  return parsed.data;
+}
+
+/** Throws Problem if the bytes are not JSON. */
+export function jsonFrom(bytes: Uint8Array): unknown {
+  try {
+    return parseJson(bytes);
+  } catch (error) {
+    throw new Problem("INVALID_REQUEST", error instanceof Error ? error.message.slice(0, 200) : "the body is not JSON");
+  }
 }

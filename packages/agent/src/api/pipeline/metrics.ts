@@ -4,7 +4,7 @@ import { Counter, Gauge, Registry } from "prom-client";
 import { describedAs } from "../../metrics/meters.ts";
 import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { ApiContext } from "../request/context.ts";
+import type { ApiContext } from "../resources/context.ts";
 
 /** The metrics as Prometheus text: counters that the agent keeps while it runs, and values that are read now. */
 export async function metricsText(context: ApiContext): Promise<string> {

@@ -1,9 +1,10 @@
 import type { PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { Answer, RequestOrigin } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { entryPeersOf } from "../relaying/entry-peer.ts";
-import { type Answer, MAX_HOPS } from "../relaying/relay.ts";
-import type { ApiContext, RequestOrigin } from "../request/context.ts";
+import { MAX_HOPS } from "../relaying/relay.ts";
+import type { ApiContext } from "../resources/context.ts";
 
 export interface CentralWork {
   readonly here: () => Promise<Answer>;

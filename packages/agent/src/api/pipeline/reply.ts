@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Answer } from "../http/message.ts";
 import type { StaticFile } from "../http/static-files.ts";
-import type { Answer } from "../relaying/relay.ts";
 
 /** The reply to a request: a complete answer, a stream of events, or a file of the dashboard. */
 export type Reply =

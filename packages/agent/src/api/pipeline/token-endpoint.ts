@@ -12,11 +12,9 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import { signToken } from "../access/sign-token.ts";
-import type { TokenVerifier } from "../access/token.ts";
-import { TOKEN_TTL_SECONDS } from "../access/token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
-import { type Answer, JSON_TYPE } from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
+import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
+import { type Answer, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
+import type { ApiContext } from "../resources/context.ts";
 
 /** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. */
 export async function answerTokenRequest(

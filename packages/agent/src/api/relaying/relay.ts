@@ -1,7 +1,7 @@
 import { isId, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 
 /** An operator's request on its way to another peer. */
@@ -21,20 +21,8 @@ export interface RelayedRequest {
   readonly hops: number;
 }
 
-/** The answer to a request, from this peer or from another one. */
-export interface Answer {
-  readonly status: number;
-  /** JSON text, or what `contentType` says; empty for 204. */
-  readonly body: string;
-  readonly contentType: string;
-  /** Headers besides the content type. They are not relayed. */
-  readonly headers?: Readonly<Record<string, string>>;
-}
-
 /** One link to the entry peer, and one from there to the owner. */
 export const MAX_HOPS = 2;
-
-export const JSON_TYPE = "application/json";
 
 /** Accepts only what an HTTP request could carry, too. */
 const requestSchema = z
@@ -130,11 +118,6 @@ function fitting(answer: Answer): Answer {
   return answerFromProblem(
     new Problem("TOO_LARGE", "the answer is too large to relay: request a smaller page with limit"),
   );
-}
-
-export function answerFromProblem(problem: Problem): Answer {
-  const answer = { status: problem.status, body: JSON.stringify(problem.toBody()), contentType: JSON_TYPE };
-  return problem.status === 401 ? { ...answer, headers: { "www-authenticate": "Bearer" } } : answer;
 }
 
 const MALFORMED = answerFromProblem(new Problem("INVALID_REQUEST", "the relayed request is malformed"));

@@ -5,9 +5,8 @@ import { hideSecrets } from "../../host/hide-secrets.ts";
 import type { JournalEntry, JournalingStore } from "../../store/idempotency-journal.ts";
 import type { Change, StoredOutcome } from "../../store/store.ts";
 import { requestDigest } from "../access/sign-token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import type { Answer, RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
-import type { Answer } from "../relaying/relay.ts";
 
 /** Identifies a request of a caller. A repeated request gets the first answer and is not carried out again. */
 export interface RequestName {

@@ -2,9 +2,9 @@ import { founderOf, LIMITS, type PeerBody, type PeerView, rfc3339FromMs, SCOPES,
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type ApiContext, type Handlers, reply } from "../request/context.ts";
 import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
+import { type ApiContext, type Handlers, reply } from "./context.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<

@@ -15,12 +15,11 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { carryOut } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
-import type { Caller } from "../access/token.ts";
+import { type Caller, callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
-import { callerName } from "../request/audit.ts";
-import { type Handlers, reply } from "../request/context.ts";
 import type { Credential } from "../schema/credential.ts";
+import { type Handlers, reply } from "./context.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
   listCredentials: ({ peer, query, caller }) => {

@@ -1,6 +1,6 @@
 import { operatorKeyFrom, rfc3339FromMs, SCOPES } from "@arctic/core";
 import { Problem } from "../http/problem.ts";
-import { type Handlers, reply } from "../request/context.ts";
+import { type Handlers, reply } from "./context.ts";
 import { servesDashboard } from "./peer-state.ts";
 
 /** With this scope a browser can look at everything but the clients of the API. */

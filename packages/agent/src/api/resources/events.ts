@@ -1,4 +1,4 @@
-import { type Handlers, stream } from "../request/context.ts";
+import { type Handlers, stream } from "./context.ts";
 
 export const eventHandlers: Pick<Handlers, "getEvents"> = {
   getEvents: ({ openEvents }) => stream(openEvents()),

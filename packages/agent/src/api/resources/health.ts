@@ -1,7 +1,7 @@
 import { type Millis, type RecordKey, rfc3339FromMs } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { type ApiContext, type Handlers, reply } from "../request/context.ts";
 import type { Check, Readiness } from "../schema/health.ts";
+import { type ApiContext, type Handlers, reply } from "./context.ts";
 
 export const healthHandlers: Pick<Handlers, "getLive" | "getReady"> = {
   getLive: ({ context }) => reply({ status: "ok" as const, timestamp: rfc3339FromMs(context.clock.now()) }),

@@ -10,8 +10,8 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { createSecret, hashSecret } from "../access/secret.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
 import type { InitiatedCluster } from "../schema/cluster.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 
 export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeCluster"> = {
   reopen: ({ peer, context, body }) => {

@@ -1,7 +1,7 @@
 import { complaintOfLicense, isJsonObject, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
 import type { LicenseReply } from "../schema/license.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 
 export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
   getLicense: (call) => reply(licenseReply(call)),

@@ -1,14 +1,27 @@
-import { admitPeer, bytesFromBase64url, type PeerBody, type PeerId, type PeerView, rfc3339FromMs } from "@arctic/core";
+import {
+  admitPeer,
+  bytesFromBase64url,
+  type PeerBody,
+  type PeerId,
+  type PeerView,
+  revoke,
+  rfc3339FromMs,
+} from "@arctic/core";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { parseHostPort } from "../../transport/address.ts";
+import { carryOut } from "../access/decision.ts";
+import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, relayTo, reply } from "../request/context.ts";
 import type { Peer } from "../schema/peer.ts";
+import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
-export const peerHandlers: Pick<Handlers, "listPeers" | "getPeer" | "addPeer" | "updatePeer"> = {
+export const peerHandlers: Pick<
+  Handlers,
+  "listPeers" | "getPeer" | "addPeer" | "updatePeer" | "deletePeer" | "removeSelf"
+> = {
   listPeers: ({ peer, query }) => {
     const { is_local } = query;
     const wanted = allPeers(peer()).filter((item) => is_local === undefined || String(item.is_local) === is_local);
@@ -23,6 +36,30 @@ export const peerHandlers: Pick<Handlers, "listPeers" | "getPeer" | "addPeer" | 
     if (peer_id === peer.identity.peerId) return reply(updateSelf(call, peer));
     peerOrProblem(peer, peer_id);
     return relayTo(peer_id);
+  },
+  deletePeer: (call) => {
+    const peer = call.peer();
+    const { peer_id } = call.params;
+    if (peer_id === peer.identity.peerId)
+      throw new Problem(
+        "INVALID_REQUEST",
+        "path.peer_id: this is the answering peer: leave with DELETE /v1/peers/self, or send the request to another member",
+      );
+    if (call.origin.type === "relay" && call.origin.from === peer_id)
+      throw new Problem(
+        "INVALID_REQUEST",
+        "path.peer_id: this peer relays the request, and its links would close before the answer: call another member directly, or leave with DELETE /v1/peers/self",
+      );
+    if (peerOrProblem(peer, peer_id).state !== "revoked") {
+      const reason = `deleted by ${callerName(call.caller)}`;
+      carryOut(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
+    }
+    return reply(peerOrProblem(peer, peer_id));
+  },
+  removeSelf: ({ peer }) => {
+    const rejection = peer().feed({ type: "leave" });
+    if (rejection !== undefined) throw problemFromRejection(rejection);
+    return reply(undefined);
   },
 };
 
@@ -131,7 +168,7 @@ function allPeers(peer: LocalPeer): Peer[] {
   return [ownPeer(peer), ...others].sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
+function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
   if (id === peer.identity.peerId) return ownPeer(peer);
   const view = peer.node.peers.get(id);
   if (view === undefined) throw notFound(id);

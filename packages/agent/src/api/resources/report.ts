@@ -1,10 +1,10 @@
 import { includesScope, type PeerView, rfc3339FromMs } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
+import { interfaceNetworks } from "../../network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { interfaceNetworks } from "../../peer/own-record.ts";
 import { Problem } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
 import type { Report, Trace } from "../schema/report.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
 import { bodyOf, liveServices, liveState } from "./service-records.ts";

@@ -11,8 +11,8 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, relayTo, reply } from "../request/context.ts";
 import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
+import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
 
 export const serviceHandlers: Pick<

@@ -13,8 +13,8 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { carryOut } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
 import { Problem } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
 import type { ClusterCredentials } from "../schema/credential.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 
 export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rotateClusterCredentials"> = {
   getClusterCredentials: ({ peer, context }) => {

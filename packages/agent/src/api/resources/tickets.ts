@@ -10,8 +10,8 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../state/tickets.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
 import type { TicketTerms } from "../schema/ticket.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 
 /**
  * An operator admits a peer that does not exist yet. The host that redeems the ticket becomes that peer: its key needs

@@ -1,6 +1,6 @@
 import type { LinkId } from "@arctic/core";
 import type { DialRequest, TransportEvent } from "@arctic/core/host";
-import type { Transport } from "../../../src/transport/transport.ts";
+import type { Transport } from "../../../src/transport/websocket-transport.ts";
 
 /** A network inside the process, for tests. Its transports reach each other by address. */
 export interface MemoryNetwork {

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { EventStreams } from "../../../src/api/events/event-streams.ts";
 import { writeReply } from "../../../src/api/pipeline/reply.ts";
-import type { ApiContext } from "../../../src/api/request/context.ts";
+import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";

@@ -1,7 +1,7 @@
 import { admitPeer, rfc3339FromMs } from "@arctic/core";
 import { expect, it } from "vitest";
 import type { Change, Store } from "../../../src/store/store.ts";
-import type { Transport } from "../../../src/transport/transport.ts";
+import type { Transport } from "../../../src/transport/websocket-transport.ts";
 import { until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";

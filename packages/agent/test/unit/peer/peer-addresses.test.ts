@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
+import { withObservedHosts } from "../../../src/network/own-addresses.ts";
 import { PeerAddresses } from "../../../src/network/peer-addresses.ts";
-import { withObservedHosts } from "../../../src/peer/own-record.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 
 const OWN = ["10.0.0.5:8080"];

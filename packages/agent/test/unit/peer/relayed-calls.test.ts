@@ -2,7 +2,7 @@ import { createId, createIdentity } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { requestDigest, signToken, type TokenTerms } from "../../../src/api/access/sign-token.ts";
 import { createApi } from "../../../src/api/pipeline/app.ts";
-import type { ApiContext } from "../../../src/api/request/context.ts";
+import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";

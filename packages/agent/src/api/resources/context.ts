@@ -10,11 +10,12 @@ import type { Traffic } from "../../transport/traffic.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
+import type { RequestOrigin } from "../http/message.ts";
 import type { StaticFiles } from "../http/static-files.ts";
+import type { OutcomeMemory } from "../request/idempotency.ts";
 import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
 import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
 import type { Join } from "../schema/ticket.ts";
-import type { OutcomeMemory } from "./idempotency.ts";
 
 /** Everything that the API needs from the agent. */
 export interface ApiContext {
@@ -73,12 +74,6 @@ export interface Call<N extends OperationName> {
   /** The caller's signed decision. Throws Problem if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
-
-/** The way by which a request arrived. */
-export type RequestOrigin =
-  | { readonly type: "http"; readonly remoteAddress: string; readonly isLoopback: boolean }
-  /** A member relayed it. `hops` counts the links that it has travelled. */
-  | { readonly type: "relay"; readonly from: PeerId; readonly hops: number };
 
 export type Outcome<R> =
   | { readonly type: "reply"; readonly body: R; readonly notes: Readonly<Record<string, unknown>> }

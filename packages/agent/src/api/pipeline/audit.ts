@@ -1,7 +1,7 @@
-import type { Caller } from "../access/token.ts";
-import type { Answer } from "../relaying/relay.ts";
+import { type Caller, callerName } from "../access/token.ts";
+import type { Answer, RequestOrigin } from "../http/message.ts";
+import type { ApiContext } from "../resources/context.ts";
 import type { OperationName } from "../schema/operations.ts";
-import type { ApiContext, RequestOrigin } from "./context.ts";
 
 /** The audit log's entry for a write: the caller, its address, the operation and its subject. Never the body. */
 export interface AuditedWrite {
@@ -26,8 +26,4 @@ export function logWrite(context: ApiContext, write: AuditedWrite, answer: Answe
   };
   if (answer.status < 400) context.log.info(event, fields);
   else context.log.warn(event, fields);
-}
-
-export function callerName(caller: Caller | undefined): string {
-  return caller === undefined ? "nobody" : (caller.clientId ?? "the recovery token");
 }

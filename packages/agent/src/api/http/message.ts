@@ -1,0 +1,29 @@
+import type { PeerId } from "@arctic/core";
+import type { Problem } from "./problem.ts";
+/** A request's headers, by their lower-case names. */
+export interface RequestHeaders {
+  get(name: string): string | null;
+}
+
+/** The way by which a request arrived. */
+export type RequestOrigin =
+  | { readonly type: "http"; readonly remoteAddress: string; readonly isLoopback: boolean }
+  /** A member relayed it. `hops` counts the links that it has travelled. */
+  | { readonly type: "relay"; readonly from: PeerId; readonly hops: number };
+
+/** The answer to a request, from this peer or from another one. */
+export interface Answer {
+  readonly status: number;
+  /** JSON text, or what `contentType` says; empty for 204. */
+  readonly body: string;
+  readonly contentType: string;
+  /** Headers besides the content type. They are not relayed. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export const JSON_TYPE = "application/json";
+
+export function answerFromProblem(problem: Problem): Answer {
+  const answer = { status: problem.status, body: JSON.stringify(problem.toBody()), contentType: JSON_TYPE };
+  return problem.status === 401 ? { ...answer, headers: { "www-authenticate": "Bearer" } } : answer;
+}

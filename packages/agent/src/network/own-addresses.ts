@@ -1,0 +1,44 @@
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
+import { hostPortText, isLoopback, parseHostPort } from "../transport/address.ts";
+
+/** Some members may see this host in the same private network, and others through its NAT. */
+const OBSERVED_MOST = 2;
+
+/**
+ * Adds the addresses from which this host's connections arrive at other members, if it does not announce them yet: it is
+ * behind NAT, or its address has changed since an operator set it. Other members may lie, which costs them a failed dial.
+ */
+export function withObservedHosts(addresses: readonly string[], reported: readonly string[], port: number): string[] {
+  const announced = new Set(addresses.map((address) => parseHostPort(address)?.host));
+  const countByHost = new Map<string, number>();
+  for (const host of reported)
+    if (isIP(host) !== 0 && !isLoopback(host) && !announced.has(host))
+      countByHost.set(host, (countByHost.get(host) ?? 0) + 1);
+  const frequent = [...countByHost].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1)).slice(0, OBSERVED_MOST);
+  const observed = frequent.map(([host]) => hostPortText({ host, port })).sort();
+  return [...addresses.slice(0, 16 - observed.length), ...observed];
+}
+
+/** Interfaces that the data plane created. Other hosts cannot reach this one by their addresses. */
+const OWN_LINKS = /^(arx-|svc-|tempest|arctic)/;
+
+/** Lists `host:port` for each address of this host that another host could reach. */
+export function interfaceAddresses(port: number): string[] {
+  return reachableAddresses()
+    .map(({ address }) => hostPortText({ host: address, port }))
+    .sort()
+    .slice(0, 16);
+}
+
+/** This host's own address in each network that it is connected to, with the prefix length. */
+export function interfaceNetworks(): { readonly link: string; readonly cidr: string }[] {
+  return reachableAddresses().flatMap(({ link, cidr }) => (cidr === null ? [] : [{ link, cidr }]));
+}
+
+function reachableAddresses() {
+  return Object.entries(networkInterfaces())
+    .filter(([link]) => !OWN_LINKS.test(link))
+    .flatMap(([link, addresses]) => (addresses ?? []).map((found) => ({ link, ...found })))
+    .filter(({ address, internal }) => !internal && !isLoopback(address) && !/^(169\.254\.|fe80:)/.test(address));
+}
