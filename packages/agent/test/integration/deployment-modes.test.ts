@@ -7,7 +7,7 @@ import { createClient } from "../../src/api/client/index.ts";
 import { clientOf, type TestAgent, until } from "../helpers/agents.ts";
 import { startCluster, type TestCluster, type TestMember } from "../helpers/cluster.ts";
 
-describe("a cluster with an entry peer and a fallback", () => {
+describe("a cluster with a primary and a fallback", () => {
   let cluster: TestCluster;
   let asked: TestMember;
   let server: TestMember;
@@ -34,7 +34,7 @@ describe("a cluster with an entry peer and a fallback", () => {
     await cluster?.remove();
   });
 
-  it("forwards new clients and the license to the entry peer", async () => {
+  it("forwards new clients and the license to the primary", async () => {
     for (const member of cluster.members) expect(await makerFor(member)).toBe(server.made.peer_id);
     const renewed = cluster.authority.issue({
       license_id: cluster.license.license_id,
@@ -45,7 +45,7 @@ describe("a cluster with an entry peer and a fallback", () => {
     await cluster.settle();
   });
 
-  it("revokes clients and secrets locally, so that a stolen entry peer cannot fake it", async () => {
+  it("revokes clients and secrets locally, so that a stolen primary cannot fake it", async () => {
     await asked.client.rotateClusterCredentials();
     const made = await asked.client.createCredential();
     await until("the new client is known", async () =>
@@ -80,7 +80,7 @@ describe("a cluster with an entry peer and a fallback", () => {
     await asked.client.deleteService(service.id);
   });
 
-  it("uses the fallback while the entry peer does not answer, and refuses if neither does", async () => {
+  it("uses the fallback while the primary does not answer, and refuses if neither does", async () => {
     await cluster.settle();
     await server.agent.agent.stop();
     for (const client of [asked.client, fallback.client, asked.client.viaPeer(fallback.made.peer_id)])
@@ -101,7 +101,7 @@ describe("a cluster with an entry peer and a fallback", () => {
     await server.agent.restart();
     await fallback.agent.restart();
     await cluster.settle();
-    await until("the old entry peer knows the new one", async () => (await makerFor(server)) === asked.made.peer_id);
+    await until("the old primary knows the new one", async () => (await makerFor(server)) === asked.made.peer_id);
     await asked.client.updatePeer(asked.made.peer_id, { entry: { role: "none" } });
     await asked.client.updatePeer(server.made.peer_id, { entry: { role: "none" } });
     await cluster.settle();

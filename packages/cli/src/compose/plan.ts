@@ -153,7 +153,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const held = observed.type === "member" ? observed.peer : undefined;
   // A new peer gets its name when it is bootstrapped or added.
   const name = held === undefined ? wanted.name : held.name;
-  const role = entryRole(compose, wanted.name);
+  const role = primaryRole(compose, wanted.name);
   const heldRole = held?.entry?.role ?? "none";
   const heldAccess = held?.api_access ?? "full";
   const webui = compose.server?.features?.webui;
@@ -181,7 +181,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
 }
 
 /** `undefined` if the file has no `server` section. The roles then stay as they are. */
-function entryRole(compose: Compose, peer: string): "server" | "fallback" | "none" | undefined {
+function primaryRole(compose: Compose, peer: string): "server" | "fallback" | "none" | undefined {
   const { server } = compose;
   if (server?.peer === undefined && server?.fallback_peer === undefined) return undefined;
   if (server.peer === peer) return "server";

@@ -5,6 +5,7 @@ import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
 import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
+import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
 import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
@@ -32,7 +33,6 @@ import {
 } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { checkJson, type IncomingRequest, parseParts, queryOf } from "./incoming-request.ts";
-import { atEntry } from "./relay-to-entry.ts";
 import type { Reply } from "./reply.ts";
 import type { Route } from "./router.ts";
 
@@ -206,7 +206,7 @@ async function perform(state: ApiState, request: Request, notes: Notes): Promise
     }
   };
   if (wanted !== undefined) return there(wanted);
-  return operation.place === "entry" ? atEntry(context, peer, request.incoming.origin, { here, there }) : here();
+  return operation.place === "primary" ? atPrimary(context, peer, request.incoming.origin, { here, there }) : here();
 }
 
 /**

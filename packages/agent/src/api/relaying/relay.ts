@@ -21,7 +21,7 @@ export interface RelayedRequest {
   readonly hops: number;
 }
 
-/** One link to the entry peer, and one from there to the owner. */
+/** One link to the primary, and one from there to the owner. */
 export const MAX_HOPS = 2;
 
 /** Accepts only what an HTTP request could carry, too. */

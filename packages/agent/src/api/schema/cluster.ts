@@ -190,7 +190,7 @@ export const clusterOperations = {
     access: "admin",
     effect: "write",
     license: "exempt",
-    place: "entry",
+    place: "primary",
     summary: "Installs a successor of the license on all peers; installing the same one again changes nothing",
     body: putLicenseSchema,
     reply: licenseReplySchema,

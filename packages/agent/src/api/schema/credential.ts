@@ -107,7 +107,7 @@ export const credentialOperations = {
     path: "/v1/credentials",
     access: "credentials.write",
     effect: "write",
-    place: "entry",
+    place: "primary",
     summary: "Creates a client with at most the caller's scopes",
     body: createCredentialSchema,
     reply: createdCredentialSchema,

@@ -15,8 +15,8 @@ export interface Operation {
   readonly effect: "read" | "write";
   /** `exempt`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
   readonly license: "needed" | "exempt";
-  /** `entry`: a central operation. The entry peer carries it out, if the cluster has one. */
-  readonly place: "here" | "entry";
+  /** `primary`: a central operation. The primary carries it out, if the cluster has one. */
+  readonly place: "here" | "primary";
   /** True if the request concerns the answering peer without naming it. The caller's token must name that peer. */
   readonly isAboutItself?: true;
   readonly summary: string;

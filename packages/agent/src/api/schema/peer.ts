@@ -15,7 +15,8 @@ import {
 import { base, type Operation } from "./operation.ts";
 import { createTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
 
-const entrySchema = z.object({ role: z.enum(["server", "fallback", "none"]), claimed_at: instant });
+/** `server` is the primary. The field's name `entry` has nothing to do with the entry of a service. */
+const roleClaimSchema = z.object({ role: z.enum(["server", "fallback", "none"]), claimed_at: instant });
 
 /** `connected`, `idle` and `unreachable` are the view of the answering peer. `left` and `revoked` are final. */
 export const peerStateSchema = z.enum(["connected", "idle", "unreachable", "left", "revoked"]);
@@ -31,7 +32,7 @@ const peerSchema = z.object({
   address: z.string().optional(),
   addresses: z.array(z.string()),
   api_access: apiAccess,
-  entry: entrySchema.optional(),
+  entry: roleClaimSchema.optional(),
   /** Whether it relays traffic between members that cannot reach each other. */
   is_relay: z.boolean(),
   /** How this host's services reach the peer. Absent while they do not, or if there are none. */

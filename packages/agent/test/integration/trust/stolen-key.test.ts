@@ -81,7 +81,7 @@ describe("a member's key that was stolen", () => {
     ];
   };
 
-  /** Abuses a member's rights: writes too many services, claims the entry role, and equivocates. */
+  /** Abuses a member's rights: writes too many services, claims to be the primary, and equivocates. */
   const abusedRights = async () => {
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const service = (name: string) => ({

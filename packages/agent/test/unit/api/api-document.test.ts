@@ -23,7 +23,7 @@ describe("docs/api.md", () => {
 
 function rowOf({ method, path, access, place, license, effect }: Operation): string {
   const who = access === "any_token" ? "any token" : access === "own_rule" ? "its own rule" : access;
-  const where = place === "entry" ? "by the entry peer" : "here";
+  const where = place === "primary" ? "by the primary" : "here";
   const until = license === "exempt" ? "always" : effect === "write" ? "until read-only" : "until suspended";
   return `| ${method} \`${path}\` | ${access === "public" ? "anybody" : who} | ${where} | ${until} |`;
 }

@@ -34,7 +34,7 @@ export default class PeersUpdate extends ClusterCommand {
     dashboard: Flags.boolean({ allowNo: true, summary: "Let browsers use the peer's dashboard." }),
     entry: Flags.string({
       options: ["server", "fallback", "none"],
-      summary: "Role of the peer for central operations.",
+      summary: "Make the peer the cluster's primary (server), or the primary's fallback.",
     }),
     relay: Flags.boolean({
       allowNo: true,
