@@ -1,3 +1,4 @@
+import type { ServerResponse } from "node:http";
 import { includesScope, type Scope } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
@@ -14,9 +15,9 @@ export interface Listener {
   /** The reader's token. Absent if it used the recovery token. */
   readonly bearer: string | undefined;
   readonly tokens: TokenVerifier;
-  readonly cut: () => void;
 }
 
+const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
 const MAX_STREAMS = 32;
 /** A reader that leaves more than this unread is cut off. */
 const QUEUE_BYTES = 1024 * 1024;
@@ -28,24 +29,20 @@ export class EventStreams {
   readonly #source = new EventSource();
   #open = 0;
 
-  /** Throws Problem if too many streams are open. */
-  open(listener: Listener): ReadableStream<Uint8Array> {
+  /** Writes events to the response until the reader leaves or the stream ends. Throws Problem if too many streams are open. */
+  open(listener: Listener, response: ServerResponse): void {
     if (this.#open >= MAX_STREAMS)
       throw new Problem("RATE_LIMITED", `${MAX_STREAMS} event streams are already open here: close one`);
-    let end = () => {};
-    return new ReadableStream<Uint8Array>(
-      {
-        start: (controller) => {
-          end = this.#start(listener, controller);
-        },
-        cancel: () => end(),
-      },
-      new ByteLengthQueuingStrategy({ highWaterMark: QUEUE_BYTES }),
-    );
+    const { method, socket } = response.req;
+    response.writeHead(200, HEADERS);
+    // The reader may have left while its token was checked.
+    if (method === "HEAD" || socket.destroyed) response.end();
+    else this.#start(listener, response);
   }
 
-  #start(listener: Listener, controller: ReadableStreamDefaultController<Uint8Array>): () => void {
+  #start(listener: Listener, response: ServerResponse): void {
     const { peer } = listener;
+    const { socket } = response.req;
     const { clock, log } = listener.context;
     const scopes = listener.caller?.scopes ?? [];
     this.#open += 1;
@@ -54,21 +51,22 @@ export class EventStreams {
       if (!isOpen) return;
       isOpen = false;
       this.#open -= 1;
+      socket.off("close", end);
       cancelHeartbeat();
       unsubscribe();
     };
     const write = (chunk: Uint8Array) => {
       if (!isOpen) return;
-      if ((controller.desiredSize ?? 0) >= chunk.length) return controller.enqueue(chunk);
+      if (response.writableLength + chunk.length <= QUEUE_BYTES) return void response.write(chunk);
       log.warn("events.slow_reader_cut", { by: listener.caller?.clientId, queue_bytes: QUEUE_BYTES });
       end();
-      listener.cut();
+      socket.destroy();
     };
     const close = (reason: ClusterEvent) => {
       write(encode(reason));
       if (!isOpen) return;
       end();
-      controller.close();
+      response.end();
     };
     const revalidate = () => {
       refusalOf(listener).then((problem) => {
@@ -84,8 +82,8 @@ export class EventStreams {
       if (isFor(event, scopes)) write(encode(event));
       if (event.type === "record" && CAN_END_TOKENS.has(event.record.kind)) revalidate();
     });
+    socket.once("close", end);
     write(encode(this.#source.opening(peer, clock.now())));
-    return end;
   }
 }
 

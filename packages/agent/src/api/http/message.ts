@@ -1,3 +1,4 @@
+import type { ServerResponse } from "node:http";
 import type { PeerId } from "@arctic/core";
 import type { Problem } from "./problem.ts";
 /** A request's headers, by their lower-case names. */
@@ -26,4 +27,13 @@ export const JSON_TYPE = "application/json";
 export function answerFromProblem(problem: Problem): Answer {
   const answer = { status: problem.status, body: JSON.stringify(problem.toBody()), contentType: JSON_TYPE };
   return problem.status === 401 ? { ...answer, headers: { "www-authenticate": "Bearer" } } : answer;
+}
+
+export function writeAnswer({ status, body, contentType, headers }: Answer, response: ServerResponse): void {
+  const bytes = Buffer.from(body, "utf8");
+  // Do not wait for the rest of a body that is too long.
+  if (status === 413) response.setHeader("connection", "close");
+  if (status === 204) response.writeHead(status, headers).end();
+  else
+    response.writeHead(status, { ...headers, "content-type": contentType, "content-length": bytes.length }).end(bytes);
 }

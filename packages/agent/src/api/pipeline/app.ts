@@ -3,7 +3,7 @@ import type { PeerId } from "@arctic/core";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
-import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
+import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
@@ -18,7 +18,6 @@ import { type ApiState, freshId, handleRequest, requirePeer, sendOn } from "./ha
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
 import { metricsText } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
-import { type Reply, writeReply } from "./reply.ts";
 import { type Route, routeOf } from "./router.ts";
 import { answerTokenRequest } from "./token-endpoint.ts";
 
@@ -40,7 +39,7 @@ export function createApi(context: ApiContext): Api {
   };
   const pages = extraPages(state);
 
-  const reply = async (incoming: IncomingRequest): Promise<Reply> => {
+  const reply = async (incoming: IncomingRequest): Promise<Answer | undefined> => {
     const { path } = incoming;
     const method = incoming.method === "HEAD" ? "GET" : incoming.method;
     const route = routeOf(method, path);
@@ -48,24 +47,25 @@ export function createApi(context: ApiContext): Api {
       if (route !== undefined && FOR_STRANGERS.has(route.name))
         return await handleRequest(state, route, withShortBody(incoming));
       if (route !== undefined) return await handleRequest(state, route, await signedForBrowser(state, incoming, route));
-      const isPage = method === "GET" && incoming.origin.type === "http";
-      const file = isPage ? dashboardFile(context, path) : undefined;
-      if (file !== undefined) return { type: "file", file };
       const page = pages.get(`${method} ${path}`);
-      if (page !== undefined) return { type: "whole", answer: await page(incoming) };
+      if (page !== undefined) return await page(incoming);
       throw new Problem("NOT_FOUND", `there is no ${method} ${path}`);
     } catch (error) {
-      return { type: "whole", answer: answerFromProblem(problemOf(context, error, method, route)) };
+      return answerFromProblem(problemOf(context, error, method, route));
     }
   };
   const perform = async (from: PeerId, request: RelayedRequest): Promise<Answer> => {
-    const replied = await reply(incomingFromRelay(from, request));
-    if (replied.type === "whole") return replied.answer;
-    throw new Error("only whole answers are relayed");
+    const answer = await reply(incomingFromRelay(from, request));
+    if (answer !== undefined) return answer;
+    throw new Error("streams are not relayed");
   };
   return {
     async answer(message, response) {
-      writeReply(await reply(incomingFromHttp(message)), message, response);
+      const incoming = incomingFromHttp(message, response);
+      const file = dashboardFile(context, incoming);
+      if (file !== undefined) return void response.writeHead(200, file.headers).end(file.bytes);
+      const answer = await reply(incoming);
+      if (answer !== undefined) writeAnswer(answer, response);
     },
     answerRelayed: createRelayAnswerer(perform),
   };
@@ -100,8 +100,8 @@ function hasDashboard(context: ApiContext): boolean {
   return servesDashboard(body) && body?.api_access !== "internal";
 }
 
-function dashboardFile(context: ApiContext, path: string): StaticFile | undefined {
-  return hasDashboard(context) ? context.files.at(path) : undefined;
+function dashboardFile(context: ApiContext, { method, path }: IncomingRequest): StaticFile | undefined {
+  return (method === "GET" || method === "HEAD") && hasDashboard(context) ? context.files.at(path) : undefined;
 }
 
 type Page = (incoming: IncomingRequest) => Promise<Answer>;

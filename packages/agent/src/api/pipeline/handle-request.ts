@@ -1,6 +1,6 @@
 import { base64urlFromBytes, type PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { DECISION_HEADER, decisionIn, decisionOf, type WantedDecision } from "../access/decision.ts";
+import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
 import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
@@ -9,10 +9,9 @@ import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
 import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
-import type { ApiContext, Call, Handler, Handlers, Outcome } from "../resources/context.ts";
+import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
 import { credentialHandlers } from "../resources/credentials.ts";
 import { dashboardHandlers } from "../resources/dashboard.ts";
-import { eventHandlers } from "../resources/events.ts";
 import { healthHandlers } from "../resources/health.ts";
 import { initHandlers } from "../resources/init.ts";
 import { licenseHandlers } from "../resources/license.ts";
@@ -32,8 +31,7 @@ import {
   requireAccess,
 } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
-import { checkJson, type IncomingRequest, parseParts, queryOf } from "./incoming-request.ts";
-import type { Reply } from "./reply.ts";
+import { checkJson, type IncomingRequest, parseParts } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
 
 /** The handler of each operation. */
@@ -42,7 +40,6 @@ const HANDLERS: Handlers = {
   ...clusterHandlers,
   ...initHandlers,
   ...licenseHandlers,
-  ...eventHandlers,
   ...peerHandlers,
   ...ticketHandlers,
   ...serviceHandlers,
@@ -72,8 +69,15 @@ interface Request {
   readonly wanted: PeerId | undefined;
 }
 
-/** Runs the checks that all operations share, the cheapest first. Then carries out the operation, here or on another peer. */
-export async function handleRequest(state: ApiState, route: Route, incoming: IncomingRequest): Promise<Reply> {
+/**
+ * Runs the checks that all operations share, the cheapest first. Then carries out the operation, here or on another peer.
+ * Returns `undefined` for an event stream, which writes its response itself. Throws Problem and StoreError.
+ */
+export async function handleRequest(
+  state: ApiState,
+  route: Route,
+  incoming: IncomingRequest,
+): Promise<Answer | undefined> {
   const { context } = state;
   const { name, operation } = route;
   const { headers, origin } = incoming;
@@ -113,9 +117,8 @@ export async function handleRequest(state: ApiState, route: Route, incoming: Inc
   if (wanted === undefined)
     checkBinding(caller, { method: incoming.method, path: pathOf(incoming), body: bytes }, operation, { self, origin });
   const request = { incoming, route, caller, id, isRepeatable: callersId !== undefined, bytes, wanted };
-  if (operation.format === "event_stream") return stream(state, request);
-  const done = operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
-  return { type: "whole", answer: await done };
+  if (operation.format === "event_stream") return openStream(state, request);
+  return operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
 }
 
 /** The operations that a peer answers between an upgrade from 0.1 and `arctic cluster upgrade`. */
@@ -223,60 +226,37 @@ async function performOnce(state: ApiState, request: Request, notes: Notes): Pro
   return answer;
 }
 
-async function performHere(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
-  const { context } = state;
-  const { operation, name } = request.route;
-  const outcome = await outcomeOf(state, request);
-  switch (outcome.type) {
-    case "reply":
-      Object.assign(notes, outcome.notes);
-      return answerFrom(operation.status, outcome.body);
-    case "status":
-      return answerFrom(outcome.status, outcome.body);
-    case "relay":
-      notes.relayed_to = outcome.to;
-      return sendOn(requirePeer(context), request, outcome.to);
-    case "stream":
-      throw new Error(`${name} answers with a stream, but its row does not say so`);
-  }
-}
-
-async function outcomeOf({ context, streams, tokens }: ApiState, request: Request): Promise<Outcome<unknown>> {
-  const { incoming, caller, bytes } = request;
-  const { name, operation, params } = request.route;
+async function performHere({ context }: ApiState, request: Request, notes: Notes): Promise<Answer> {
+  const { incoming, route, caller, bytes } = request;
   const { headers, origin, baseUrl } = incoming;
-  if (operation.effect === "write") await context.peer()?.merged();
-  const parts = parseParts(operation, {
-    params,
-    query: queryOf(incoming),
-    contentType: headers.get("content-type") ?? "",
-    body: bytes,
-  });
-  const call = {
-    ...parts,
+  const peer = () => requirePeer(context);
+  if (route.operation.effect === "write") await context.peer()?.merged();
+  const handler = HANDLERS[route.name as keyof Handlers] as Handler<OperationName>;
+  const outcome = await handler({
+    ...parseParts(route, incoming, bytes),
     context,
     caller,
     origin,
     baseUrl,
-    openEvents: () => {
-      const { bearer } = credentialsFrom(headers);
-      return streams.open({ context, peer: requirePeer(context), caller, bearer, tokens, cut: () => incoming.cut() });
-    },
-    peer: () => requirePeer(context),
-    shownDecision: (kind: WantedDecision["kind"]) =>
-      decisionIn({ peer: requirePeer(context), caller, headers }, { kind }),
-    decide: (wanted: WantedDecision) => decisionOf(context, { peer: requirePeer(context), caller, headers }, wanted),
-  } as Call<OperationName>;
-  return (HANDLERS[name] as Handler<OperationName>)(call);
+    peer,
+    shownDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
+    decide: (wanted) => decisionOf(context, { peer: peer(), caller, headers }, wanted),
+  } as Call<OperationName>);
+  if (outcome.type === "relay") {
+    notes.relayed_to = outcome.to;
+    return sendOn(peer(), request, outcome.to);
+  }
+  Object.assign(notes, outcome.notes);
+  return answerFrom(outcome.status ?? route.operation.status, outcome.body);
 }
 
-async function stream(state: ApiState, request: Request): Promise<Reply> {
-  const { incoming, route, wanted } = request;
-  if (wanted !== undefined || incoming.origin.type === "relay")
+function openStream({ context, streams, tokens }: ApiState, request: Request): undefined {
+  const { incoming, route, caller, bytes, wanted } = request;
+  if (wanted !== undefined || incoming.response === undefined)
     throw new Problem("INVALID_REQUEST", "X-Arctic-Peer: streams are not relayed; open the stream at that peer itself");
-  const outcome = await outcomeOf(state, request);
-  if (outcome.type !== "stream") throw new Error(`${route.name} answers without a stream`);
-  return { type: "stream", body: outcome.body };
+  parseParts(route, incoming, bytes);
+  const { bearer } = credentialsFrom(incoming.headers);
+  streams.open({ context, peer: requirePeer(context), caller, bearer, tokens }, incoming.response);
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { LIMITS, type PeerId, parseJson } from "@arctic/core";
@@ -9,7 +9,7 @@ import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/mess
 import { Problem, problemFromIssues } from "../http/problem.ts";
 import { markProven } from "../http/server.ts";
 import type { RelayedRequest } from "../relaying/relay.ts";
-import type { Operation } from "../schema/operation.ts";
+import type { Route } from "./router.ts";
 
 /** A request that arrived over HTTP, or over a member's link. */
 export interface IncomingRequest {
@@ -27,12 +27,12 @@ export interface IncomingRequest {
   readBody(): Promise<Uint8Array>;
   /** Marks the connection as one whose caller sent a valid token. */
   markProven(): void;
-  /** Ends the connection at once. */
-  cut(): void;
+  /** For event streams, which write it themselves. Absent if the request was relayed. */
+  readonly response: ServerResponse | undefined;
 }
 
 /** Wraps an HTTP request. The body is read on demand, so an early refusal costs little. */
-export function incomingFromHttp(message: IncomingMessage): IncomingRequest {
+export function incomingFromHttp(message: IncomingMessage, response: ServerResponse): IncomingRequest {
   const { socket, headers } = message;
   const { path, search } = partsOf(message.url ?? "/");
   const isTls = socket instanceof TLSSocket;
@@ -46,7 +46,7 @@ export function incomingFromHttp(message: IncomingMessage): IncomingRequest {
     baseUrl: `${isTls ? "https" : "http"}://${headers.host ?? "localhost"}`,
     readBody: () => bodyOf(message),
     markProven: () => markProven(socket),
-    cut: () => void socket.destroy(),
+    response,
   };
 }
 
@@ -68,20 +68,17 @@ export function incomingFromRelay(from: PeerId, request: RelayedRequest): Incomi
     baseUrl: "http://relay.invalid",
     readBody: async () => bytesOfText(body ?? ""),
     markProven: () => undefined,
-    cut: () => undefined,
+    response: undefined,
   };
 }
 
 /** The query's parameters. A repeated parameter becomes a list, which the schemas refuse. */
-export function queryOf({ search }: IncomingRequest): Readonly<Record<string, string | string[]>> {
-  if (search === "") return NOTHING;
+function queryOf({ search }: IncomingRequest): Readonly<Record<string, string | string[]>> {
   const valuesByName = Map.groupBy(new URLSearchParams(search), ([name]) => name);
   return Object.fromEntries(
     [...valuesByName].map(([name, pairs]) => [name, oneOrAll(pairs.map(([, value]) => value))]),
   );
 }
-
-const NOTHING = {};
 
 function oneOrAll(values: readonly string[]): string | string[] {
   const [first, ...more] = values;
@@ -140,20 +137,17 @@ function tooLarge(): Problem {
   return new Problem("TOO_LARGE", "the body is larger than 1 MiB");
 }
 
-/** Parses a request by the operation's schemas. Throws Problem that names the wrong field. */
-export function parseParts(
-  operation: Operation,
-  parts: { params: unknown; query: unknown; contentType: string; body: Uint8Array },
-) {
-  const params = checked("path", operation.params, parts.params);
-  const query = checked("query", operation.query, parts.query);
+/** Parses a request by the schemas of its operation. Throws Problem that names the wrong field. */
+export function parseParts(route: Route, incoming: IncomingRequest, bytes: Uint8Array) {
+  const { operation } = route;
+  const params = checked("path", operation.params, route.params);
+  const query = checked("query", operation.query, queryOf(incoming));
   if (operation.body === undefined) {
-    if (parts.body.length > 0) throw new Problem("INVALID_REQUEST", "this request takes no body");
+    if (bytes.length > 0) throw new Problem("INVALID_REQUEST", "this request takes no body");
     return { params, query, body: undefined };
   }
-  if (parts.body.length > 0) checkJson(parts.contentType);
-  const body = parts.body.length === 0 ? {} : jsonFrom(parts.body);
-  return { params, query, body: checked("body", operation.body, body) };
+  if (bytes.length > 0) checkJson(incoming.headers.get("content-type") ?? "");
+  return { params, query, body: checked("body", operation.body, bytes.length === 0 ? {} : jsonFrom(bytes)) };
 }
 
 /** Throws Problem if the content type is not JSON. */

@@ -67,8 +67,6 @@ export interface Call<N extends OperationName> {
   readonly origin: RequestOrigin;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Opens a stream of server-sent events for this caller. Throws Problem. */
-  readonly openEvents: () => ReadableStream<Uint8Array>;
   /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */
   readonly shownDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
   /** The caller's signed decision. Throws Problem if there is none. */
@@ -76,24 +74,23 @@ export interface Call<N extends OperationName> {
 }
 
 export type Outcome<R> =
-  | { readonly type: "reply"; readonly body: R; readonly notes: Readonly<Record<string, unknown>> }
-  /** Server-sent events. */
-  | { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> }
-  /** A reply with another status than the operation's own. */
-  | { readonly type: "status"; readonly status: 503; readonly body: R }
+  /** `status` defaults to that of the operation. */
+  | {
+      readonly type: "reply";
+      readonly body: R;
+      readonly status?: 503;
+      readonly notes?: Readonly<Record<string, unknown>>;
+    }
   /** The request goes on to the peer that owns the record. */
   | { readonly type: "relay"; readonly to: PeerId };
 
 export type Handler<N extends OperationName> = (call: Call<N>) => Outcome<ReplyOf<N>> | Promise<Outcome<ReplyOf<N>>>;
-export type Handlers = { readonly [N in OperationName]: Handler<N> };
+/** `EventStreams` answers `getEvents`. */
+export type Handlers = { readonly [N in Exclude<OperationName, "getEvents">]: Handler<N> };
 
 /** `notes` go into the audit log. They hold the ids of what a write created. */
 export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): Outcome<R> {
   return { type: "reply", body, notes };
-}
-
-export function stream<R>(body: ReadableStream<Uint8Array>): Outcome<R> {
-  return { type: "stream", body };
 }
 
 export function relayTo<R>(to: PeerId): Outcome<R> {

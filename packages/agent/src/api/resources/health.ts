@@ -14,7 +14,7 @@ export const healthHandlers: Pick<Handlers, "getLive" | "getReady"> = {
       timestamp: rfc3339FromMs(context.clock.now()),
       checks,
     };
-    return isReady ? reply(body) : { type: "status", status: 503, body };
+    return isReady ? reply(body) : { type: "reply", status: 503, body };
   },
 };
 

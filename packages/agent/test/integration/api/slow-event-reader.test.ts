@@ -4,7 +4,6 @@ import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { EventStreams } from "../../../src/api/events/event-streams.ts";
-import { writeReply } from "../../../src/api/pipeline/reply.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
@@ -27,12 +26,8 @@ it("a reader that leaves events unread is cut off, and the others go on", async 
   const streams = new EventStreams();
   const cut = new Set<string>();
   const server = createServer((message, response) => {
-    const end = () => {
-      cut.add(message.url ?? "");
-      message.socket.destroy();
-    };
-    const body = streams.open({ context, peer, caller, bearer: undefined, tokens: new TokenVerifier(), cut: end });
-    writeReply({ type: "stream", body }, message, response);
+    message.socket.once("close", () => cut.add(message.url ?? ""));
+    streams.open({ context, peer, caller, bearer: undefined, tokens: new TokenVerifier() }, response);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
