@@ -175,20 +175,15 @@ class CheckedAgent extends Agent {
   }
 }
 
-/** Reads by events, because setting up an async iterator takes Node a millisecond, which a short command notices. */
-function readText(incoming: IncomingMessage): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let length = 0;
-    incoming.on("data", (chunk: Buffer) => {
-      length += chunk.length;
-      if (length > MAX_REPLY_BYTES) incoming.destroy(new Error("the reply is too large"));
-      chunks.push(chunk);
-    });
-    incoming.on("end", () => resolve(Buffer.concat(chunks).toString("utf8")));
-    incoming.on("error", reject);
-    incoming.on("close", () => reject(new Error("the connection was closed in the middle of the reply")));
-  });
+async function readText(incoming: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of incoming as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > MAX_REPLY_BYTES) throw new Error("the reply is too large");
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString("utf8");
 }
 
 /** The body, chunk by chunk. Ends without an error if aborted. */

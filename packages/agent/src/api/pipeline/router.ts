@@ -8,43 +8,20 @@ export interface Route {
   readonly params: Readonly<Record<string, string>>;
 }
 
-interface Row {
-  readonly name: OperationName;
-  readonly operation: Operation;
-  /** Of its path. A parameter is `{name}`. */
-  readonly segments: readonly string[];
-}
+/** Paths without parameters come first, so `/v1/peers/self` wins over `/v1/peers/{peer_id}`. */
+const ROWS = (Object.entries(OPERATIONS) as [OperationName, Operation][])
+  .map(([name, operation]) => ({ name, operation, pattern: operation.path.split("/") }))
+  .sort((a, b) => Number(a.operation.path.includes("{")) - Number(b.operation.path.includes("{")));
 
-/** Finds the operation for a request. A path without parameters wins over one with parameters. */
+/** Finds the operation for a request. */
 export function routeOf(method: string, path: string): Route | undefined {
-  const whole = ROW_BY_PATH.get(`${method} ${path}`);
-  if (whole !== undefined) return { ...whole, params: NONE };
   const segments = path.split("/");
-  for (const row of ROWS_WITH_PARAMS.get(`${method} ${segments.length}`) ?? []) {
-    const params = paramsIn(row.segments, segments);
-    if (params !== undefined) return { name: row.name, operation: row.operation, params };
+  for (const { name, operation, pattern } of ROWS) {
+    if (operation.method !== method || pattern.length !== segments.length) continue;
+    const params = paramsIn(pattern, segments);
+    if (params !== undefined) return { name, operation, params };
   }
   return undefined;
-}
-
-const NONE = {};
-const ROWS = (Object.keys(OPERATIONS) as OperationName[]).map((name): Row => {
-  const operation: Operation = OPERATIONS[name];
-  return { name, operation, segments: operation.path.split("/") };
-});
-const ROW_BY_PATH = new Map(
-  ROWS.filter((row) => !hasParams(row)).map((row) => [
-    `${row.operation.method} ${row.operation.path}`,
-    { name: row.name, operation: row.operation },
-  ]),
-);
-const ROWS_WITH_PARAMS = Map.groupBy(
-  ROWS.filter(hasParams),
-  ({ operation, segments }) => `${operation.method} ${segments.length}`,
-);
-
-function hasParams({ operation }: Row): boolean {
-  return operation.path.includes("{");
 }
 
 function paramsIn(pattern: readonly string[], segments: readonly string[]): Record<string, string> | undefined {
