@@ -78,8 +78,8 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
 }
 
 /** Marks a connection whose caller sent a valid token, so that a full port keeps it. */
-export function markProven(socket: Duplex): void {
-  const connection = connectionBySocket.get(underlying(socket));
+export function markProven(socket: Socket): void {
+  const connection = connectionByTuple.get(fourTuple(socket));
   if (connection !== undefined) connection.isProven = true;
 }
 
@@ -88,7 +88,7 @@ interface OpenConnection extends Connection {
   isProven: boolean;
 }
 
-const connectionBySocket = new WeakMap<Duplex, OpenConnection>();
+const connectionByTuple = new Map<string, OpenConnection>();
 
 const HTTP_LIMITS = {
   headersTimeout: HEADERS_TIMEOUT_MS,
@@ -101,7 +101,7 @@ const HTTP_LIMITS = {
 function prepare(server: HttpServer, onUpgrade: ServerOptions["onUpgrade"]): void {
   server.on("upgrade", (request, socket, head) => {
     // Core limits the number of links that wait for their handshake, and the time they have.
-    markProven(socket);
+    markProven(request.socket);
     onUpgrade(request, socket, head);
   });
   server.on("clientError", (_error, socket) => socket.destroy());
@@ -113,9 +113,13 @@ function prepare(server: HttpServer, onUpgrade: ServerOptions["onUpgrade"]): voi
 function admit(socket: Socket, open: Set<OpenConnection>): void {
   const source = sourceOf(plainAddress(socket.remoteAddress ?? ""));
   const connection: OpenConnection = { socket, source, isProven: false };
-  connectionBySocket.set(socket, connection);
+  const tuple = fourTuple(socket);
+  connectionByTuple.set(tuple, connection);
   open.add(connection);
-  socket.once("close", () => open.delete(connection));
+  socket.once("close", () => {
+    open.delete(connection);
+    if (connectionByTuple.get(tuple) === connection) connectionByTuple.delete(tuple);
+  });
   const ending = connectionToEnd(open);
   if (ending === undefined) return;
   open.delete(ending);
@@ -145,10 +149,9 @@ function route(socket: Socket, plain: HttpServer, secure: HttpServer, options: S
 const REFUSAL = JSON.stringify({ error: "plain HTTP works only from this host: use https://", code: "FORBIDDEN" });
 const PLAIN_REFUSED = `HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${REFUSAL.length}\r\n\r\n${REFUSAL}`;
 
-/** The counted TCP socket below a TLS socket. */
-function underlying(socket: Duplex): Duplex {
-  const parent: unknown = "_parent" in socket ? socket._parent : undefined;
-  return parent instanceof Object && "remoteAddress" in parent ? (parent as Socket) : socket;
+/** The addresses and ports of a connection. A TLS socket has the same ones as the TCP socket below it. */
+function fourTuple({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }
 
 function listen(server: ReturnType<typeof createTcpServer>, port: number, host: string | undefined): Promise<void> {
