@@ -1,17 +1,17 @@
-import type { DataplaneIdentity, NetworkPlan, Observation, ServiceObservation } from "@arctic/dataplane";
+import type {
+  DataplaneClient,
+  DataplaneIdentity,
+  NetworkPlan,
+  Observation,
+  ServiceObservation,
+} from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 
 type PeerObservation = Observation["peers"][number];
 
-/** The agent's connection to the data plane, as `connectDataplane` returns it. */
-export interface DataplaneLink {
-  identity(): Promise<DataplaneIdentity>;
-  apply(plan: NetworkPlan): Promise<Observation>;
-  observe(): Promise<Observation>;
-  onClose(listener: () => void): void;
-  close(): void;
-}
+/** The part of the control socket's client that the rounds use. */
+export type DataplaneLink = Pick<DataplaneClient, "identity" | "apply" | "observe" | "onClose" | "close">;
 
 export interface DataplaneSyncOptions {
   readonly connect: () => Promise<DataplaneLink>;
@@ -31,13 +31,14 @@ export type DataplaneStatus =
 
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
-const OBSERVE_EVERY_MS = 1_000;
-/** An unchanged plan is applied again after this time, in case the data plane has lost something. */
+const POLL_EVERY_MS = 1_000;
+/** An unchanged plan is applied again after this time, because Pegasus may have failed to take it. */
 const REAPPLY_EVERY_MS = 60_000;
 
 /**
- * Applies the plan to the data plane after every change and every new connection, and once a minute. In between it asks every
- * second for the state of the services.
+ * Keeps the data plane in step with the registry by polling: the data plane never calls the agent. Each round connects if
+ * necessary, applies the plan if it has changed, and reads the state of the services. The next round follows after a second,
+ * or sooner after a change.
  */
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
@@ -48,12 +49,13 @@ export class DataplaneSync {
   #flowsAtMost: number | undefined;
   #appliedText: string | undefined;
   #appliedAtMs = 0;
-  #isWorking = false;
   #failures = 0;
   #isStopped = false;
-  #cancelConnect: (() => void) | undefined;
-  #cancelApply: (() => void) | undefined;
-  #cancelObserve: (() => void) | undefined;
+  /** When the next round is due, by the monotonic clock. */
+  #dueAtMs = Number.POSITIVE_INFINITY;
+  #cancelTimer: (() => void) | undefined;
+  /** The latest round. Each round waits for the previous one. */
+  #lastRound = Promise.resolve();
 
   constructor(options: DataplaneSyncOptions) {
     this.#options = options;
@@ -79,54 +81,62 @@ export class DataplaneSync {
   }
 
   start(): void {
-    this.#cancelObserve = this.#options.clock.every(OBSERVE_EVERY_MS, () => void this.#work());
-    void this.#connect();
+    this.#lastRound = this.#round();
   }
 
   /** To be called after changes of the registry. Applies the new plan soon, once for many changes. */
   changed(): void {
-    if (this.#isStopped) return;
-    this.#cancelApply ??= this.#options.clock.after(DEBOUNCE_MS, () => {
-      this.#cancelApply = undefined;
-      void this.#work();
-    });
+    if (this.#link !== undefined) this.#scheduleWithin(DEBOUNCE_MS);
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancelConnect?.();
-    this.#cancelApply?.();
-    this.#cancelObserve?.();
+    this.#cancelTimer?.();
     this.#link?.close();
   }
 
-  async #connect(): Promise<void> {
-    try {
-      const link = await this.#options.connect();
-      if (this.#isStopped) {
-        link.close();
-        return;
-      }
-      link.onClose(() => this.#lost(link, "the control socket was closed"));
-      const identity = await identityOf(link);
-      this.#link = link;
-      this.#failures = 0;
-      this.#appliedText = undefined;
-      this.#status = { type: "connected", identity, refusal: undefined };
-      this.#options.log.info("dataplane.connected", {
-        version: identity.version,
-        tunnel_backend: identity.tunnel_backend,
-        relay_engine: identity.relay_engine,
-      });
-      this.#options.onIdentity(identity);
-      await this.#work();
-    } catch (error) {
-      this.#retry(messageOf(error));
-    }
+  /** Schedules the next round, unless it is due sooner already. */
+  #scheduleWithin(delayMs: number): void {
+    const { clock } = this.#options;
+    const atMs = clock.elapsedMs() + delayMs;
+    if (this.#isStopped || atMs >= this.#dueAtMs) return;
+    this.#dueAtMs = atMs;
+    this.#cancelTimer?.();
+    this.#cancelTimer = clock.after(delayMs, () => {
+      this.#lastRound = this.#lastRound.then(() => this.#round());
+    });
   }
 
-  #lost(link: DataplaneLink, reason: string): void {
-    if (this.#link !== link) return;
+  async #round(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#dueAtMs = Number.POSITIVE_INFINITY;
+    if (this.#link === undefined) await this.#connect().catch((error) => this.#retry(messageOf(error)));
+    const link = this.#link;
+    if (link === undefined) return;
+    try {
+      this.#take(await this.#applyOrObserve(link));
+      this.#takeIdentity(link, await link.identity());
+    } catch (error) {
+      this.#refused(link, messageOf(error));
+    }
+    this.#scheduleWithin(POLL_EVERY_MS);
+  }
+
+  async #connect(): Promise<void> {
+    const link = await this.#options.connect();
+    const identity = await identityOf(link);
+    if (this.#isStopped) return link.close();
+    this.#link = link;
+    this.#failures = 0;
+    this.#appliedText = undefined;
+    this.#status = { type: "connected", identity, refusal: undefined };
+    const { version, tunnel_backend, relay_engine } = identity;
+    this.#options.log.info("dataplane.connected", { version, tunnel_backend, relay_engine });
+    link.onClose(() => this.#lost("the control socket was closed"));
+    this.#options.onIdentity(identity);
+  }
+
+  #lost(reason: string): void {
     this.#link = undefined;
     this.#observationById.clear();
     this.#linkByPeer.clear();
@@ -141,43 +151,20 @@ export class DataplaneSync {
     this.#failures += 1;
     this.#status = { type: "absent", reason };
     this.#options.onObserved();
-    const delayMs = Math.min(BACKOFF_MS.first * 2 ** (this.#failures - 1), BACKOFF_MS.last);
-    this.#cancelConnect?.();
-    this.#cancelConnect = this.#options.clock.after(delayMs, () => void this.#connect());
+    this.#scheduleWithin(Math.min(BACKOFF_MS.first * 2 ** (this.#failures - 1), BACKOFF_MS.last));
   }
 
-  /** Applies the plan if it has changed, or else observes the services. Runs once at a time. */
-  async #work(): Promise<void> {
-    const link = this.#link;
-    if (link === undefined || this.#isWorking) return;
-    this.#isWorking = true;
-    try {
-      for (let rounds = 0; rounds < 2; rounds += 1) {
-        const plan = this.#options.plan();
-        const text = JSON.stringify(plan);
-        const nowMs = this.#options.clock.elapsedMs();
-        const isCurrent =
-          plan === undefined || (text === this.#appliedText && nowMs - this.#appliedAtMs < REAPPLY_EVERY_MS);
-        if (isCurrent && rounds > 0) break;
-        this.#take(isCurrent ? await link.observe() : await this.#apply(link, plan, text, nowMs));
-        if (!isCurrent) continue;
-        this.#takeIdentity(link, await link.identity());
-        break;
-      }
-    } catch (error) {
-      this.#refused(link, messageOf(error));
-    } finally {
-      this.#isWorking = false;
-    }
-  }
-
-  async #apply(link: DataplaneLink, plan: NetworkPlan, text: string, nowMs: number): Promise<Observation> {
+  async #applyOrObserve(link: DataplaneLink): Promise<Observation> {
+    const { clock, log } = this.#options;
+    const plan = this.#options.plan();
+    const text = JSON.stringify(plan);
     const isNew = text !== this.#appliedText;
+    const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_MS;
+    if (plan === undefined || !isDue) return link.observe();
     const observation = await link.apply(plan);
     this.#appliedText = text;
-    this.#appliedAtMs = nowMs;
-    if (isNew)
-      this.#options.log.info("dataplane.plan_applied", { services: plan.services.length, peers: plan.peers.length });
+    this.#appliedAtMs = clock.elapsedMs();
+    if (isNew) log.info("dataplane.plan_applied", { services: plan.services.length, peers: plan.peers.length });
     return observation;
   }
 

@@ -1,0 +1,127 @@
+import { setImmediate } from "node:timers/promises";
+import type { PeerBody } from "@arctic/core";
+import type { DataplaneIdentity, NetworkPlan, Observation } from "@arctic/dataplane";
+import { expect, test } from "vitest";
+import { type DataplaneLink, DataplaneSync } from "../../src/network/dataplane-sync.ts";
+import { updatedPeerBody } from "../../src/peer/own-record.ts";
+import { silentLog } from "../helpers/doubles/silent-log.ts";
+import { createMovedClock } from "../helpers/moved-clock.ts";
+
+const identityWith = (publicKey: string): DataplaneIdentity => ({
+  version: "0.0.0",
+  pegasus: { port: 61_000, tls_fingerprint: "ab".repeat(32) },
+  tunnel: { public_key: publicKey, port: 51_840 },
+  tunnel_backend: "userspace",
+  relay_engine: "none",
+});
+const PLAN: NetworkPlan = {
+  format: 1,
+  peer_id: `peer_${"0".repeat(26)}`,
+  peers: [],
+  services: [],
+  cluster_endpoints: [],
+  agent_ports: [],
+};
+const OBSERVATION: Observation = { observed_at: "2026-01-01T00:00:00Z", flows_at_most: 1_000, services: [], peers: [] };
+
+/** Starts a sync with a data plane that the test controls through `state`. */
+async function started(plan: NetworkPlan | undefined) {
+  const clock = createMovedClock();
+  const state = { plan, identity: identityWith("A".repeat(43)), isUp: true, busy: Promise.resolve(), close: () => {} };
+  const [asked, reported, connectedAt]: [string[], string[], number[]] = [[], [], []];
+  const answer = (call: string) => async () => {
+    asked.push(call);
+    await state.busy;
+    return OBSERVATION;
+  };
+  const link: DataplaneLink = {
+    identity: async () => state.identity,
+    apply: answer("apply"),
+    observe: answer("observe"),
+    onClose: (listener) => {
+      state.close = listener;
+    },
+    close: () => state.close(),
+  };
+  const sync = new DataplaneSync({
+    connect: async () => {
+      connectedAt.push(clock.elapsedMs());
+      if (state.isUp) return link;
+      throw new Error("no data plane answers");
+    },
+    plan: () => state.plan,
+    clock,
+    log: silentLog,
+    onIdentity: ({ tunnel }) => reported.push(tunnel.public_key.slice(0, 1)),
+    onObserved: () => {},
+  });
+  const pass = async (ms: number) => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      clock.pass(50);
+      await setImmediate();
+    }
+  };
+  sync.start();
+  await setImmediate();
+  return { sync, state, clock, asked, reported, connectedAt, pass };
+}
+
+test("each key of the data plane is reported once", async () => {
+  const { sync, state, reported, pass } = await started(PLAN);
+  await pass(2_000);
+  state.identity = identityWith("B".repeat(43));
+  await pass(2_000);
+  expect(reported).toEqual(["A", "B"]);
+  expect(sync.status).toMatchObject({ type: "connected", identity: state.identity });
+});
+
+test("the record of a host without WireGuard has no tunnel, so that other peers can report it", () => {
+  const identity = identityWith("A".repeat(43));
+  const facts = { addresses: [], tlsFingerprint: "ab".repeat(32), agentVersion: "0.0.0" };
+  const body: PeerBody = {
+    ...{ name: "a", description: "", addresses: [], api_access: "full", tls_fingerprint: "", agent_version: "" },
+    created_at: "2026-01-01T00:00:00Z",
+  };
+  const before = updatedPeerBody(body, { ...facts, dataplane: identity });
+  expect(before?.tunnel).toEqual(identity.tunnel);
+  const after = updatedPeerBody(before ?? body, { ...facts, dataplane: { ...identity, tunnel_backend: "none" } });
+  expect(after?.tunnel).toBeUndefined();
+  expect(after?.pegasus).toEqual(identity.pegasus);
+});
+
+test("without a reliable plan, the data plane keeps its last one", async () => {
+  const { state, asked, pass } = await started(undefined);
+  expect(asked).toEqual(["observe"]);
+  state.plan = PLAN;
+  await pass(1_000);
+  expect(asked).toEqual(["observe", "apply"]);
+});
+
+test("a change during a slow round is applied right after that round", async () => {
+  const { sync, state, asked, pass } = await started(PLAN);
+  const slow = Promise.withResolvers<void>();
+  state.busy = slow.promise;
+  await pass(1_000);
+  state.plan = { ...PLAN, agent_ports: [1] };
+  sync.changed();
+  await pass(100);
+  expect(asked).toEqual(["apply", "observe"]);
+  slow.resolve();
+  await setImmediate();
+  expect(asked).toEqual(["apply", "observe", "apply"]);
+});
+
+test("a lost data plane is dialled with backoff, and gets the plan again", async () => {
+  const { sync, state, clock, asked, connectedAt, pass } = await started(PLAN);
+  state.isUp = false;
+  state.close();
+  sync.changed();
+  await pass(2_000);
+  expect(sync.status.type).toBe("absent");
+  state.isUp = true;
+  await pass(1_500);
+  expect(connectedAt).toEqual([0, 500, 1_500, 3_500]);
+  expect(asked).toEqual(["apply", "apply"]);
+  sync.stop();
+  expect(clock.waiting).toBe(0);
+});
