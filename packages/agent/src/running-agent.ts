@@ -25,6 +25,7 @@ import type { Clock } from "./host/clock.ts";
 import type { Log } from "./host/log.ts";
 import { AGENT_VERSION } from "./host/version.ts";
 import { HashWatch } from "./metrics/hash-watch.ts";
+import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
 import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
@@ -73,11 +74,11 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const rootsWith = (root: LicenseRoot | undefined) =>
     root === undefined ? configuredRoots : [...configuredRoots, root];
   const recoveryToken = base64urlFromBytes(given.crypto.randomBytes(32));
-  const state = openState(fixed.stateDir, recoveryToken, hostNames(fixed), given);
-  const meters = createMeters(clock);
+  const meters = createMeters();
+  const state = openState(fixed.stateDir, recoveryToken, hostNames(fixed), { ...given, meters });
   const crypto = meters.crypto(given.crypto);
   const dependencies = { clock, log, crypto };
-  const store = createJournalingStore(meters.store(state.store));
+  const store = createJournalingStore(state.store);
   const tickets = new Tickets(ticketsPath(fixed.stateDir));
   const tlsFingerprint = fingerprintOf(state.tls.certificate);
   const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
@@ -97,13 +98,14 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),
   });
   const hashWatch = new HashWatch(clock, () => peer?.node);
+  const loopWatch = new LoopWatch(clock);
   const stopAll = async () => {
     cancelForgetting();
     peer?.stop();
     transport.stop();
     hashWatch.stop();
     integrityScan?.stop();
-    meters.stop();
+    loopWatch.stop();
     await server?.stop(STOP_GRACE_MS);
     store.close();
   };
@@ -189,12 +191,16 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     files: new StaticFiles(dashboardFolder()),
     openDataplane: () => connectDataplane(fixed.dataplaneSocket),
     recentLog: given.recentLog,
-    outcomes: {
-      stored: state.outcomes,
-      journaled: (request, work) => store.journaled(request, work),
-      keep: (change) => store.commit(change),
+    store,
+    storedOutcomes: state.outcomes,
+    gauges: {
+      meters,
+      hashWatch,
+      loopWatch,
+      voucher: () => state.store.flags.voucher,
+      traffic: transport.traffic,
+      invalidRecords: () => integrityScan?.invalid ?? [],
     },
-    gauges: { meters, hashWatch, traffic: transport.traffic, invalidRecords: () => integrityScan?.invalid ?? [] },
   });
 
   try {

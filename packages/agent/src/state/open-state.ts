@@ -1,10 +1,10 @@
 import type { Crypto, Identity } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
-import { createGuardedStore } from "../store/guarded-store.ts";
+import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";
 import { createFileReserve } from "../store/reserve.ts";
 import { openSqliteStore } from "../store/sqlite-store.ts";
-import type { LocalMetadata, Store, StoredOutcome } from "../store/store.ts";
+import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
 import type { TlsIdentity } from "../transport/tls.ts";
 import { databasePath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
@@ -13,7 +13,7 @@ import { loadTlsIdentity } from "./tls-files.ts";
 
 /** An agent's state on disk. */
 export interface AgentState {
-  readonly store: Store;
+  readonly store: GuardedStore;
   /** `metadata` and `identity` are absent on a host that was never bootstrapped. */
   readonly metadata: LocalMetadata | undefined;
   readonly identity: Identity | undefined;
@@ -27,9 +27,9 @@ export function openState(
   stateDir: string,
   recoveryToken: string,
   names: readonly string[],
-  dependencies: { readonly clock: Clock; readonly crypto: Crypto; readonly log: Log },
+  dependencies: { readonly clock: Clock; readonly crypto: Crypto; readonly log: Log; readonly meters: StoreMeters },
 ): AgentState {
-  const { clock, crypto, log } = dependencies;
+  const { clock, crypto, log, meters } = dependencies;
   prepareStateDir(stateDir);
   // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
@@ -42,7 +42,7 @@ export function openState(
     if (identity !== undefined && stored.license === undefined)
       throw new Error(`${databasePath(stateDir)} contains a peer but no license: restore it from a backup`);
     leaveRecoveryToken(stateDir, recoveryToken, log);
-    const guarded = createGuardedStore({ store, reserve, clock, log, stored });
+    const guarded = new GuardedStore({ store, reserve, clock, log, meters, stored });
     const { metadata, outcomes } = stored;
     return { store: guarded, metadata, identity, tls, outcomes };
   } catch (error) {

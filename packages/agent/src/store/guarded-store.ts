@@ -1,15 +1,24 @@
-import { type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
+import { type NodeFlags, type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import type { Reserve } from "./reserve.ts";
 import type { Change, Snapshot, Store } from "./store.ts";
 
+const RETRY_EVERY_MS = 5_000;
+
+/** The metrics that the store updates. */
+export interface StoreMeters {
+  readonly commitSeconds: { observe(seconds: number): void };
+  readonly failedCommits: { inc(): void };
+}
+
 export interface GuardedStoreOptions {
   readonly store: Store;
   readonly reserve: Reserve;
   readonly clock: Clock;
   readonly log: Log;
+  readonly meters: StoreMeters;
   /** The store's content, which the caller has just loaded. The first `load` returns it. */
   readonly stored: Snapshot;
 }
@@ -21,24 +30,20 @@ export interface GuardedStoreOptions {
  * memory, because gossip brings them again if they are lost. Every five seconds the store tries to write them and to fill
  * the reserve. If both succeed, it accepts writes again.
  */
-export function createGuardedStore(options: GuardedStoreOptions): Store {
-  return new GuardedStore(options);
-}
-
-const RETRY_EVERY_MS = 5_000;
-
-class GuardedStore implements Store {
+export class GuardedStore implements Store {
   readonly #options: GuardedStoreOptions;
   readonly #waiting = new Waiting();
   #first: Snapshot | undefined;
   /** This peer's id. Its own records must never be lost. Absent before the bootstrap. */
   #self: string | undefined;
+  #flags: NodeFlags;
   #refusal: StoreError | undefined;
   #cancelRetry: (() => void) | undefined;
 
   constructor(options: GuardedStoreOptions) {
     this.#options = options;
     this.#first = options.stored;
+    this.#flags = options.stored.flags;
     this.#self = options.stored.metadata?.peer_id;
     try {
       options.reserve.fill();
@@ -51,6 +56,11 @@ class GuardedStore implements Store {
     return this.#refusal;
   }
 
+  /** The node's flags, as last stored. */
+  get flags(): NodeFlags {
+    return this.#flags;
+  }
+
   load() {
     // A new node starts from what is on disk. Gossip brings the waiting records again.
     this.#waiting.clear();
@@ -60,7 +70,9 @@ class GuardedStore implements Store {
   }
 
   commit(change: Change): void {
+    const measure = this.#stopwatch();
     this.#keep(change, () => this.#options.store.commit(change));
+    measure();
   }
 
   write(change: Change): void {
@@ -68,9 +80,12 @@ class GuardedStore implements Store {
   }
 
   async flush(): Promise<void> {
+    const measure = this.#stopwatch();
     try {
       await this.#options.store.flush();
+      measure();
     } catch (error) {
+      this.#options.meters.failedCommits.inc();
       if (error instanceof StoreError && this.#refusal === undefined) this.#refuse(error);
       throw error;
     }
@@ -90,27 +105,37 @@ class GuardedStore implements Store {
     this.#options.store.close();
   }
 
+  #stopwatch(): () => void {
+    const { clock, meters } = this.#options;
+    const startedAtMs = clock.elapsedMs();
+    return () => meters.commitSeconds.observe((clock.elapsedMs() - startedAtMs) / 1000);
+  }
+
   #keep(change: Change, keep: () => void): void {
     this.#first = undefined;
     this.#self = change.metadata?.peer_id ?? this.#self;
-    if (this.#refusal !== undefined) this.#commitWhileFull(change);
-    else {
-      try {
-        keep();
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error;
-        this.#refuse(error);
-        this.#commitWhileFull(change);
-      }
+    try {
+      if (this.#refusal === undefined) keep();
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.#refuse(error);
     }
+    if (this.#refusal !== undefined) this.#commitWhileFull(change);
+    this.#flags = change.flags ?? this.#flags;
   }
 
   #commitWhileFull(change: Change): void {
-    if (this.#isReceived(change)) this.#waiting.add(change);
-    else {
-      this.#options.store.commit(change);
-      this.#waiting.forget(change);
+    if (this.#isReceived(change)) {
+      this.#waiting.add(change);
+      return;
     }
+    try {
+      this.#options.store.commit(change);
+    } catch (error) {
+      this.#options.meters.failedCommits.inc();
+      throw error;
+    }
+    this.#waiting.forget(change);
   }
 
   /** Whether the change holds only received data, which gossip would bring again. */

@@ -7,7 +7,6 @@ import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
-import { Outcomes } from "../request/idempotency.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
@@ -15,6 +14,7 @@ import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAc
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
 import { type ApiState, freshId, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
+import { Outcomes } from "./idempotency.ts";
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
 import { metricsText } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
@@ -34,7 +34,7 @@ export function createApi(context: ApiContext): Api {
     context,
     refusals: new RefusalLog(context.clock, context.log),
     tokens: new TokenVerifier(),
-    outcomes: new Outcomes(context.clock, context.outcomes),
+    outcomes: new Outcomes(context.clock, context.store, context.storedOutcomes),
     streams: new EventStreams(),
   };
   const pages = extraPages(state);

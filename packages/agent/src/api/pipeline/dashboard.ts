@@ -4,10 +4,10 @@ import { requestDigest, signToken } from "../access/sign-token.ts";
 import { type Answer, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
-import { requestIdFrom } from "../request/idempotency.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
 import type { AuthState } from "./authentication.ts";
+import { requestIdFrom } from "./idempotency.ts";
 import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
 

@@ -7,7 +7,6 @@ import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
-import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
 import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
 import { credentialHandlers } from "../resources/credentials.ts";
@@ -31,6 +30,7 @@ import {
   requireAccess,
 } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
+import { type Outcomes, requestIdFrom } from "./idempotency.ts";
 import { checkJson, type IncomingRequest, parseParts } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
 

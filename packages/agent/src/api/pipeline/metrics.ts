@@ -41,7 +41,7 @@ function readings(): Readings {
 const SECONDS_A_DAY = 24 * 3600;
 
 function measureProcess(context: ApiContext, peer: LocalPeer | undefined, { gauge, counter }: Readings): void {
-  const { meters, traffic } = context.gauges;
+  const { loopWatch, traffic } = context.gauges;
   gauge("info").set({ version: context.agentVersion }, 1);
   gauge("bootstrapped").set(peer === undefined ? 0 : 1);
   const { rss, heapUsed } = process.memoryUsage();
@@ -49,7 +49,7 @@ function measureProcess(context: ApiContext, peer: LocalPeer | undefined, { gaug
   gauge("process_heap_bytes").set(heapUsed);
   gauge("process_uptime_seconds").set(process.uptime());
   const delay = gauge("event_loop_delay_seconds");
-  const { p50, p99, max } = meters.loop.delays();
+  const { p50, p99, max } = loopWatch.delays();
   delay.set({ quantile: "0.5" }, p50);
   delay.set({ quantile: "0.99" }, p99);
   delay.set({ quantile: "1" }, max);
@@ -79,7 +79,7 @@ function measurePeer(context: ApiContext, peer: LocalPeer, { gauge }: Readings):
   gauge("license_days_left").set(secondsUntil(expires_at) / SECONDS_A_DAY);
   gauge("license_max_nodes").set(max_nodes);
   gauge("license_max_services").set(max_services);
-  const { voucher } = context.gauges.meters.flags;
+  const voucher = context.gauges.voucher();
   if (voucher !== undefined) gauge("voucher_expires_seconds").set(secondsUntil(voucher.expires_at));
   gauge("storage_ok").set(peer.storageError === undefined ? 1 : 0);
   gauge("dataplane_connected").set(peer.dataplane.type === "connected" ? 1 : 0);

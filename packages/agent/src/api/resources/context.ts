@@ -1,18 +1,20 @@
-import type { Crypto, PeerId, RecordKey, SignedRecord } from "@arctic/core";
+import type { Crypto, PeerId, RecordKey, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
 import type { HashWatch } from "../../metrics/hash-watch.ts";
+import type { LoopWatch } from "../../metrics/loop-delay.ts";
 import type { Meters } from "../../metrics/meters.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Tickets } from "../../state/tickets.ts";
+import type { JournalingStore } from "../../store/idempotency-journal.ts";
+import type { StoredOutcome } from "../../store/store.ts";
 import type { Traffic } from "../../transport/traffic.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
 import type { RequestOrigin } from "../http/message.ts";
 import type { StaticFiles } from "../http/static-files.ts";
-import type { OutcomeMemory } from "../request/idempotency.ts";
 import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
 import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
 import type { Join } from "../schema/ticket.ts";
@@ -44,11 +46,15 @@ export interface ApiContext {
   readonly openDataplane: () => Promise<DataplaneClient>;
   /** The agent's latest log lines. */
   readonly recentLog: () => string;
-  readonly outcomes: OutcomeMemory;
+  readonly store: JournalingStore;
+  /** Outcomes of requests from before this start, the oldest first. */
+  readonly storedOutcomes: readonly StoredOutcome[];
   /** The sources of `/metrics` besides the peer itself. */
   readonly gauges: {
     readonly meters: Meters;
     readonly hashWatch: HashWatch;
+    readonly loopWatch: LoopWatch;
+    readonly voucher: () => Voucher | undefined;
     readonly traffic: Traffic;
     /** Stored records whose signature was not valid in the check after the start. */
     readonly invalidRecords: () => readonly RecordKey[];

@@ -1,7 +1,7 @@
 import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
 import { Problem } from "../../../src/api/http/problem.ts";
-import { Outcomes, requestIdFrom } from "../../../src/api/request/idempotency.ts";
+import { Outcomes, requestIdFrom } from "../../../src/api/pipeline/idempotency.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { createJournalingStore } from "../../../src/store/idempotency-journal.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
@@ -21,12 +21,7 @@ describe("outcomes by request id", () => {
     let nowMs = 0;
     const store = createJournalingStore(createMemoryStore());
     const clock = { ...systemClock, now: () => nowMs };
-    const start = () =>
-      new Outcomes(clock, {
-        stored: store.load().outcomes,
-        journaled: store.journaled,
-        keep: (change) => store.commit(change),
-      });
+    const start = () => new Outcomes(clock, store, store.load().outcomes);
     const outcomes = start();
     let done = 0;
     const work = async () => {

@@ -2,7 +2,8 @@ import { recordKey, type SignedRecord, versionAt } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
 import type { Clock } from "../../../src/host/clock.ts";
-import { createGuardedStore } from "../../../src/store/guarded-store.ts";
+import { createMeters } from "../../../src/metrics/meters.ts";
+import { GuardedStore } from "../../../src/store/guarded-store.ts";
 import type { Store } from "../../../src/store/store.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";
@@ -53,7 +54,7 @@ function smallDisk(room: number) {
   const own = newIdentity();
   const metadata = metadataOf(own);
   const stored = { ...memory.load(), metadata };
-  const guarded = createGuardedStore({ store, reserve, clock, log: silentLog, stored });
+  const guarded = new GuardedStore({ store, reserve, clock, log: silentLog, meters: createMeters(), stored });
   const fire = () => {
     const due = timers;
     timers = [];

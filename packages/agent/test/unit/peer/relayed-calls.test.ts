@@ -19,7 +19,8 @@ const context = {
   recoveryHash: new Uint8Array(32),
   agentVersion: "0",
   hostNames: () => [],
-  outcomes: { stored: [], journaled: (_: unknown, work: () => unknown) => work(), keep: () => undefined },
+  storedOutcomes: [],
+  store: { journaled: (_: unknown, work: () => unknown) => work(), commit: () => undefined },
 } as unknown as ApiContext;
 
 const ID = "0123456789abcdef";

@@ -25,15 +25,6 @@ export interface OutcomeOnce {
   readonly isRepeat: boolean;
 }
 
-/** Keeps outcomes across restarts of the agent. */
-export interface OutcomeMemory {
-  /** Outcomes from before this start, the oldest first. */
-  readonly stored: readonly StoredOutcome[];
-  readonly journaled: JournalingStore["journaled"];
-  /** Throws StoreError. */
-  readonly keep: (change: Pick<Change, "outcomes" | "forget">) => void;
-}
-
 interface CachedOutcome {
   /** Of method, path and body. */
   readonly digest: string;
@@ -53,13 +44,13 @@ const STORED_CHARS = 8192;
  */
 export class Outcomes {
   readonly #clock: Clock;
-  readonly #memory: OutcomeMemory;
+  readonly #store: JournalingStore;
   readonly #cachedByName = new Map<string, CachedOutcome>();
 
-  constructor(clock: Clock, memory: OutcomeMemory) {
+  constructor(clock: Clock, store: JournalingStore, storedOutcomes: readonly StoredOutcome[]) {
     this.#clock = clock;
-    this.#memory = memory;
-    for (const stored of memory.stored) this.#cachedByName.set(stored.key, cachedFrom(stored));
+    this.#store = store;
+    for (const stored of storedOutcomes) this.#cachedByName.set(stored.key, cachedFrom(stored));
   }
 
   /** Does the work at most once for each name. Throws Problem if the id belongs to another request. */
@@ -73,7 +64,7 @@ export class Outcomes {
       throw new Problem("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
     if (held !== undefined) return { answer: await held.outcome, isRepeat: true };
     const entry: JournalEntry = { outcome: { key, digest, at }, isStored: false };
-    const outcome = this.#memory.journaled(entry, work);
+    const outcome = this.#store.journaled(entry, work);
     this.#cachedByName.set(key, { digest, outcome, at });
     try {
       const answer = await outcome;
@@ -101,7 +92,7 @@ export class Outcomes {
   /** The write itself is stored by now. It must not fail only because a repetition would get a shorter answer. */
   #tryToKeep(change: Pick<Change, "outcomes" | "forget">): void {
     try {
-      this.#memory.keep(change);
+      this.#store.commit(change);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     }
