@@ -25,6 +25,7 @@ import { createSecret } from "./api/access/secret.ts";
 import { Problem, problemFromRejection } from "./api/http/problem.ts";
 import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
 import type { Join } from "./api/schema/ticket.ts";
+import { AGENT_VERSION } from "./host/version.ts";
 import { discardPreparedKey, preparePeerKey, settlePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 
@@ -37,7 +38,6 @@ export interface BootstrapParts {
   readonly hostName: string;
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
 }
 
 /** The result of a bootstrap. Only `reply` contains the client's secret. */
@@ -168,7 +168,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     addresses: [...(request.addresses ?? parts.addresses)],
     api_access: "full",
     tls_fingerprint: parts.tlsFingerprint,
-    agent_version: parts.agentVersion,
+    agent_version: AGENT_VERSION,
     created_at: rfc3339FromMs(now),
   };
   const { rejection } = node.handle({ type: "write", kind: "peer", id: identity.peerId, body }, present);

@@ -12,7 +12,7 @@ import { helpText } from "./config/help.ts";
 import type { AgentConfig } from "./config/settings.ts";
 import { systemClock } from "./host/clock.ts";
 import { AGENT_VERSION } from "./host/version.ts";
-import { connectServiceManager, noServiceManager, type ServiceManager } from "./sd-notify.ts";
+import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./state/backup.ts";
 import { restore } from "./state/restore.ts";
 
@@ -62,7 +62,7 @@ async function run(configPath: string | undefined): Promise<void> {
   const stop = () => {
     if (isStopping) return;
     isStopping = true;
-    serviceManager.stopping();
+    serviceManager?.stopping();
     systemClock.after(STOP_LIMIT_MS, () => fail(EXIT.failed, "the agent did not stop in time and was cut off"));
     agent.stop().then(
       () => process.exit(0),
@@ -77,7 +77,7 @@ async function run(configPath: string | undefined): Promise<void> {
   } catch (error) {
     if (!isStopping) fail(EXIT.failed, messageOf(error));
   }
-  if (!isStopping) serviceManager.ready(`port ${agent.status().port}`);
+  if (!isStopping) serviceManager?.ready(`port ${agent.status().port}`);
 }
 
 /** Applies the configuration file. If the file is wrong, it changes nothing and the log says why. */
@@ -87,9 +87,9 @@ function reload(agent: Agent, configPath: string | undefined): void {
   else agent.refuseConfig(read.problems);
 }
 
-async function connectToServiceManager(): Promise<ServiceManager> {
+async function connectToServiceManager(): Promise<ServiceManager | undefined> {
   const settings = notifySettingsFromEnvironment(process.pid);
-  if (settings === undefined) return noServiceManager;
+  if (settings === undefined) return undefined;
   try {
     return await connectServiceManager(settings, systemClock);
   } catch (error) {

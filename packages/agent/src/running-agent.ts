@@ -38,7 +38,7 @@ import { createJournalingStore } from "./store/idempotency-journal.ts";
 import type { LocalMetadata } from "./store/store.ts";
 import { parseHostPort, resolvePermitted } from "./transport/address.ts";
 import { fingerprintOf } from "./transport/tls.ts";
-import { createWebSocketTransport, type WebSocketTransport } from "./transport/websocket-transport.ts";
+import { WebSocketTransport } from "./transport/websocket-transport.ts";
 
 export interface Dependencies {
   readonly clock: Clock;
@@ -92,7 +92,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     return advertise.length > 0 ? advertise : interfaceAddresses(port);
   };
   const resolve = (host: string) => resolvePermitted(host, fixed.allowLoopbackPeers);
-  const transport = createWebSocketTransport({
+  const transport = new WebSocketTransport({
     clock,
     allowLoopback: fixed.allowLoopbackPeers,
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),
@@ -120,18 +120,16 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       transport,
       heartbeatEveryMs: fixed.heartbeatEveryMs,
       tlsFingerprint,
-      agentVersion: AGENT_VERSION,
       apiPort: port,
       defaultAddresses: addresses,
       resolve,
       connectDataplane: () => connectDataplane(fixed.dataplaneSocket),
-      meterNotice: (notice) => {
-        meters.noticed(notice);
-        given.onNotice?.(notice);
-      },
+      answerCall: api.answerRelayed,
     });
-    peer.answerCalls((from, body) => api.answerRelayed(from, body));
     peer.subscribe((notice) => {
+      if (notice.type === "services_observed" || notice.type === "stopped") return;
+      meters.noticed(notice);
+      given.onNotice?.(notice);
       if (notice.type === "peer_linked") tickets.forgetPeer(notice.peer);
     });
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
@@ -164,7 +162,6 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     hostName: hostname(),
     addresses: addresses(),
     tlsFingerprint,
-    agentVersion: AGENT_VERSION,
   });
   const runNew = ({ identity, metadata }: { readonly identity: Identity; readonly metadata: LocalMetadata }) => {
     const { peer_id, cluster_id, customer_id } = metadata;
@@ -181,7 +178,6 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     tickets,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,
-    agentVersion: AGENT_VERSION,
     resolve,
     hostNames: () => [
       hostname().toLowerCase(),
@@ -204,7 +200,20 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   });
 
   try {
-    server = await listen(fixed, given, state.tls, transport, api);
+    server = await startApiServer({
+      clock,
+      port: fixed.apiPort,
+      host: fixed.apiHost,
+      tls: state.tls,
+      allowPlain: fixed.plainHttp,
+      onRequest: (request, response) => {
+        api.answer(request, response).catch((error: unknown) => {
+          log.error("api.not_answered", { reason: String(error) });
+          response.destroy();
+        });
+      },
+      onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
+    });
     port = server.port;
     log.info("agent.listening", { port, version: AGENT_VERSION, tls_fingerprint: tlsFingerprint });
     const { identity, metadata } = state;
@@ -233,29 +242,6 @@ function logPosture(log: Log, config: AgentConfig, port: number, roots: readonly
   const posture = postureOf(config, port, roots, ownPrivileges());
   if (posture.loosened.length > 0) log.warn("agent.security_posture", posture);
   else log.info("agent.security_posture", posture);
-}
-
-function listen(
-  config: AgentConfig,
-  { clock, log }: Pick<Dependencies, "clock" | "log">,
-  tls: Parameters<typeof startApiServer>[0]["tls"],
-  transport: WebSocketTransport,
-  api: ReturnType<typeof createApi>,
-): Promise<ApiServer> {
-  return startApiServer({
-    clock,
-    port: config.apiPort,
-    host: config.apiHost,
-    tls,
-    allowPlain: config.plainHttp,
-    onRequest: (request, response) => {
-      api.answer(request, response).catch((error: unknown) => {
-        log.error("api.not_answered", { reason: String(error) });
-        response.destroy();
-      });
-    },
-    onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
-  });
 }
 
 /** The names and addresses by which other programs may call this agent. `arctic-agent` is the same on every host. */

@@ -7,11 +7,6 @@ export interface ServiceManager {
   stopping(): void;
 }
 
-export const noServiceManager: ServiceManager = {
-  ready: () => undefined,
-  stopping: () => undefined,
-};
-
 /**
  * Connects to the manager's unix datagram socket. While the event loop runs, the agent reports twice in each watchdog
  * interval that it is alive. Node has no unix datagram sockets, so this calls libc with koffi, which the data plane uses,

@@ -1,4 +1,4 @@
-import { type Logger as PinoLogger, pino } from "pino";
+import { pino } from "pino";
 import { hideSecrets } from "./hide-secrets.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -40,10 +40,10 @@ export function createLog(options: LogOptions): AdjustableLog {
     { write },
   );
   return {
-    debug: (event, fields) => logAt(logger, "debug", event, fields),
-    info: (event, fields) => logAt(logger, "info", event, fields),
-    warn: (event, fields) => logAt(logger, "warn", event, fields),
-    error: (event, fields) => logAt(logger, "error", event, fields),
+    debug: (event, fields) => logger.debug({ event, ...fields }),
+    info: (event, fields) => logger.info({ event, ...fields }),
+    warn: (event, fields) => logger.warn({ event, ...fields }),
+    error: (event, fields) => logger.error({ event, ...fields }),
     setLevel: (level) => {
       logger.level = level;
     },
@@ -52,15 +52,6 @@ export function createLog(options: LogOptions): AdjustableLog {
 
 const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
 const SECRET_PATHS = SECRET_NAMES.flatMap((name) => [name, `*.${name}`]);
-
-function logAt(
-  logger: PinoLogger,
-  level: LogLevel,
-  event: string,
-  fields: Readonly<Record<string, unknown>> = {},
-): void {
-  logger[level]({ event, ...fields });
-}
 
 /** Formats a line as `time LEVEL event key=value …`, for a terminal. */
 function textFromLine(line: string): string {

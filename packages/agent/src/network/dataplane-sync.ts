@@ -1,3 +1,4 @@
+import type { PeerId } from "@arctic/core";
 import type {
   DataplaneClient,
   DataplaneIdentity,
@@ -28,6 +29,15 @@ export interface DataplaneSyncOptions {
 export type DataplaneStatus =
   | { readonly type: "connected"; readonly identity: DataplaneIdentity; readonly refusal: string | undefined }
   | { readonly type: "absent"; readonly reason: string };
+
+/** Empty if no service of this host leads to the peer, or if there is no path now. */
+export interface TrafficPath {
+  readonly path?: "direct" | "relayed";
+  /** The peer that relays the path. */
+  readonly relay_id?: PeerId;
+  /** Present if UDP does not pass, so that the TCP links carry everything. */
+  readonly udp_over_tcp?: true;
+}
 
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
@@ -78,6 +88,16 @@ export class DataplaneSync {
   /** The data plane's last report on the path to a peer. */
   linkTo(peerId: string): PeerObservation | undefined {
     return this.#linkByPeer.get(peerId);
+  }
+
+  /** How this host's services reach a peer. */
+  pathTo(peer: PeerId): TrafficPath {
+    const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
+    const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
+    if (links_open === 0) return udp;
+    return relay_id === undefined
+      ? { path: "direct", ...udp }
+      : { path: "relayed", relay_id: relay_id as PeerId, ...udp };
   }
 
   start(): void {

@@ -5,6 +5,7 @@ import {
   type ClusterId,
   type ClusterNode,
   type Crypto,
+  createClusterNode,
   type Identity,
   type Input,
   isTombstone,
@@ -16,21 +17,21 @@ import {
   type Millis,
   msFromRfc3339,
   type Notice,
+  type Now,
   type PeerBody,
   type PeerId,
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
 import { Driver, type StoreError } from "@arctic/core/host";
-import type { NetworkPlan, ServiceObservation } from "@arctic/dataplane";
+import type { NetworkPlan } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
-import { type DataplaneLink, type DataplaneStatus, DataplaneSync } from "../network/dataplane-sync.ts";
+import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
 import { PeerAddresses } from "../network/peer-addresses.ts";
 import { planFromRegistry } from "../network/plan-from-registry.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
-import { createNode } from "./create-node.ts";
 import { logNotice } from "./log-notice.ts";
 import { RecordUpkeep } from "./own-record.ts";
 import { Pending } from "./pending.ts";
@@ -46,15 +47,14 @@ export interface LocalPeerOptions {
   readonly log: Log;
   readonly heartbeatEveryMs: number;
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   readonly apiPort: number;
   /** The addresses to announce unless an operator has set others. */
   readonly defaultAddresses: () => readonly string[];
   /** Resolves a host name to the addresses that this host may dial. Rejects if there are none. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly connectDataplane: () => Promise<DataplaneLink>;
-  /** Counts core's notices. */
-  readonly meterNotice?: (notice: Notice) => void;
+  /** Answers a call from another member. */
+  readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
 
 /** How a call to another peer ended. */
@@ -75,31 +75,21 @@ export interface FoundPeer {
   readonly publicKey: string;
 }
 
-/** Empty if no service of this host leads to the peer, or if there is no path now. */
-export interface TrafficPath {
-  readonly path?: "direct" | "relayed";
-  /** The peer that relays the path. */
-  readonly relay_id?: PeerId;
-  /** Present if UDP does not pass, so that the TCP links carry everything. */
-  readonly udp_over_tcp?: true;
-}
-
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
   readonly identity: Identity;
+  readonly dataplane: DataplaneSync;
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
-  readonly #dataplaneSync: DataplaneSync;
   readonly #addresses: PeerAddresses;
   readonly #upkeep: RecordUpkeep;
   readonly #joins: Pending<JoinOutcome>;
   readonly #calls: Pending<CallOutcome>;
   readonly #listeners = new Set<(notice: PeerNotice) => void>();
   #metadata: LocalMetadata;
-  #answerCall: ((from: PeerId, body: string) => Promise<string>) | undefined;
   /** When another running host last used this peer's key. */
   duplicateSeenAt: Millis | undefined;
 
@@ -119,7 +109,7 @@ export class LocalPeer {
       createNode: (stored, startedAt) => createNode(options, stored, startedAt),
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
-    this.#dataplaneSync = new DataplaneSync({
+    this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
       plan: () => this.#plan(),
       clock: options.clock,
@@ -142,10 +132,6 @@ export class LocalPeer {
     return this.#driver.storageError;
   }
 
-  get dataplane(): DataplaneStatus {
-    return this.#dataplaneSync.status;
-  }
-
   /** The roots that may sign licenses on this host. */
   get roots(): readonly LicenseRoot[] {
     return this.#options.roots;
@@ -155,51 +141,23 @@ export class LocalPeer {
     return this.node.cluster.licenseState;
   }
 
-  get flowsAtMost(): number | undefined {
-    return this.#dataplaneSync.flowsAtMost;
-  }
-
-  observationOf(serviceId: string): ServiceObservation | undefined {
-    return this.#dataplaneSync.observationOf(serviceId);
-  }
-
-  /** The data plane's last report on the path to a peer. */
-  linkTo(peerId: string): ReturnType<DataplaneSync["linkTo"]> {
-    return this.#dataplaneSync.linkTo(peerId);
-  }
-
-  /** How this host's services reach a peer. */
-  pathTo(peer: PeerId): TrafficPath {
-    const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
-    const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
-    if (links_open === 0) return udp;
-    return relay_id === undefined
-      ? { path: "direct", ...udp }
-      : { path: "relayed", relay_id: relay_id as PeerId, ...udp };
-  }
-
   start(): void {
     this.#driver.start();
     // After an upgrade from 0.1, the data plane keeps its plan until an operator has founded the cluster again.
-    if (this.#metadata.old_secrets === undefined) this.#dataplaneSync.start();
+    if (this.#metadata.old_secrets === undefined) this.dataplane.start();
     this.#upkeep.start();
   }
 
   stop(): void {
     this.#tell({ type: "stopped" });
     this.#upkeep.stop();
-    this.#dataplaneSync.stop();
+    this.dataplane.stop();
     this.#driver.stop();
   }
 
   /** Resolves once this peer may write, at most twenty seconds after its start. */
   merged(): Promise<void> {
     return this.#upkeep.merged();
-  }
-
-  /** Sets the function that answers calls from other members. */
-  answerCalls(answer: (from: PeerId, body: string) => Promise<string>): void {
-    this.#answerCall = answer;
   }
 
   /** Feeds core an operator's input. Returns the rejection, if any. Throws StoreError. */
@@ -277,7 +235,7 @@ export class LocalPeer {
     if (rejection !== undefined) return rejection;
     const { old_secrets: _, ...metadata } = this.#metadata;
     this.#keepMetadata(metadata);
-    this.#dataplaneSync.start();
+    this.dataplane.start();
     return undefined;
   }
 
@@ -332,7 +290,6 @@ export class LocalPeer {
 
   #onNotice(notice: Notice): void {
     logNotice(this.#options.log, notice);
-    this.#options.meterNotice?.(notice);
     this.#tell(notice);
     switch (notice.type) {
       case "joined":
@@ -353,13 +310,13 @@ export class LocalPeer {
       case "peer_linked":
         this.#addresses.linked(notice);
         this.#upkeep.linked();
-        this.#dataplaneSync.changed();
+        this.dataplane.changed();
         return;
       case "applied":
       case "peer_unlinked":
       case "peer_ended":
       case "license_changed":
-        this.#dataplaneSync.changed();
+        this.dataplane.changed();
         return;
       case "peer_unreachable":
       case "refused":
@@ -373,12 +330,33 @@ export class LocalPeer {
   }
 
   async #answer(peer: PeerId, call: string, body: string): Promise<void> {
-    const { log } = this.#options;
+    const { log, answerCall } = this.#options;
     try {
-      const answer = await this.#answerCall?.(peer, body);
-      if (answer !== undefined) this.feed({ type: "answer", peer, call, body: answer });
+      this.feed({ type: "answer", peer, call, body: await answerCall(peer, body) });
     } catch (error) {
       log.error("relay.answer_failed", { peer_id: peer, reason: String(error) });
     }
   }
+}
+
+/** Creates core's node for this host from the stored state. */
+function createNode(options: LocalPeerOptions, stored: Snapshot, startedAt: Now): ClusterNode {
+  const { crypto, identity, roots, heartbeatEveryMs } = options;
+  const { metadata, license } = stored;
+  if (metadata === undefined || license === undefined) throw new Error("the store contains no peer");
+  const acceptKey = metadata.accept_key === undefined ? undefined : bytesFromBase64url(metadata.accept_key);
+  return createClusterNode({
+    crypto,
+    identity,
+    roots,
+    license,
+    bootId: base64urlFromBytes(crypto.randomBytes(16)),
+    stored,
+    heartbeatEveryMs,
+    cluster: metadata.cluster_id,
+    ...(metadata.open_until === undefined
+      ? {}
+      : { open: { until: metadata.open_until, ...(acceptKey === undefined ? {} : { acceptKey }) } }),
+    startedAt,
+  });
 }

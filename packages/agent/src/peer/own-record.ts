@@ -10,6 +10,7 @@ import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
+import { AGENT_VERSION } from "../host/version.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
 import type { LocalMetadata } from "../store/store.ts";
 
@@ -28,7 +29,6 @@ export interface RecordUpkeepOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   readonly apiPort: number;
 }
 
@@ -98,12 +98,12 @@ export class RecordUpkeep {
 
   /** Rewrites the record if it is outdated. */
   update(): void {
-    const { clock, log, tlsFingerprint, agentVersion } = this.#options;
+    const { clock, log, tlsFingerprint } = this.#options;
     const { node, identity, storageError } = this.#owner;
     const current = this.#owner.ownBody();
     const isReady = clock.elapsedMs() >= this.#mayWriteAtMs && storageError === undefined;
     if (!isReady || node.cluster.standing !== "member" || current === undefined) return;
-    const details = { addresses: this.addresses(), tlsFingerprint, agentVersion, dataplane: this.#dataplane };
+    const details = { addresses: this.addresses(), tlsFingerprint, dataplane: this.#dataplane };
     const next = updatedPeerBody(current, details);
     if (next === undefined) return;
     try {
@@ -121,7 +121,6 @@ export class RecordUpkeep {
 export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   /** Absent while the data plane is not connected. The record then keeps what it says about it. */
   readonly dataplane: DataplaneIdentity | undefined;
 }
@@ -132,7 +131,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     ...current,
     addresses: [...details.addresses],
     tls_fingerprint: details.tlsFingerprint,
-    agent_version: details.agentVersion,
+    agent_version: AGENT_VERSION,
     ...(details.dataplane === undefined ? {} : dataplaneFields(details.dataplane)),
   };
   return isSameBody(current, next) ? undefined : next;

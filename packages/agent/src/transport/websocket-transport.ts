@@ -56,16 +56,7 @@ export interface WebSocketTransportOptions {
 }
 
 /** Carries links as WebSockets over TLS 1.3. The API's server passes upgrade requests to `acceptUpgrade`. */
-export interface WebSocketTransport extends Transport {
-  acceptUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void;
-  readonly traffic: Traffic;
-}
-
-export function createWebSocketTransport(options: WebSocketTransportOptions): WebSocketTransport {
-  return new WebSocketLinks(options);
-}
-
-class WebSocketLinks implements WebSocketTransport {
+export class WebSocketTransport implements Transport {
   readonly traffic = new Traffic();
   readonly #options: WebSocketTransportOptions;
   readonly #socketByLink = new Map<LinkId, WebSocket>();

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { createTlsIdentity } from "../../src/transport/tls.ts";
-import { createWebSocketTransport } from "../../src/transport/websocket-transport.ts";
+import { WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "../helpers/agents.ts";
 import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
 import { crypto, customerId, newIdentity } from "../helpers/records.ts";
@@ -23,7 +23,7 @@ async function memoryStations(): Promise<readonly [Station, Station]> {
 }
 
 async function webSocketStation(): Promise<Station> {
-  const transport = createWebSocketTransport({
+  const transport = new WebSocketTransport({
     clock: systemClock,
     allowLoopback: true,
     createLinkId: () => {
@@ -78,7 +78,7 @@ describe("the websocket transport", () => {
       [true, "0.0.0.0:80"],
       [true, "[fd00:ec2::254]:80"],
     ] as const) {
-      const transport = createWebSocketTransport({ clock: systemClock, allowLoopback, createLinkId: () => "x" });
+      const transport = new WebSocketTransport({ clock: systemClock, allowLoopback, createLinkId: () => "x" });
       const events: TransportEvent[] = [];
       transport.start((event) => events.push(event));
       transport.dial({ dial: "d", address });

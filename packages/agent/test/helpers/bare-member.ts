@@ -17,7 +17,7 @@ import { systemClock } from "../../src/host/clock.ts";
 import { databasePath } from "../../src/state/agent-files.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Snapshot } from "../../src/store/store.ts";
-import { createWebSocketTransport, type Transport } from "../../src/transport/websocket-transport.ts";
+import { type Transport, WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "./agents.ts";
 import type { Authority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
@@ -53,7 +53,7 @@ export interface BareMember {
 }
 
 export function startBareMember({ identity, license, authority, cluster }: BareMemberParts): BareMember {
-  const wire = createWebSocketTransport({
+  const wire = new WebSocketTransport({
     clock: systemClock,
     allowLoopback: true,
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),

@@ -77,7 +77,7 @@ test("each key of the data plane is reported once", async () => {
 
 test("the record of a host without WireGuard has no tunnel, so that other peers can report it", () => {
   const identity = identityWith("A".repeat(43));
-  const facts = { addresses: [], tlsFingerprint: "ab".repeat(32), agentVersion: "0.0.0" };
+  const facts = { addresses: [], tlsFingerprint: "ab".repeat(32) };
   const body: PeerBody = {
     ...{ name: "a", description: "", addresses: [], api_access: "full", tls_fingerprint: "", agent_version: "" },
     created_at: "2026-01-01T00:00:00Z",

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { PeerId } from "@arctic/core";
+import { AGENT_VERSION } from "../../host/version.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
@@ -121,7 +122,7 @@ function extraPages(state: ApiState): ReadonlyMap<string, Page> {
       "GET /openapi.json",
       async () => {
         // Anyone may request it, and building it blocks the event loop.
-        openApiText ??= JSON.stringify(openApiDocument(context.agentVersion));
+        openApiText ??= JSON.stringify(openApiDocument(AGENT_VERSION));
         return textAnswer(openApiText, JSON_TYPE);
       },
     ],

@@ -1,6 +1,7 @@
 import { isTombstone, msFromRfc3339 } from "@arctic/core";
 import { CONNECT_OUTCOMES } from "@arctic/dataplane";
 import { Counter, Gauge, Registry } from "prom-client";
+import { AGENT_VERSION } from "../../host/version.ts";
 import { describedAs } from "../../metrics/meters.ts";
 import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -42,7 +43,7 @@ const SECONDS_A_DAY = 24 * 3600;
 
 function measureProcess(context: ApiContext, peer: LocalPeer | undefined, { gauge, counter }: Readings): void {
   const { loopWatch, traffic } = context.gauges;
-  gauge("info").set({ version: context.agentVersion }, 1);
+  gauge("info").set({ version: AGENT_VERSION }, 1);
   gauge("bootstrapped").set(peer === undefined ? 0 : 1);
   const { rss, heapUsed } = process.memoryUsage();
   gauge("process_resident_bytes").set(rss);
@@ -82,7 +83,7 @@ function measurePeer(context: ApiContext, peer: LocalPeer, { gauge }: Readings):
   const voucher = context.gauges.voucher();
   if (voucher !== undefined) gauge("voucher_expires_seconds").set(secondsUntil(voucher.expires_at));
   gauge("storage_ok").set(peer.storageError === undefined ? 1 : 0);
-  gauge("dataplane_connected").set(peer.dataplane.type === "connected" ? 1 : 0);
+  gauge("dataplane_connected").set(peer.dataplane.status.type === "connected" ? 1 : 0);
   gauge("identity_duplicate_seen_timestamp_seconds").set(Math.floor((peer.duplicateSeenAt ?? 0) / 1000));
   gauge("writes_open").set(now >= cluster.writesFrom ? 1 : 0);
   gauge("storage_invalid_records").set(context.gauges.invalidRecords().length);
@@ -118,12 +119,12 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
     if (view.lastHandshakeAt !== undefined) handshake.set(labels, (now - view.lastHandshakeAt) / 1000);
     if (view.skewMs !== undefined) skew.set(labels, view.skewMs / 1000);
     if (view.hashes !== undefined) differ.set(labels, hashWatch.differsForMs(view.peerId) / 1000);
-    const measured = peer.linkTo(view.peerId)?.path;
+    const measured = peer.dataplane.linkTo(view.peerId)?.path;
     if (measured !== undefined) {
       sent.inc(labels, measured.segments_sent);
       resent.inc(labels, measured.segments_resent);
     }
-    const { path: found, relay_id = "", udp_over_tcp: isOverTcp = false } = peer.pathTo(view.peerId);
+    const { path: found, relay_id = "", udp_over_tcp: isOverTcp = false } = peer.dataplane.pathTo(view.peerId);
     if (found !== undefined) path.set({ ...labels, path: found, relay_id }, 1);
     overTcp.set(labels, isOverTcp ? 1 : 0);
     const carried = view.link === undefined ? undefined : traffic.of(view.link);
@@ -143,9 +144,9 @@ function measureServices(peer: LocalPeer, { gauge, counter }: Readings): void {
   const packets = counter("service_packets_total");
   const connects = counter("service_connects_total");
   const drops = counter("service_limit_drops_total");
-  if (peer.flowsAtMost !== undefined) gauge("flows_at_most").set(peer.flowsAtMost);
+  if (peer.dataplane.flowsAtMost !== undefined) gauge("flows_at_most").set(peer.dataplane.flowsAtMost);
   for (const { id, body } of peer.node.registry.live("service")) {
-    const seen = peer.observationOf(id);
+    const seen = peer.dataplane.observationOf(id);
     if (seen === undefined) continue;
     const labels = { service_id: id, role: seen.role };
     names.set({ service_id: id, name: String(body.name) }, 1);

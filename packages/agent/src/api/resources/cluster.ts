@@ -1,4 +1,5 @@
 import { founderOf, LIMITS, type PeerBody, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
@@ -56,7 +57,7 @@ function identityOf({ metadata, node }: LocalPeer, context: ApiContext): Cluster
     public_key: metadata.public_key,
     license_id: node.cluster.license.license_id,
     cluster_id: node.cluster.id,
-    version: context.agentVersion,
+    version: AGENT_VERSION,
     tls_fingerprint: context.tlsFingerprint,
   };
 }
@@ -150,7 +151,7 @@ function otherRow(peer: LocalPeer, view: PeerView): ClusterStatus["peers"][numbe
 }
 
 function dataplaneOf(peer: LocalPeer): ClusterStatus["dataplane"] {
-  const { dataplane } = peer;
+  const dataplane = peer.dataplane.status;
   if (dataplane.type === "absent") return { connected: false, reason: dataplane.reason };
   const { version, tunnel_backend, relay_engine } = dataplane.identity;
   return {

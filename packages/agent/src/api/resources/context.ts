@@ -34,7 +34,6 @@ export interface ApiContext {
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   /** Resolves a host to the addresses that this peer may dial. Throws an Error with a message for a person. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   /** The host names that plain HTTP accepts besides IP addresses and localhost. */

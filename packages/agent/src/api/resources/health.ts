@@ -1,4 +1,5 @@
 import { type Millis, type RecordKey, rfc3339FromMs } from "@arctic/core";
+import type { DataplaneStatus } from "../../network/dataplane-sync.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Check, Readiness } from "../schema/health.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
@@ -36,7 +37,7 @@ export function checksOf(peer: LocalPeer, context: ApiContext): Check[] {
     writes(peer, now),
     clock(peer),
     records(peer),
-    dataplane(peer),
+    dataplane(peer.dataplane.status),
   ];
 }
 
@@ -180,7 +181,7 @@ function records({ node }: LocalPeer): Check {
   return reasons.length === 0 ? { name, status: "ok" } : { name, status: "warning", reason: reasons.join("; ") };
 }
 
-function dataplane({ dataplane }: LocalPeer): Check {
+function dataplane(dataplane: DataplaneStatus): Check {
   const name = "dataplane";
   if (dataplane.type === "absent") return { name, status: "warning", reason: dataplane.reason };
   if (dataplane.refusal !== undefined) return { name, status: "warning", reason: dataplane.refusal };

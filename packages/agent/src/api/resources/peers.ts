@@ -195,7 +195,7 @@ function otherPeer(peer: LocalPeer, view: PeerView): Peer {
     id: view.peerId,
     ...(view.publicKey === undefined ? {} : { public_key: view.publicKey }),
     is_local: false,
-    ...peer.pathTo(view.peerId),
+    ...peer.dataplane.pathTo(view.peerId),
     state: stateOfPeer(view),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),

@@ -1,5 +1,6 @@
 import { includesScope, type PeerView, rfc3339FromMs } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
+import { AGENT_VERSION } from "../../host/version.ts";
 import { interfaceNetworks } from "../../network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
@@ -28,7 +29,7 @@ function stateReport(call: Call<"getReport">): Report {
   return {
     peer_id: peer.identity.peerId,
     name: peer.ownBody()?.name ?? "",
-    agent_version: context.agentVersion,
+    agent_version: AGENT_VERSION,
     at: rfc3339FromMs(context.clock.now()),
     checks: checksOf(peer, context),
     networks: interfaceNetworks(),
@@ -68,7 +69,7 @@ async function askDataplane<T>(
 function linksOf(peer: LocalPeer): Report["links"] {
   const trafficByPeer = new Map<string, { bytes_sent: number; bytes_received: number; flows_open: number }>();
   for (const record of liveServices(peer)) {
-    const seen = peer.observationOf(record.id);
+    const seen = peer.dataplane.observationOf(record.id);
     if (seen === undefined) continue;
     const other = seen.role === "entry" ? bodyOf(record).target_peer_id : record.owner;
     const sum = trafficByPeer.get(other) ?? { bytes_sent: 0, bytes_received: 0, flows_open: 0 };
@@ -96,7 +97,7 @@ function bytesOf({ role, pegasus, tempest }: ServiceObservation): [sent: number,
 
 /** The kernel's measurement of the traffic's own links counts. Without one, that of gossip does. */
 function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number; loss?: number } {
-  const path = peer.linkTo(peerId)?.path;
+  const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),

@@ -44,7 +44,7 @@ export function liveState(
       reason: `the service has no end on this peer: ask ${record.owner} or ${target}`,
     };
   }
-  const { dataplane } = peer;
+  const dataplane = peer.dataplane.status;
   if (dataplane.type === "absent") {
     return {
       local_role: role,
@@ -52,7 +52,7 @@ export function liveState(
       reason: `arctic-dataplane is not reached on this host: ${dataplane.reason}`,
     };
   }
-  const seen = peer.observationOf(record.id);
+  const seen = peer.dataplane.observationOf(record.id);
   if (seen === undefined) {
     const why = dataplane.refusal === undefined ? "has not set it up yet" : `refused the plan: ${dataplane.refusal}`;
     return { local_role: role, state: "inactive", reason: `the data plane ${why}` };

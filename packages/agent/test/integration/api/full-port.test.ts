@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { type ApiServer, markProven, startApiServer } from "../../../src/api/http/server.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { createTlsIdentity } from "../../../src/transport/tls.ts";
-import { createWebSocketTransport, type WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
+import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
 import { openLink, openPlain, type RawSocket } from "../../helpers/network/raw-socket.ts";
 
 /** More than the port's connection limit. */
@@ -13,7 +13,7 @@ let transport: WebSocketTransport;
 const opened: RawSocket[] = [];
 
 beforeEach(async () => {
-  transport = createWebSocketTransport({ clock: systemClock, allowLoopback: true, createLinkId: () => "link" });
+  transport = new WebSocketTransport({ clock: systemClock, allowLoopback: true, createLinkId: () => "link" });
   transport.start(() => undefined);
   server = await startApiServer({
     clock: systemClock,

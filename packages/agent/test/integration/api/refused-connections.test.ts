@@ -4,7 +4,7 @@ import { afterEach, expect, it } from "vitest";
 import { startApiServer } from "../../../src/api/http/server.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { createTlsIdentity } from "../../../src/transport/tls.ts";
-import { createWebSocketTransport } from "../../../src/transport/websocket-transport.ts";
+import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
 import { until } from "../../helpers/agents.ts";
 import { upgradeRequest } from "../../helpers/network/raw-socket.ts";
 
@@ -15,7 +15,7 @@ afterEach(async () => {
 
 /** The agent's port, as the agent opens it, with the addresses that it is to take for its own host. */
 async function openPort() {
-  const transport = createWebSocketTransport({ clock: systemClock, allowLoopback: true, createLinkId: () => "link" });
+  const transport = new WebSocketTransport({ clock: systemClock, allowLoopback: true, createLinkId: () => "link" });
   transport.start(() => undefined);
   const server = await startApiServer({
     clock: systemClock,

@@ -46,7 +46,7 @@ it("a peer keeps its latest settings when a disk failure makes it create its nod
     log: silentLog,
     heartbeatEveryMs: 1000,
     tlsFingerprint: "ab".repeat(32),
-    agentVersion: "0.2.0",
+    answerCall: async () => "",
     apiPort: 1,
     defaultAddresses: () => [],
     resolve: () => Promise.reject(new Error("there is no DNS")),

@@ -17,7 +17,6 @@ const context = {
   crypto,
   peer: () => peer,
   recoveryHash: new Uint8Array(32),
-  agentVersion: "0",
   hostNames: () => [],
   storedOutcomes: [],
   store: { journaled: (_: unknown, work: () => unknown) => work(), commit: () => undefined },
