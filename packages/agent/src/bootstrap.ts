@@ -22,7 +22,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createSecret } from "./api/access/secret.ts";
-import { Problem, problemFromRejection } from "./api/http/problem.ts";
+import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
 import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
 import type { Join } from "./api/schema/ticket.ts";
 import { AGENT_VERSION } from "./host/version.ts";
@@ -161,7 +161,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     startedAt: present,
   });
   const moved = node.handle({ type: "move", cluster: metadata.cluster_id, records: decisions }, present);
-  if (moved.rejection !== undefined) throw problemFromRejection(moved.rejection);
+  throwIfRejected(moved.rejection);
   const body: JsonObject = {
     name: request.name ?? parts.hostName.slice(0, 128),
     description: request.description ?? "",
@@ -172,7 +172,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     created_at: rfc3339FromMs(now),
   };
   const { rejection } = node.handle({ type: "write", kind: "peer", id: identity.peerId, body }, present);
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(rejection);
   return [...node.registry.all()];
 }
 

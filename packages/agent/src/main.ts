@@ -11,6 +11,7 @@ import {
 import { helpText } from "./config/help.ts";
 import type { AgentConfig } from "./config/settings.ts";
 import { systemClock } from "./host/clock.ts";
+import { messageOf } from "./host/log.ts";
 import { AGENT_VERSION } from "./host/version.ts";
 import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./state/backup.ts";
@@ -110,8 +111,4 @@ function readConfig(path: string | undefined): ConfigResult {
 function fail(code: number, message: string): never {
   process.stderr.write(`arctic-agent: ${message}\n`);
   process.exit(code);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
+import { messageOf } from "../host/log.ts";
 
 /** The settings in a configuration file, before validation. */
 export interface SettingsFile {
@@ -17,7 +18,7 @@ export function readSettingsFile(path: string, keys: ReadonlySet<string>): Setti
     if ((mode & 0o022) !== 0) return problem(`other users can write ${path}: run chmod 644 ${path}`);
     return parseSettings(path, readFileSync(path, "utf8"), keys);
   } catch (error) {
-    return problem(`${path} cannot be read: ${error instanceof Error ? error.message : "unknown"}`);
+    return problem(`${path} cannot be read: ${messageOf(error)}`);
   }
 }
 

@@ -61,3 +61,8 @@ function textFromLine(line: string): string {
   );
   return `${[time, String(level).toUpperCase().padEnd(5), event, ...rest].join(" ").replace(/[\r\n]+/g, " ")}\n`;
 }
+
+/** The text of a caught value, for a log line or another error. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -7,7 +7,7 @@ import type {
   ServiceObservation,
 } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
+import { type Log, messageOf } from "../host/log.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -212,10 +212,6 @@ export class DataplaneSync {
     this.#status = { ...this.#status, refusal: reason };
     this.#options.onObserved();
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Closes a link whose identity cannot be read, because the next attempt opens another one. */

@@ -20,6 +20,7 @@ import {
   type Now,
   type PeerBody,
   type PeerId,
+  type PeerView,
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
@@ -202,7 +203,17 @@ export class LocalPeer {
 
   /** The body of this peer's own record. */
   ownBody(): PeerBody | undefined {
-    return this.peerRecord(this.identity.peerId)?.body as unknown as PeerBody | undefined;
+    return this.bodyOf(this.identity.peerId);
+  }
+
+  /** The body of a peer's live record. */
+  bodyOf(peer: PeerId): PeerBody | undefined {
+    return this.peerRecord(peer)?.body as unknown as PeerBody | undefined;
+  }
+
+  /** All members except this peer. */
+  otherMembers(): PeerView[] {
+    return this.node.peers.list().filter(({ standing }) => standing === "member");
   }
 
   peerRecord(peer: PeerId): LiveRecord | undefined {
@@ -212,7 +223,7 @@ export class LocalPeer {
 
   /** The name in the peer's record, or an empty text. */
   nameOf(peer: PeerId): string {
-    return (this.peerRecord(peer)?.body as unknown as PeerBody | undefined)?.name ?? "";
+    return this.bodyOf(peer)?.name ?? "";
   }
 
   /** Sends all notices to the listener until the returned function is called. */
@@ -277,7 +288,7 @@ export class LocalPeer {
       peerView: (peer) => node.peers.get(peer),
       linkEndOf: (peer) => this.#addresses.linkEndOf(peer),
       resolved: (name) => this.#addresses.resolved(name),
-      members: node.peers.list().filter((peer) => peer.standing === "member"),
+      members: this.otherMembers(),
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,

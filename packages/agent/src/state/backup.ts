@@ -1,9 +1,6 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
-import { checkSound } from "../store/database-file.ts";
-import { metadataOf } from "../store/sqlite-store.ts";
-import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 import {
   checkOwnDirectory,
   createEmptySecretFile,
@@ -11,7 +8,10 @@ import {
   removeFile,
   renameFile,
   syncFile,
-} from "./secret-file.ts";
+} from "../host/secret-file.ts";
+import { checkSound } from "../store/database-file.ts";
+import { metadataOf } from "../store/sqlite-store.ts";
+import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 
 /** The table of a backup that holds the other files of the state directory, by name. */
 export const BACKUP_TABLE = "backup";

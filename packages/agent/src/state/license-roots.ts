@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { complaintOfLicenseRoot, type LicenseRoot, parseJson } from "@arctic/core";
+import { messageOf } from "../host/log.ts";
 
 /**
  * Loads the roots that may sign licenses: a JSON array of `{key_id, public_key, customer_id?}`. Returns an empty list
@@ -12,7 +13,7 @@ export function loadLicenseRoots(path: string | undefined): readonly LicenseRoot
   try {
     value = parseJson(readFileSync(path));
   } catch (error) {
-    throw new Error(`${path} is not JSON: ${error instanceof Error ? error.message : "unreadable"}`);
+    throw new Error(`${path} is not JSON: ${messageOf(error)}`);
   }
   if (!Array.isArray(value) || value.length === 0) throw new Error(`${path} is not a list of license roots`);
   for (const [index, root] of value.entries()) {

@@ -1,6 +1,7 @@
 import type { Crypto, Identity } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
+import { type Log, messageOf } from "../host/log.ts";
+import { prepareStateDir, replaceSecretFile } from "../host/secret-file.ts";
 import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";
 import { createFileReserve } from "../store/reserve.ts";
 import { openSqliteStore } from "../store/sqlite-store.ts";
@@ -8,7 +9,6 @@ import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
 import type { TlsIdentity } from "../transport/tls.ts";
 import { databasePath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
-import { prepareStateDir, replaceSecretFile } from "./secret-file.ts";
 import { loadTlsIdentity } from "./tls-files.ts";
 
 /** An agent's state on disk. */
@@ -57,6 +57,6 @@ function leaveRecoveryToken(stateDir: string, token: string, log: Log): void {
   try {
     replaceSecretFile(path, token);
   } catch (error) {
-    log.error("recovery_token.not_written", { path, reason: error instanceof Error ? error.message : String(error) });
+    log.error("recovery_token.not_written", { path, reason: messageOf(error) });
   }
 }

@@ -1,7 +1,7 @@
 import { base64urlFromBytes, bytesFromBase64url, type Crypto, type Identity } from "@arctic/core";
+import { createSecretFile, readSecretFile, removeFile, renameFile } from "../host/secret-file.ts";
 import type { LocalMetadata } from "../store/store.ts";
 import { peerKeyPath } from "./agent-files.ts";
-import { createSecretFile, readSecretFile, removeFile, renameFile } from "./secret-file.ts";
 
 /**
  * Writes the peer's private key, 32 bytes (RFC 8032 seed) in base64url, to `peer.key.new`. The bootstrap then commits the

@@ -1,12 +1,6 @@
 import { copyFileSync, existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { bytesFromBase64url } from "@arctic/core";
-import { checkSound, lockFor } from "../store/database-file.ts";
-import { migrate } from "../store/migrations.ts";
-import { metadataOf } from "../store/sqlite-store.ts";
-import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
-import { BACKUP_TABLE } from "./backup.ts";
-import { preparePeerKey, settlePeerKey } from "./peer-key.ts";
 import {
   checkOwnDirectory,
   checkSecretFile,
@@ -16,7 +10,13 @@ import {
   renameFile,
   replaceSecretFile,
   syncFile,
-} from "./secret-file.ts";
+} from "../host/secret-file.ts";
+import { checkSound, lockFor } from "../store/database-file.ts";
+import { migrate } from "../store/migrations.ts";
+import { metadataOf } from "../store/sqlite-store.ts";
+import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
+import { BACKUP_TABLE } from "./backup.ts";
+import { preparePeerKey, settlePeerKey } from "./peer-key.ts";
 
 /**
  * Restores a backup's identity and state into a state directory without a peer. The backup may be old. When the peer runs,

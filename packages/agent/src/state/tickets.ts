@@ -2,7 +2,8 @@ import { type Millis, type PeerId, parseJson, type SignedRecord } from "@arctic/
 import { StoreError } from "@arctic/core/host";
 import * as z from "zod";
 import { bytes32, peerId } from "../api/schema/fields.ts";
-import { readSecretFile, removeFile, replaceSecretFile } from "./secret-file.ts";
+import { messageOf } from "../host/log.ts";
+import { readSecretFile, removeFile, replaceSecretFile } from "../host/secret-file.ts";
 
 const ticketSchema = z.object({
   peer_id: peerId,
@@ -69,7 +70,7 @@ export class Tickets {
       if (open.length === 0) removeFile(this.#path);
       else replaceSecretFile(this.#path, JSON.stringify(open));
     } catch (error) {
-      throw new StoreError("failed", error instanceof Error ? error.message : String(error));
+      throw new StoreError("failed", messageOf(error));
     }
     this.#open = open;
   }

@@ -1,6 +1,6 @@
+import { readSecretFile, replaceSecretFile } from "../host/secret-file.ts";
 import { createTlsIdentity, fingerprintOf, type TlsIdentity } from "../transport/tls.ts";
 import { tlsPath } from "./agent-files.ts";
-import { readSecretFile, replaceSecretFile } from "./secret-file.ts";
 
 /**
  * Loads the agent's certificate and key from `tls.pem`, or creates them. `serial` and `names` are for a new certificate, see

@@ -1,7 +1,8 @@
-import { chmodSync, closeSync, fdatasync, fdatasyncSync, fsyncSync, openSync } from "node:fs";
+import { chmodSync, closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { StoreError } from "@arctic/core/host";
+import { syncDirectory } from "../host/secret-file.ts";
 import { type Migration, migrate } from "./migrations.ts";
 
 /**
@@ -72,7 +73,7 @@ export function isSqliteError(error: unknown): error is SqliteError {
   return error instanceof Error && "errcode" in error && typeof error.errcode === "number";
 }
 
-export function isSpaceError({ errcode }: SqliteError): boolean {
+function isSpaceError({ errcode }: SqliteError): boolean {
   return (errcode & 0xff) === SQLITE_FULL || errcode === SQLITE_IOERR_SHMSIZE;
 }
 
@@ -92,6 +93,7 @@ export interface WriteAheadLog {
 /** `path` is that of an open database. SQLite keeps the same log file while the database is open, and does not lock it. */
 export function openWriteAheadLog(path: string): WriteAheadLog {
   const descriptor = openSync(`${path}-wal`, "r");
+  // A new log file must still exist after a power cut.
   syncDirectory(dirname(path));
   return {
     sync() {
@@ -109,17 +111,8 @@ export function openWriteAheadLog(path: string): WriteAheadLog {
   };
 }
 
-/** Makes sure that a new log file still exists after a power cut. */
-function syncDirectory(path: string): void {
-  const descriptor = openSync(path, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-function storeErrorFrom(error: NodeJS.ErrnoException): StoreError {
-  const isFull = error.code === "ENOSPC" || error.code === "EDQUOT";
+/** Translates an error of SQLite or of a system call. */
+export function storeErrorFrom(error: SqliteError | NodeJS.ErrnoException): StoreError {
+  const isFull = isSqliteError(error) ? isSpaceError(error) : error.code === "ENOSPC" || error.code === "EDQUOT";
   return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);
 }

@@ -1,7 +1,7 @@
 import { type NodeFlags, type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
+import { type Log, messageOf } from "../host/log.ts";
 import type { Reserve } from "./reserve.ts";
 import type { Change, Snapshot, Store } from "./store.ts";
 
@@ -213,8 +213,4 @@ class Waiting {
     this.#dropped.clear();
     this.#entryByPeer.clear();
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

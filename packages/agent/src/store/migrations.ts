@@ -1,4 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
+import { messageOf } from "../host/log.ts";
 
 /** Takes the database from the previous schema version to the version `to`. */
 export interface Migration {
@@ -102,7 +103,7 @@ export function migrate(database: DatabaseSync, path: string, migrations: readon
     database.exec("COMMIT");
   } catch (error) {
     if (database.isTransaction) database.exec("ROLLBACK");
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new Error(
       `${path} cannot be migrated from schema version ${found} to ${newest} (${reason}) and is unchanged: make room for a second copy of it, or restore it from a backup`,
     );

@@ -9,14 +9,13 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import { StoreError } from "@arctic/core/host";
+import { messageOf } from "../host/log.ts";
 import {
-  isSpaceError,
   isSqliteError,
   lockFor,
   openDatabaseFile,
   openWriteAheadLog,
-  type SqliteError,
+  storeErrorFrom,
   type WriteAheadLog,
 } from "./database-file.ts";
 import { type Migration, schemaVersionOf } from "./migrations.ts";
@@ -133,7 +132,7 @@ function loadFrom(database: DatabaseSync, path: string): Snapshot {
       outcomes: database.prepare("SELECT * FROM outcome ORDER BY at").all().map(outcomeFrom),
     };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : "unreadable";
+    const reason = messageOf(error);
     throw new Error(`${path} holds data that no agent wrote (${reason}): restore it from a backup`);
   }
 }
@@ -148,9 +147,4 @@ function licenseFrom(document: unknown): License | undefined {
   const complaint = complaintOfLicense(document);
   if (complaint !== undefined) throw new Error(`the stored license is damaged: ${complaint}`);
   return document as License;
-}
-
-function storeErrorFrom(error: SqliteError): StoreError {
-  const isFull = isSpaceError(error);
-  return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);
 }

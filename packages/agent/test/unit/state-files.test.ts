@@ -12,8 +12,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { createSecretFile, prepareStateDir, replaceSecretFile } from "../../src/host/secret-file.ts";
 import { loadIdentity, preparePeerKey } from "../../src/state/peer-key.ts";
-import { createSecretFile, prepareStateDir, replaceSecretFile } from "../../src/state/secret-file.ts";
 import { openDatabaseFile } from "../../src/store/database-file.ts";
 import { crypto } from "../helpers/records.ts";
 

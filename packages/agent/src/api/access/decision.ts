@@ -11,7 +11,7 @@ import {
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RequestHeaders } from "../http/message.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 
 /** The header that carries an operator's signed decision: the record's JSON as base64url. */
@@ -86,6 +86,5 @@ export function decisionOf(
 
 /** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */
 export function carryOut(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
-  const rejection = peer.feed({ type: "decide", records });
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(peer.feed({ type: "decide", records }));
 }

@@ -9,6 +9,11 @@ import {
   scopeName,
 } from "@arctic/core";
 
+/** The life of a token for one request. */
+export const REQUEST_TTL_SECONDS = 60;
+/** An event stream ends with its token, so that token lives longer. */
+export const STREAM_TTL_SECONDS = 3600;
+
 export interface TokenTerms {
   readonly ttlSeconds: number;
   /** Unique for each token. */
@@ -42,6 +47,11 @@ export function signToken(crypto: Pick<Crypto, "sign">, operator: OperatorKey, t
 /** SHA-256 of method, path with query, and body, as base64url. It binds a token to one request. */
 export function requestDigest(method: string, path: string, body: string | Uint8Array): string {
   return createHash("sha256").update(`${method} ${path}\n`).update(body).digest("base64url");
+}
+
+/** A new, unique id for a request or a token. */
+export function createRequestId(crypto: Pick<Crypto, "randomBytes">): string {
+  return base64urlFromBytes(crypto.randomBytes(16));
 }
 
 function part(value: object): string {

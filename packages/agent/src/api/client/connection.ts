@@ -3,6 +3,7 @@ import type { AgentOptions, IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { Duplex } from "node:stream";
 import { systemClock } from "../../host/clock.ts";
+import { hostPortText } from "../../transport/address.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { ConnectionError, reasonOf, TlsMismatchError } from "./error.ts";
 import { type Opened, openSocket, type Trust } from "./opening.ts";
@@ -111,7 +112,7 @@ export class Connection {
       agent,
       method: wire.method,
       path: wire.path,
-      headers: { host: hostHeader(this.endpoint), ...bodyHeaders(wire.body), ...wire.headers },
+      headers: { host: hostPortText(this.endpoint), ...bodyHeaders(wire.body), ...wire.headers },
       ...(signal === undefined ? {} : { signal }),
     });
   }
@@ -215,8 +216,4 @@ function lateAfter(timeoutMs: number): string {
 
 function bodyHeaders(body: string | undefined): Record<string, string> {
   return body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
-}
-
-function hostHeader(endpoint: Endpoint): string {
-  return `${endpoint.host.includes(":") ? `[${endpoint.host}]` : endpoint.host}:${endpoint.port}`;
 }

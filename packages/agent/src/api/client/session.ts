@@ -1,4 +1,5 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
+import { STREAM_TTL_SECONDS } from "../access/sign-token.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
@@ -49,8 +50,6 @@ export interface CallHeaders {
   /** Identifies a write, so that sending it again does not repeat it. */
   readonly idempotencyKey: string | undefined;
 }
-
-const STREAM_TTL_SECONDS = 3600;
 
 /** @throws TypeError for a malformed client id. */
 function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "credentials" }>): Signer {

@@ -1,6 +1,5 @@
 import * as nodeCrypto from "node:crypto";
 import {
-  base64urlFromBytes,
   type ClientId,
   type CustomerId,
   cryptoFromNode,
@@ -10,10 +9,7 @@ import {
   type PeerId,
 } from "@arctic/core";
 import { systemClock } from "../../host/clock.ts";
-import { requestDigest, signToken } from "../access/sign-token.ts";
-
-/** Enough for one request; an event stream lasts longer. */
-const REQUEST_TTL_SECONDS = 60;
+import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "../access/sign-token.ts";
 
 export interface RequestToSign {
   readonly method: string;
@@ -39,7 +35,7 @@ export class Signer {
 
   /** Signs a token that is valid only for this request, and only for `peer` if it is set. */
   tokenFor({ method, path, body, peer, id, ttlSeconds = REQUEST_TTL_SECONDS }: RequestToSign): string {
-    const tokenId = id ?? base64urlFromBytes(this.#crypto.randomBytes(16));
+    const tokenId = id ?? createRequestId(this.#crypto);
     const terms = { tokenId, ttlSeconds, request: requestDigest(method, path, body), peer };
     return signToken(this.#crypto, this.#operator, terms, this.#now());
   }

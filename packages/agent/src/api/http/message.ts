@@ -24,8 +24,12 @@ export interface Answer {
 
 export const JSON_TYPE = "application/json";
 
+export function jsonAnswer(status: number, body?: unknown): Answer {
+  return { status, body: status === 204 ? "" : JSON.stringify(body), contentType: JSON_TYPE };
+}
+
 export function answerFromProblem(problem: Problem): Answer {
-  const answer = { status: problem.status, body: JSON.stringify(problem.toBody()), contentType: JSON_TYPE };
+  const answer = jsonAnswer(problem.status, problem.toBody());
   return problem.status === 401 ? { ...answer, headers: { "www-authenticate": "Bearer" } } : answer;
 }
 

@@ -2,39 +2,7 @@ import type { Rejection, RejectionCode } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type * as z from "zod";
 import { hideSecrets } from "../../host/hide-secrets.ts";
-import type { ProblemBody, ProblemCode } from "../schema/problem.ts";
-
-const STATUS_BY_CODE: Readonly<Record<ProblemCode, number>> = {
-  INVALID_REQUEST: 400,
-  INVALID_CIDR: 400,
-  MISSING_FIELD: 400,
-  INVALID_TRANSPORT: 400,
-  UNAUTHORIZED: 401,
-  TOKEN_EXPIRED: 401,
-  FORBIDDEN: 403,
-  API_INTERNAL_ONLY: 403,
-  NOT_FOUND: 404,
-  ALREADY_EXISTS: 409,
-  ALREADY_BOOTSTRAPPED: 409,
-  CONFLICT: 409,
-  TOO_LARGE: 413,
-  HANDSHAKE_FAILED: 422,
-  LICENSE_MISMATCH: 422,
-  LICENSE_INVALID: 422,
-  LICENSE_EXPIRED: 422,
-  NODE_LIMIT_EXCEEDED: 422,
-  SERVICE_LIMIT_EXCEEDED: 422,
-  PEER_UNREACHABLE: 422,
-  CANNOT_REVOKE_CURRENT: 422,
-  ADMISSION_NEEDED: 422,
-  SIGNATURE_NEEDED: 422,
-  PEER_LEFT: 422,
-  RATE_LIMITED: 429,
-  INTERNAL: 500,
-  NOT_BOOTSTRAPPED: 503,
-  OUTCOME_UNKNOWN: 504,
-  STORAGE_FULL: 507,
-};
+import { type ProblemBody, type ProblemCode, STATUS_BY_CODE } from "../schema/problem.ts";
 
 /** The refusal of a request, as the caller sees it. The message says what happened, to what, and what to do. */
 export class Problem extends Error {
@@ -75,6 +43,11 @@ export function problemFromError(error: unknown): Problem | undefined {
 
 export function problemFromRejection(rejection: Rejection): Problem {
   return new Problem(CODE_BY_REJECTION[rejection.code] ?? "INVALID_REQUEST", rejection.message);
+}
+
+/** Throws Problem if core has rejected an input. */
+export function throwIfRejected(rejection: Rejection | undefined): void {
+  if (rejection !== undefined) throw problemFromRejection(rejection);
 }
 
 const CODE_BY_REJECTION: Partial<Record<RejectionCode, ProblemCode>> = {

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { PeerId } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
+import { createRequestId } from "../access/sign-token.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
@@ -14,7 +15,7 @@ import { TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
-import { type ApiState, freshId, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
+import { type ApiState, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
 import { Outcomes } from "./idempotency.ts";
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
 import { metricsText } from "./metrics.ts";
@@ -167,7 +168,11 @@ async function answerMetrics({ context, ...authState }: ApiState, incoming: Inco
     if (wanted === undefined) checkBinding(caller, parts, {}, { self: peer?.identity.peerId, origin });
     incoming.markProven();
     if (wanted !== undefined && wanted !== peer?.identity.peerId) {
-      return sendOn(requirePeer(context), { incoming, caller, id: freshId(context), bytes: new Uint8Array() }, wanted);
+      return sendOn(
+        requirePeer(context),
+        { incoming, caller, id: createRequestId(context.crypto), bytes: new Uint8Array() },
+        wanted,
+      );
     }
   }
   return textAnswer(await metricsText(context), "text/plain; version=0.0.4");

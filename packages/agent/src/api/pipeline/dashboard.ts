@@ -1,7 +1,13 @@
 import { rfc3339FromMs } from "@arctic/core";
 import type { DashboardSession } from "../access/dashboard-sessions.ts";
-import { requestDigest, signToken } from "../access/sign-token.ts";
-import { type Answer, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
+import {
+  createRequestId,
+  REQUEST_TTL_SECONDS,
+  requestDigest,
+  STREAM_TTL_SECONDS,
+  signToken,
+} from "../access/sign-token.ts";
+import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
@@ -21,9 +27,6 @@ import type { Route } from "./router.ts";
 const MARKER = "x-arctic-dashboard";
 
 const NO_BYTES = new Uint8Array();
-const REQUEST_TTL_SECONDS = 60;
-/** The agent checks the token of an event stream again and again. */
-const STREAM_TTL_SECONDS = 3600;
 
 type DashboardState = AuthState & { readonly context: ApiContext };
 
@@ -41,7 +44,7 @@ export async function signedForBrowser(
   const { operator, scopes } = sessionOf(context, headers);
   const body = method === "GET" ? NO_BYTES : await incoming.readBody();
   const { operation } = route;
-  const tokenId = requestIdFrom(headers) ?? Buffer.from(context.crypto.randomBytes(16)).toString("base64url");
+  const tokenId = requestIdFrom(headers) ?? createRequestId(context.crypto);
   const now = context.clock.now();
   const token = signToken(
     context.crypto,
@@ -69,17 +72,17 @@ export async function answerSession({ context }: DashboardState, incoming: Incom
   if (!isFromDashboard(incoming)) throw new Problem("FORBIDDEN", "only the dashboard's own page can use this");
   const { headers, method } = incoming;
   const now = context.clock.now();
-  if (method === "GET") return answerFrom(200, sessionReply(context, sessionOf(context, headers)));
+  if (method === "GET") return jsonAnswer(200, sessionReply(context, sessionOf(context, headers)));
   if (method === "DELETE") {
     context.dashboard.signOut(cookieIn(context, headers) ?? "");
-    return { ...answerFrom(204), headers: { "set-cookie": cookieText(context, "", 0) } };
+    return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, "", 0) } };
   }
   checkJson(headers.get("content-type") ?? "");
   const parsed = signInSchema.safeParse(jsonFrom(await incoming.readBody()));
   const session = parsed.success ? context.dashboard.signIn(parsed.data.code, now) : undefined;
   if (session === undefined)
     throw new Problem("UNAUTHORIZED", "this link is used up or too old: run arctic dashboard for a new one");
-  return { ...answerFrom(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
+  return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
 }
 
 /** Whether the dashboard's own script sent the request. Throws Problem if a page of another origin did. */
@@ -127,8 +130,4 @@ function cookieIn(context: ApiContext, headers: RequestHeaders): string | undefi
 
 function cookieText(context: ApiContext, value: string, maxAgeSeconds: number): string {
   return `${cookieName(context)}=${value}; Path=/v1; Max-Age=${maxAgeSeconds}; HttpOnly; Secure; SameSite=Strict`;
-}
-
-function answerFrom(status: number, body?: object): Answer {
-  return { status, body: body === undefined ? "" : JSON.stringify(body), contentType: JSON_TYPE };
 }

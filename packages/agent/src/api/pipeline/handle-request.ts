@@ -1,9 +1,10 @@
-import { base64urlFromBytes, type PeerId } from "@arctic/core";
+import type { PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
+import { createRequestId } from "../access/sign-token.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
-import { type Answer, answerFromProblem, JSON_TYPE } from "../http/message.ts";
+import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
@@ -111,7 +112,7 @@ export async function handleRequest(
   // A read that this peer answers itself needs no id.
   const needsId = operation.effect === "write" || wanted !== undefined;
   const callersId = requestIdFrom(headers, caller?.requestId);
-  const id = callersId ?? (needsId ? freshId(context) : "");
+  const id = callersId ?? (needsId ? createRequestId(context.crypto) : "");
   const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody();
   const self = peer?.identity.peerId;
   if (wanted === undefined)
@@ -204,7 +205,7 @@ async function perform(state: ApiState, request: Request, notes: Notes): Promise
     } catch (error) {
       // A peer that leaves closes its links before it can answer. The record that says so arrives first.
       if (name === "removeSelf" && peer.node.peers.get(to)?.standing === "left")
-        return answerFrom(operation.status, undefined);
+        return jsonAnswer(operation.status, undefined);
       throw error;
     }
   };
@@ -247,7 +248,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     return sendOn(peer(), request, outcome.to);
   }
   Object.assign(notes, outcome.notes);
-  return answerFrom(outcome.status ?? route.operation.status, outcome.body);
+  return jsonAnswer(outcome.status ?? route.operation.status, outcome.body);
 }
 
 function openStream({ context, streams, tokens }: ApiState, request: Request): undefined {
@@ -286,16 +287,7 @@ export function sendOn(
   });
 }
 
-/** A new, unique request id. */
-export function freshId(context: ApiContext): string {
-  return base64urlFromBytes(context.crypto.randomBytes(16));
-}
-
 /** With its query. */
 function pathOf({ path, search }: IncomingRequest): string {
   return path + search;
-}
-
-function answerFrom(status: number, body: unknown): Answer {
-  return { status, body: status === 204 ? "" : JSON.stringify(body), contentType: JSON_TYPE };
 }

@@ -1,5 +1,4 @@
 import {
-  base64urlFromBytes,
   type Client,
   includesScope,
   isId,
@@ -11,9 +10,9 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
-import { signToken } from "../access/sign-token.ts";
+import { createRequestId, signToken } from "../access/sign-token.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
-import { type Answer, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
+import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import type { ApiContext } from "../resources/context.ts";
 
 /** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. */
@@ -67,7 +66,7 @@ function tokenReply(
   operator: OperatorKey,
   scopes: readonly Scope[],
 ): Answer {
-  const tokenId = base64urlFromBytes(crypto.randomBytes(16));
+  const tokenId = createRequestId(crypto);
   const now = clock.now();
   const token = signToken(crypto, operator, { scopes, ttlSeconds: TOKEN_TTL_SECONDS, tokenId }, now);
   tokens.keepOperator(tokenId, operator, now);
@@ -125,5 +124,5 @@ function refusal(status: number, error: string, code: string, description: strin
 }
 
 function answerFrom(status: number, body: object): Answer {
-  return { status, body: JSON.stringify(body), contentType: JSON_TYPE, headers: NO_STORE };
+  return { ...jsonAnswer(status, body), headers: NO_STORE };
 }

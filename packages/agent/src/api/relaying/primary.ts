@@ -26,10 +26,10 @@ export function electPrimary(claims: readonly RoleClaim[], now: Millis): Electio
 
 /** The election among the members that this peer knows, including itself. */
 function currentElection(peer: LocalPeer, now: Millis): Election {
-  const others = peer.node.peers.list().filter(({ standing }) => standing === "member");
+  const others = peer.otherMembers();
   const claims = [peer.identity.peerId, ...others.map(({ peerId }) => peerId)].map((id) => ({
     peer: id,
-    entry: (peer.peerRecord(id)?.body as unknown as PeerBody | undefined)?.entry,
+    entry: peer.bodyOf(id)?.entry,
   }));
   return electPrimary(claims, now);
 }

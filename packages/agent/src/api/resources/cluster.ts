@@ -1,8 +1,8 @@
-import { founderOf, LIMITS, type PeerBody, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { founderOf, LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
@@ -27,8 +27,7 @@ export const clusterHandlers: Pick<
   getIdentity: ({ peer, context }) => reply(identityOf(peer(), context)),
   getStatus: ({ peer }) => reply(statusOf(peer())),
   sync: ({ peer }) => {
-    const rejection = peer().feed({ type: "sync" });
-    if (rejection !== undefined) throw problemFromRejection(rejection);
+    throwIfRejected(peer().feed({ type: "sync" }));
     return reply({
       linked_peers: peer()
         .node.peers.list()
@@ -134,10 +133,9 @@ function ownRow(peer: LocalPeer): ClusterStatus["peers"][number] {
 }
 
 function otherRow(peer: LocalPeer, view: PeerView): ClusterStatus["peers"][number] {
-  const body = peer.peerRecord(view.peerId)?.body as unknown as PeerBody | undefined;
   return {
     peer_id: view.peerId,
-    name: body?.name ?? "",
+    name: peer.nameOf(view.peerId),
     is_local: false,
     state: stateOfPeer(view),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),

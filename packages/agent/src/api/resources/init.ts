@@ -9,7 +9,7 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { createSecret, hashSecret } from "../access/secret.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { InitiatedCluster } from "../schema/cluster.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
@@ -30,8 +30,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
     if (peer().metadata.old_secrets?.includes(shown) !== true)
       throw new Problem("UNAUTHORIZED", "this is not the secret of an admin client from before the upgrade");
     const records = body.records as unknown as readonly SignedRecord[];
-    const rejection = peer().upgrade(body.cluster_id, records);
-    if (rejection !== undefined) throw problemFromRejection(rejection);
+    throwIfRejected(peer().upgrade(body.cluster_id, records));
     return reply(undefined);
   },
   initCluster: (call) => {
@@ -45,7 +44,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
 };
 
 function requireAlone(peer: LocalPeer): void {
-  const others = peer.node.peers.list().filter(({ standing }) => standing === "member");
+  const others = peer.otherMembers();
   const [first] = others;
   if (first === undefined) return;
   throw new Problem(
@@ -63,7 +62,6 @@ function foundNewCluster({ context }: Call<"initCluster">, peer: LocalPeer): Ini
   const operator = operatorKeyFrom(crypto, secret, { now });
   const by = { crypto, operator, customerId: peer.metadata.customer_id, now };
   const { clusterId, records } = foundCluster(by, peer.identity.peerId);
-  const rejection = peer.feed({ type: "move", cluster: clusterId, records });
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(peer.feed({ type: "move", cluster: clusterId, records }));
   return { cluster_id: clusterId, client_id: operator.clientId, client_secret: secret };
 }

@@ -1,5 +1,5 @@
 import { complaintOfLicense, isJsonObject, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { LicenseReply } from "../schema/license.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
@@ -12,8 +12,7 @@ export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
     const notes = { license_id: document.license_id, license_hash: licenseHash(crypto, document) };
     // Installing the present license again is harmless, but core would refuse it: no license succeeds itself.
     if (licenseHash(crypto, node.cluster.license) === notes.license_hash) return reply(licenseReply(call), notes);
-    const rejection = call.peer().feed({ type: "license", document });
-    if (rejection !== undefined) throw problemFromRejection(rejection);
+    throwIfRejected(call.peer().feed({ type: "license", document }));
     return reply(licenseReply(call), notes);
   },
 };

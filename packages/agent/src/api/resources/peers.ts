@@ -13,7 +13,7 @@ import { parseHostPort } from "../../transport/address.ts";
 import { carryOut } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import type { Peer } from "../schema/peer.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
@@ -57,8 +57,7 @@ export const peerHandlers: Pick<
     return reply(peerOrProblem(peer, peer_id));
   },
   removeSelf: ({ peer }) => {
-    const rejection = peer().feed({ type: "leave" });
-    if (rejection !== undefined) throw problemFromRejection(rejection);
+    throwIfRejected(peer().feed({ type: "leave" }));
     return reply(undefined);
   },
 };
@@ -104,10 +103,9 @@ function admission(call: Call<"addPeer">, address: string, found: FoundPeer) {
 }
 
 function memberAt(peer: LocalPeer, address: string): PeerView | undefined {
-  return peer.node.peers
-    .list()
-    .filter((view) => view.standing === "member")
-    .find((view) => view.provenAddresses.includes(address) || bodyOf(peer, view.peerId)?.addresses.includes(address));
+  return peer
+    .otherMembers()
+    .find((view) => view.provenAddresses.includes(address) || peer.bodyOf(view.peerId)?.addresses.includes(address));
 }
 
 async function checkAddress(call: Call<"addPeer">, address: string): Promise<void> {
@@ -140,7 +138,7 @@ function joinProblem(address: string, rejection: Parameters<typeof problemFromRe
 async function waitForRecord(call: Call<"addPeer">, peer: LocalPeer, id: PeerId): Promise<void> {
   const { clock } = call.context;
   const untilMs = clock.elapsedMs() + RECORD_LIMIT_MS;
-  while (bodyOf(peer, id) === undefined && clock.elapsedMs() < untilMs) {
+  while (peer.bodyOf(id) === undefined && clock.elapsedMs() < untilMs) {
     await new Promise<void>((resolve) => clock.after(RECORD_POLL_MS, resolve));
   }
 }
@@ -158,7 +156,7 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
     ...(entry === undefined ? {} : { entry: { role: entry.role, claimed_at: claimedAt } }),
   };
   const { rejection } = peer.write("peer", peer.identity.peerId, jsonFromBody(next));
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(rejection);
   if (addresses !== undefined) peer.announce(addresses.length === 0 ? undefined : addresses);
   return peerOrProblem(peer, peer.identity.peerId);
 }
@@ -191,7 +189,7 @@ function ownPeer(peer: LocalPeer): Peer {
 
 function otherPeer(peer: LocalPeer, view: PeerView): Peer {
   return {
-    ...announcedBy(bodyOf(peer, view.peerId), view.provenAddresses),
+    ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
     id: view.peerId,
     ...(view.publicKey === undefined ? {} : { public_key: view.publicKey }),
     is_local: false,
@@ -220,8 +218,4 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
     is_relay: body?.is_relay === true,
     has_dataplane: body?.pegasus !== undefined || body?.tunnel !== undefined,
   };
-}
-
-function bodyOf(peer: LocalPeer, id: PeerId): PeerBody | undefined {
-  return peer.peerRecord(id)?.body as unknown as PeerBody | undefined;
 }

@@ -1,5 +1,6 @@
 import { includesScope, type PeerView, rfc3339FromMs } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
+import { messageOf } from "../../host/log.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { interfaceNetworks } from "../../network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -80,7 +81,7 @@ function linksOf(peer: LocalPeer): Report["links"] {
       flows_open: sum.flows_open + seen.pegasus.flows_open,
     });
   }
-  const members = peer.node.peers.list().filter(({ standing }) => standing === "member");
+  const members = peer.otherMembers();
   return members.map((view) => ({
     peer_id: view.peerId,
     state: stateOfPeer(view),
@@ -117,8 +118,4 @@ function faultsOf(peer: LocalPeer): Report["faults"] {
 function requireScope(call: Call<"getReport">, scope: "admin"): void {
   if (includesScope(call.caller?.scopes ?? [], scope)) return;
   throw new Problem("FORBIDDEN", `query.detail: rules and logs need the scope ${scope}`);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -10,7 +10,7 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
@@ -49,8 +49,7 @@ export const serviceHandlers: Pick<
     }),
   deleteService: (call) =>
     onOwner(call, (peer) => {
-      const rejection = peer.feed({ type: "delete", kind: "service", id: call.params.service_id });
-      if (rejection !== undefined) throw problemFromRejection(rejection);
+      throwIfRejected(peer.feed({ type: "delete", kind: "service", id: call.params.service_id }));
       return undefined;
     }),
   listRoutes: ({ peer, params, query }) => {
@@ -203,7 +202,7 @@ function writeService(peer: LocalPeer, id: ServiceId, body: ServiceBody): Servic
     );
   }
   const { record, rejection } = peer.write("service", id, document);
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");
   return { ...record, owner: peer.identity.peerId };
 }
