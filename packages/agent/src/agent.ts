@@ -4,15 +4,14 @@ import { RecentLines } from "@arctic/dataplane";
 import { type AgentConfig, settingsForNextStart } from "./config/settings.ts";
 import { type Clock, systemClock } from "./host/clock.ts";
 import { createLog } from "./host/log.ts";
-import { type AgentStatus, type Dependencies, type RunningAgent, startRunning } from "./running-agent.ts";
+import { type AgentStatus, type RunningAgent, startRunning } from "./running-agent.ts";
 
 /** All agents of a process share it. */
-const hostCrypto = cryptoFromNode(nodeCrypto);
+const crypto = cryptoFromNode(nodeCrypto);
 
 /** An agent's dependencies. The defaults are those of the host. */
 export interface AgentParts {
   readonly clock?: Clock;
-  readonly crypto?: Dependencies["crypto"];
   /** Gets all notices from core, such as changed records. */
   readonly onNotice?: (notice: Notice) => void;
   /** Writes a log line. Standard error by default. */
@@ -34,7 +33,6 @@ export interface Agent {
 /** The composition root: it passes the clock, the cryptography and the log to all other parts. */
 export function createAgent(config: AgentConfig, parts: AgentParts = {}): Agent {
   const clock = parts.clock ?? systemClock;
-  const crypto = parts.crypto ?? hostCrypto;
   const write = parts.writeLog ?? ((line: string) => void process.stderr.write(line));
   const recent = new RecentLines();
   const remember = (line: string) => {

@@ -21,7 +21,7 @@ import { serviceHandlers } from "../resources/services.ts";
 import { sharedClientHandlers } from "../resources/shared-client.ts";
 import { ticketHandlers } from "../resources/tickets.ts";
 import type { OperationName } from "../schema/operations.ts";
-import { type AuditedWrite, logWrite } from "./audit.ts";
+import { logWrite } from "./audit.ts";
 import {
   type AuthState,
   checkBinding,
@@ -102,17 +102,15 @@ export async function handleRequest(
     requireAccess(access, caller);
   } catch (error) {
     // Unknown callers could fill the log, so only refusals of known callers are logged.
-    if (caller !== undefined && operation.effect === "write")
-      logRefusal(context, { operation: name, caller, origin, requestId: "", params: namedParams(route) }, error);
+    if (error instanceof Problem && caller !== undefined && operation.effect === "write")
+      logWrite(context.log, { route, caller, origin }, error.status, { code: error.code });
     throw error;
   }
   if (caller !== undefined) incoming.markProven();
   if (peer !== undefined) checkLicense(peer, operation, caller);
 
-  // A read that this peer answers itself needs no id.
-  const needsId = operation.effect === "write" || wanted !== undefined;
   const callersId = requestIdFrom(headers, caller?.requestId);
-  const id = callersId ?? (needsId ? createRequestId(context.crypto) : "");
+  const id = callersId ?? createRequestId(context.crypto);
   const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody();
   const self = peer?.identity.peerId;
   if (wanted === undefined)
@@ -148,25 +146,17 @@ function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], 
 type Notes = Record<string, unknown>;
 
 async function performAndLog(state: ApiState, request: Request): Promise<Answer> {
+  const { route, caller, incoming, id } = request;
   const notes: Notes = {};
-  const written: AuditedWrite = {
-    operation: request.route.name,
-    caller: request.caller,
-    origin: request.incoming.origin,
-    requestId: request.id,
-    params: namedParams(request.route),
-  };
-  try {
-    const done = await perform(state, request, notes);
-    if (!isQuestion(request, done)) logWrite(state.context, written, done, notes);
-    return done;
-  } catch (error) {
+  const answer = await perform(state, request, notes).catch((error: unknown) => {
     const problem = problemFromError(error);
     if (problem === undefined) throw error;
-    const refusal = answerFromProblem(problem);
-    if (!isQuestion(request, refusal)) logRefusal(state.context, written, error, notes);
-    return refusal;
-  }
+    notes.code = problem.code;
+    return answerFromProblem(problem);
+  });
+  if (!isQuestion(request, answer))
+    logWrite(state.context.log, { route, caller, origin: incoming.origin, requestId: id }, answer.status, notes);
+  return answer;
 }
 
 /**
@@ -175,17 +165,6 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
  */
 function isQuestion({ caller }: Request, { status, body }: Answer): boolean {
   return caller?.request !== undefined && status === 422 && /"code":"(SIGNATURE|ADMISSION)_NEEDED"/.test(body);
-}
-
-/** The path's parameters if they are valid. Anything else may be a secret in the wrong place, and must not be logged. */
-function namedParams({ operation, params }: Route): unknown {
-  const parsed = operation.params.safeParse(params);
-  return parsed.success ? parsed.data : {};
-}
-
-function logRefusal(context: ApiContext, written: AuditedWrite, error: unknown, notes: Notes = {}): void {
-  const problem = problemFromError(error);
-  if (problem !== undefined) logWrite(context, written, answerFromProblem(problem), { ...notes, code: problem.code });
 }
 
 async function perform(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
