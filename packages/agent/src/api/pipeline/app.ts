@@ -157,17 +157,18 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
 async function answerMetrics({ context, ...authState }: ApiState, incoming: IncomingRequest): Promise<Answer> {
   const { headers, origin, path, search } = incoming;
   const isHere = origin.type === "http" && origin.isLoopback;
-  const wanted = wantedPeer(headers);
-  if (isHere && wanted === undefined) checkBrowserSafety(context, incoming);
+  const named = wantedPeer(headers);
+  if (isHere && named === undefined) checkBrowserSafety(context, incoming);
   else checkOutside(context, incoming);
   const peer = context.peer();
-  if (!isHere || wanted !== undefined) {
+  if (!isHere || named !== undefined) {
+    const wanted = named === peer?.identity.peerId ? undefined : named;
     const caller = await identifyCaller(context, peer, credentialsFrom(headers), origin, authState);
     requireAccess("peers.read", caller);
     const parts = { method: "GET", path: path + search, body: new Uint8Array() };
     if (wanted === undefined) checkBinding(caller, parts, {}, { self: peer?.identity.peerId, origin });
     incoming.markProven();
-    if (wanted !== undefined && wanted !== peer?.identity.peerId) {
+    if (wanted !== undefined) {
       return sendOn(
         requirePeer(context),
         { incoming, caller, id: createRequestId(context.crypto), bytes: new Uint8Array() },

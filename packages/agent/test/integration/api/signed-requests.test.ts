@@ -78,6 +78,13 @@ describe("a request that its operator signed", () => {
     expect(await a.client.getStatus()).toMatchObject({ standing: "member" });
   });
 
+  it("gives no access to the metrics, even if X-Arctic-Peer names the answering peer", async () => {
+    const { agent, made, client } = cluster.at(1);
+    const metrics = { method: "GET", path: "/metrics", headers: { "x-arctic-peer": made.peer_id } };
+    expect(await sendRaw(agent, { ...metrics, token: signed(LIST).token })).toMatchObject(unauthorized);
+    expect(await client.viaPeer(made.peer_id).getMetrics()).toContain("arctic_info");
+  });
+
   it("is valid for a minute, with clocks up to half a minute behind and five ahead", async () => {
     const { agent } = cluster.at(1);
     const signedAt = (byMs: number) => sendRaw(agent, signed(LIST, {}, { now: Date.now() + byMs }));
