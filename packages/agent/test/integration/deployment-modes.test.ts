@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createClient } from "../../src/api/client/index.ts";
 import { clientOf, type TestAgent, until } from "../helpers/agents.ts";
 import { startCluster, type TestCluster, type TestMember } from "../helpers/cluster.ts";
+import { sendRaw } from "../helpers/network/raw-request.ts";
 
 describe("a cluster with a primary and a fallback", () => {
   let cluster: TestCluster;
@@ -173,6 +174,15 @@ describe("a peer that is internal", () => {
     const wrong = recovering("wrong");
     await expect(wrong.allPeers()).rejects.toMatchObject({ status: 401 });
     wrong.close();
+  });
+
+  it("issues no token and shows no keys for a wrong recovery token", async () => {
+    const { client_id, client_secret } = open.made;
+    const headers = { "x-arctic-recovery": "wrong" };
+    const body = new URLSearchParams({ grant_type: "client_credentials", client_id, client_secret }).toString();
+    const token = await sendRaw(internal.agent, { method: "POST", path: "/v1/oauth/token", headers, body });
+    const keys = await sendRaw(internal.agent, { method: "GET", path: "/.well-known/jwks.json", headers });
+    expect([token.status, keys.status]).toEqual([401, 401]);
   });
 
   it("executes relayed writes of its own records and reports on itself, but answers no other reads", async () => {

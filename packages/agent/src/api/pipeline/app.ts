@@ -130,17 +130,9 @@ function extraPages(state: ApiState): ReadonlyMap<string, Page> {
   ]);
 }
 
-/** Checks requests to endpoints outside the table, as `handleRequest` does for those in it. Throws Problem. */
-function checkOutside(context: ApiContext, incoming: IncomingRequest): void {
-  checkBrowserSafety(context, incoming);
-  const { headers, origin } = incoming;
-  const hasRecoveryToken = credentialsFrom(headers).recovery !== undefined;
-  const peer = context.peer();
-  if (peer !== undefined) checkInternal(peer, { operation: undefined, effect: "read", origin, hasRecoveryToken });
-}
-
 async function answerToken({ context, tokens, refusals }: ApiState, incoming: IncomingRequest): Promise<Answer> {
-  checkOutside(context, incoming);
+  checkBrowserSafety(context, incoming);
+  checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
   if (origin.type === "relay") throw new Problem("FORBIDDEN", "tokens are not issued over a relay");
   const form = Buffer.from(await withShortBody(incoming).readBody()).toString("utf8");
@@ -158,10 +150,10 @@ async function answerMetrics({ context, ...authState }: ApiState, incoming: Inco
   const { headers, origin, path, search } = incoming;
   const isHere = origin.type === "http" && origin.isLoopback;
   const named = wantedPeer(headers);
-  if (isHere && named === undefined) checkBrowserSafety(context, incoming);
-  else checkOutside(context, incoming);
+  checkBrowserSafety(context, incoming);
   const peer = context.peer();
   if (!isHere || named !== undefined) {
+    checkInternal(context, incoming, undefined, authState.refusals);
     const wanted = named === peer?.identity.peerId ? undefined : named;
     const caller = await identifyCaller(context, peer, credentialsFrom(headers), origin, authState);
     requireAccess("peers.read", caller);

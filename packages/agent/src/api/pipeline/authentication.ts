@@ -10,6 +10,8 @@ import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import type { Access, Operation } from "../schema/operation.ts";
 import type { OperationName } from "../schema/operations.ts";
+import type { IncomingRequest } from "./incoming-request.ts";
+import type { Route } from "./router.ts";
 
 /** The tokens in a request's headers. */
 export interface Credentials {
@@ -101,14 +103,7 @@ function isForPeer(named: PeerId | undefined, isAboutItself: boolean, { self, or
 
 /** The recovery token proves that the caller can read the host's files. It is valid on this host only and never relayed. */
 function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigin, refusals: RefusalLog): Caller {
-  if (origin.type === "relay") throw new Problem("UNAUTHORIZED", "a recovery token is not accepted over a relay");
-  if (!timingSafeEqual(hashSecret(token), context.recoveryHash)) {
-    refusals.write("api.recovery_refused", origin.remoteAddress);
-    throw new Problem(
-      "UNAUTHORIZED",
-      "the recovery token is not this peer's: read it again, it changes at every start of the agent",
-    );
-  }
+  checkRecoveryToken(context, token, origin, refusals);
   // Root uses it for everyday commands on the host itself.
   const level = origin.isLoopback ? "info" : "warn";
   context.log[level]("api.recovery_used", { remote_address: origin.remoteAddress });
@@ -122,32 +117,46 @@ function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigi
   return { type: "recovery", scopes: ["admin"], ...nothing };
 }
 
+/** Throws Problem if the token is not this host's recovery token, or if it was relayed. */
+function checkRecoveryToken(
+  context: ApiContext,
+  token: string,
+  origin: RequestOrigin,
+  refusals: RefusalLog,
+): asserts origin is Extract<RequestOrigin, { type: "http" }> {
+  if (origin.type === "relay") throw new Problem("UNAUTHORIZED", "a recovery token is not accepted over a relay");
+  if (!timingSafeEqual(hashSecret(token), context.recoveryHash)) {
+    refusals.write("api.recovery_refused", origin.remoteAddress);
+    throw new Problem(
+      "UNAUTHORIZED",
+      "the recovery token is not this peer's: read it again, it changes at every start of the agent",
+    );
+  }
+}
+
 /** Operations that an internal peer answers to anyone. */
 const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set(["getLive", "getReady", "getIdentity", "redeemTicket"]);
 
 /** Only the peer itself can answer these, so other members may relay them. */
 const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"]);
 
-/** The parts of a request that `checkInternal` reads. */
-export interface InternalRequest {
-  /** `undefined` for endpoints outside the table: the token endpoint and metrics. */
-  readonly operation: OperationName | undefined;
-  readonly effect: "read" | "write";
-  readonly origin: RequestOrigin;
-  /** Whether the request has a recovery token. Authentication verifies it later. */
-  readonly hasRecoveryToken: boolean;
-}
-
 /**
  * Refuses operators on a peer whose `api_access` is `internal`, before their tokens and bodies are read. Such a peer still
  * answers health, identity, invited hosts, callers with the recovery token, and relayed requests that only it
- * can answer. Throws Problem.
+ * can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
  */
-export function checkInternal(peer: LocalPeer, request: InternalRequest): void {
-  if (peer.ownBody()?.api_access !== "internal" || request.hasRecoveryToken) return;
-  if (request.operation !== undefined && ALWAYS_ANSWERED.has(request.operation)) return;
-  const isOnlyHere =
-    request.effect === "write" || (request.operation !== undefined && ABOUT_THE_PEER.has(request.operation));
-  if (isOnlyHere && request.origin.type === "relay") return;
-  throw new Problem("API_INTERNAL_ONLY", "this peer answers operators only through other peers: call one of those");
+export function checkInternal(
+  context: ApiContext,
+  { headers, origin }: IncomingRequest,
+  route: Route | undefined,
+  refusals: RefusalLog,
+): void {
+  if (context.peer()?.ownBody()?.api_access !== "internal") return;
+  if (route !== undefined && ALWAYS_ANSWERED.has(route.name)) return;
+  const isOnlyHere = route !== undefined && (route.operation.effect === "write" || ABOUT_THE_PEER.has(route.name));
+  if (isOnlyHere && origin.type === "relay") return;
+  const { recovery } = credentialsFrom(headers);
+  if (recovery === undefined)
+    throw new Problem("API_INTERNAL_ONLY", "this peer answers operators only through other peers: call one of those");
+  checkRecoveryToken(context, recovery, origin, refusals);
 }

@@ -90,8 +90,7 @@ export async function handleRequest(
   if (name === "upgradeCluster" && peer?.metadata.old_secrets === undefined)
     throw new Problem("CONFLICT", "this host needs no upgrade: its cluster already has operators");
   const credentials = credentialsFrom(headers);
-  const hasRecoveryToken = credentials.recovery !== undefined;
-  if (peer !== undefined) checkInternal(peer, { operation: name, effect: operation.effect, origin, hasRecoveryToken });
+  checkInternal(context, incoming, route, state.refusals);
   const named = wantedPeer(headers);
   const wanted = named === peer?.identity.peerId ? undefined : named;
   // Some operations need no token on this peer. Relaying them to another peer does.
