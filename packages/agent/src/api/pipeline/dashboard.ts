@@ -11,6 +11,7 @@ import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts
 import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
+import { servesDashboard } from "../resources/peer-state.ts";
 import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
 import type { AuthState } from "./authentication.ts";
 import { requestIdFrom } from "./idempotency.ts";
@@ -100,6 +101,7 @@ function withoutOrigin(incoming: IncomingRequest): IncomingRequest {
 }
 
 function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSession {
+  if (!servesDashboard(context.peer()?.ownBody())) throw new Problem("NOT_FOUND", "this peer's dashboard is off");
   const session = context.dashboard.find(cookieIn(context, headers) ?? "", context.clock.now());
   if (session !== undefined) return session;
   throw new Problem("UNAUTHORIZED", "nobody is signed in here: run arctic dashboard for a link");

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../../src/api/client/index.ts";
-import { createSecret } from "../../../src/api/client/index.ts";
+import { type Bootstrapped, type Client, createSecret } from "../../../src/api/client/index.ts";
 import { bootstrapped, clientOf } from "../../helpers/agents.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { type RawRequest, sendRaw } from "../../helpers/network/raw-request.ts";
@@ -76,6 +75,7 @@ it("a peer whose dashboard is off has neither pages nor sessions", async () => {
   await client.updatePeer(made.peer_id, { dashboard: false });
   expect((await client.getPeer(made.peer_id)).dashboard).toBe(false);
   expect([await statusOf("/"), await statusOf("/v1/dashboard/session")]).toEqual([404, 404]);
+  expect(await statusOf("/v1/peers")).toBe(404);
   await expect(client.createDashboardLink(false)).rejects.toMatchObject({ code: "CONFLICT" });
   await client.updatePeer(made.peer_id, { dashboard: true });
   expect(await statusOf("/v1/dashboard/session")).toBe(200);
