@@ -1,7 +1,7 @@
 import { chmodSync, cpSync, rmSync, writeFileSync } from "node:fs";
 import { defineConfig } from "tsup";
 
-/** The options of Node that the program runs with: they keep it small, and cost no speed that was seen. */
+/** The options of Node that the program runs with: they save memory and cost no measurable speed. */
 const NODE_OPTIONS = "--max-semi-space-size=1 --no-maglev --v8-pool-size=1";
 
 const common = {
@@ -23,7 +23,7 @@ export default defineConfig(() => {
     },
     {
       ...common,
-      // One file with all libraries, without what they bring and the agent does not use. CommonJS, since an ES module's
+      // One file with all libraries, without their unused code. CommonJS, since an ES module's
       // import of node:http also loads the whole of fetch.
       entry: { program: "src/main.ts" },
       format: "cjs",
@@ -34,7 +34,7 @@ export default defineConfig(() => {
       esbuildOptions(options) {
         options.conditions = ["arctic-source"];
       },
-      // Of a file with one other character V8 keeps two bytes for each.
+      // If a file has one non-ASCII character, V8 keeps two bytes for each of its characters.
       plugins: [{ name: "ascii", renderChunk: (code) => ({ code: code.replace(/[^\0-\x7f]/g, escaped) }) }],
       onSuccess: async () => {
         writeFileSync("dist/main.js", `#!/usr/bin/env -S node ${NODE_OPTIONS}\nimport "./program.cjs";\n`);

@@ -26,7 +26,7 @@ import { Problem, problemFromRejection, throwIfRejected } from "./api/http/probl
 import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
 import type { Join } from "./api/schema/ticket.ts";
 import { AGENT_VERSION } from "./host/version.ts";
-import { discardPreparedKey, preparePeerKey, settlePeerKey } from "./state/peer-key.ts";
+import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 
 export interface BootstrapParts {
@@ -122,7 +122,7 @@ function commitPeer({ store, stateDir }: BootstrapParts, { secretKey }: Identity
     discardPreparedKey(stateDir);
     throw error;
   }
-  settlePeerKey(stateDir);
+  commitPeerKey(stateDir);
 }
 
 function metadataOf(identity: Identity, license: License, clusterId: ClusterId, now: Millis): LocalMetadata {

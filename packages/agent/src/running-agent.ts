@@ -141,7 +141,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     const now = clock.now();
     const roots = rootsWith(request.license_root);
     const { license, isRootLimited } = validateLicense(crypto, roots, request.license, now);
-    if (!isTrusted && !isRootLimited) throw notFromThere(license);
+    if (!isTrusted && !isRootLimited) throw remoteBootstrapForbidden(license);
     const made = bootstrapPeer(partsWith(roots), license, request, now);
     runNew(made);
     return made.reply;
@@ -256,7 +256,7 @@ function alreadyBootstrapped(peer: LocalPeer): Problem {
   return new Problem("ALREADY_BOOTSTRAPPED", `this host is already the peer ${peer_id}`, { peer_id });
 }
 
-function notFromThere(license: License): Problem {
+function remoteBootstrapForbidden(license: License): Problem {
   return new Problem(
     "FORBIDDEN",
     `the root ${license.key_id} may sign for every customer, so its licenses can bootstrap a host only from that host: run the command there, or use the recovery token`,

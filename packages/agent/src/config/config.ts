@@ -71,13 +71,13 @@ function misspelt(environment: Environment): string[] {
   const names = SETTINGS.map((setting) => setting.name);
   return Object.keys(environment).flatMap((given) => {
     if (names.includes(given) || !/^(ARCTIC|API|CLUSTER|LOG|ALLOW)_/.test(given)) return [];
-    const meant = names.find((name) => isAlmost(given, name));
+    const meant = names.find((name) => differsByTypo(given, name));
     return meant === undefined ? [] : [`${given} is not a setting: did you mean ${meant}?`];
   });
 }
 
 /** Whether two texts differ by one typing error: a letter added, missing or changed, or two letters swapped. */
-function isAlmost(a: string, b: string): boolean {
+function differsByTypo(a: string, b: string): boolean {
   if (Math.abs(a.length - b.length) > 1) return false;
   let start = 0;
   while (start < a.length && a[start] === b[start]) start += 1;

@@ -5,8 +5,8 @@ import { SETTINGS, type Setting } from "./settings.ts";
 export function helpText(): string {
   const width = Math.max(...SETTINGS.map(({ name }) => name.length));
   const fallbackWidth = Math.max(...SETTINGS.map(({ fallback }) => fallback.length));
-  const row = ({ name, fallback, text, taken }: Setting) =>
-    `  ${name.padEnd(width)}  ${fallback.padEnd(fallbackWidth)}  ${text}${taken === "reload" ? " [SIGHUP]" : ""}`;
+  const row = ({ name, fallback, text, appliesAt }: Setting) =>
+    `  ${name.padEnd(width)}  ${fallback.padEnd(fallbackWidth)}  ${text}${appliesAt === "reload" ? " [SIGHUP]" : ""}`;
   return `arctic-agent: one host's part in an Arctic cluster.
 
 Usage: arctic-agent [--config FILE]

@@ -12,7 +12,7 @@ export interface Privileges {
 /** The effective security posture, as one line of the log: what is open, and to whom. */
 export function postureOf(config: AgentConfig, port: number, roots: readonly LicenseRoot[], privileges: Privileges) {
   const isLimited = roots.length > 0 && roots.every((root) => root.customer_id !== undefined);
-  const hasPower = privileges.capabilities !== undefined && !/^0*$/.test(privileges.capabilities);
+  const hasCapabilities = privileges.capabilities !== undefined && !/^0*$/.test(privileges.capabilities);
   return {
     listens_on: `${config.apiHost ?? "every address"}, port ${port}`,
     tls: "1.3 only",
@@ -28,7 +28,7 @@ export function postureOf(config: AgentConfig, port: number, roots: readonly Lic
     loosened: [
       ...(config.plainHttp ? ["API_PLAIN_HTTP"] : []),
       ...(config.allowLoopbackPeers ? ["ALLOW_LOOPBACK_PEERS"] : []),
-      ...(privileges.uid === 0 || hasPower ? ["the agent has root or capabilities, and needs neither"] : []),
+      ...(privileges.uid === 0 || hasCapabilities ? ["the agent has root or capabilities, and needs neither"] : []),
     ],
   };
 }

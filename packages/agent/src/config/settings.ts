@@ -33,7 +33,7 @@ export interface Setting {
   /** Completes the message for a wrong value: "… is not EXPECTED". */
   readonly expected: string;
   /** `reload`: SIGHUP applies a change. `restart`: a change needs a restart. */
-  readonly taken: "reload" | "restart";
+  readonly appliesAt: "reload" | "restart";
 }
 
 interface Row<T> extends Setting {
@@ -48,7 +48,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "8080",
     text: "port of API and gossip; 0 takes any free one",
     expected: "a port, 0 to 65535",
-    taken: "restart",
+    appliesAt: "restart",
     parse: (text) => integer(text, 0, 65535),
   },
   apiHost: {
@@ -56,7 +56,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "",
     text: "address to listen on; all if empty",
     expected: "an address",
-    taken: "restart",
+    appliesAt: "restart",
     parse: orAbsent,
   },
   stateDir: {
@@ -64,7 +64,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "/var/lib/arctic/agent",
     text: "directory of key, database and certificate",
     expected: "an absolute path",
-    taken: "restart",
+    appliesAt: "restart",
     parse: absolutePath,
   },
   licenseRootsPath: {
@@ -72,7 +72,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "",
     text: "JSON file with the roots that may sign licenses",
     expected: "a path",
-    taken: "restart",
+    appliesAt: "restart",
     parse: orAbsent,
   },
   dataplaneSocket: {
@@ -80,7 +80,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "/run/arctic/dataplane.sock",
     text: "control socket of arctic-dataplane",
     expected: "an absolute path",
-    taken: "restart",
+    appliesAt: "restart",
     parse: absolutePath,
   },
   advertise: {
@@ -88,7 +88,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "",
     text: "host:port,… to announce; the interfaces' addresses if empty",
     expected: "a list of host:port, separated by commas",
-    taken: "reload",
+    appliesAt: "reload",
     parse: addressList,
   },
   heartbeatEveryMs: {
@@ -96,7 +96,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "60",
     text: "seconds between heartbeats, 1 to 3600",
     expected: "a number of seconds, 1 to 3600",
-    taken: "restart",
+    appliesAt: "restart",
     parse: seconds,
   },
   logFormat: {
@@ -104,7 +104,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "json",
     text: "json or text",
     expected: "json or text",
-    taken: "restart",
+    appliesAt: "restart",
     parse: oneOf("json", "text"),
   },
   logLevel: {
@@ -112,7 +112,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "info",
     text: "debug, info, warn or error",
     expected: "debug, info, warn or error",
-    taken: "reload",
+    appliesAt: "reload",
     parse: oneOf("debug", "info", "warn", "error"),
   },
   allowLoopbackPeers: {
@@ -120,7 +120,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "false",
     text: "true: dial peers on loopback (several agents on one host)",
     expected: "true or false",
-    taken: "restart",
+    appliesAt: "restart",
     parse: flag,
   },
   plainHttp: {
@@ -128,7 +128,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     fallback: "false",
     text: "true: answer plain HTTP from other hosts too",
     expected: "true or false",
-    taken: "restart",
+    appliesAt: "restart",
     parse: flag,
   },
 };
@@ -146,7 +146,7 @@ export function fileKeyOf({ name }: Pick<Setting, "name">): string {
 /** The names of the changed settings that need a restart. */
 export function settingsForNextStart(running: AgentConfig, next: AgentConfig): string[] {
   return FIELDS.filter(
-    (field) => ROWS[field].taken === "restart" && JSON.stringify(running[field]) !== JSON.stringify(next[field]),
+    (field) => ROWS[field].appliesAt === "restart" && JSON.stringify(running[field]) !== JSON.stringify(next[field]),
   ).map((field) => ROWS[field].name);
 }
 

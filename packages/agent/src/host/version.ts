@@ -1,4 +1,4 @@
 import packageFile from "../../package.json" with { type: "json" };
 
-/** Of the agent, as it is published. */
+/** The version of the agent's package. */
 export const AGENT_VERSION: string = packageFile.version;

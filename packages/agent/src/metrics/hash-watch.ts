@@ -1,7 +1,7 @@
 import type { ClusterNode, PeerId, RegistryHashes } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
 
-const LOOK_EVERY_MS = 10_000;
+const COMPARE_EVERY_MS = 10_000;
 
 /** Tracks how long each linked peer's registry has differed from this peer's. */
 export class HashWatch {
@@ -11,7 +11,7 @@ export class HashWatch {
 
   constructor(clock: Clock, node: () => ClusterNode | undefined) {
     this.#clock = clock;
-    this.#cancel = clock.every(LOOK_EVERY_MS, () => this.#look(node()));
+    this.#cancel = clock.every(COMPARE_EVERY_MS, () => this.#compare(node()));
   }
 
   /** 0 if the peer's last hashes were equal to ours. */
@@ -24,7 +24,7 @@ export class HashWatch {
     this.#cancel();
   }
 
-  #look(node: ClusterNode | undefined): void {
+  #compare(node: ClusterNode | undefined): void {
     if (node === undefined) return;
     const own = node.registry.hashes;
     const groups = Object.keys(own) as (keyof RegistryHashes)[];

@@ -134,8 +134,8 @@ export class DataplaneSync {
     const link = this.#link;
     if (link === undefined) return;
     try {
-      this.#take(await this.#applyOrObserve(link));
-      this.#takeIdentity(link, await link.identity());
+      this.#updateObservation(await this.#applyOrObserve(link));
+      this.#updateIdentity(link, await link.identity());
     } catch (error) {
       this.#refused(link, messageOf(error));
     }
@@ -188,7 +188,7 @@ export class DataplaneSync {
     return observation;
   }
 
-  #take(observation: Observation): void {
+  #updateObservation(observation: Observation): void {
     this.#observationById = new Map(observation.services.map((service) => [service.service_id, service]));
     this.#linkByPeer = new Map(observation.peers.map((peer) => [peer.peer_id, peer]));
     this.#flowsAtMost = observation.flows_at_most;
@@ -197,7 +197,7 @@ export class DataplaneSync {
   }
 
   /** The data plane rotates its keys by itself. This peer's record has to contain the new ones. */
-  #takeIdentity(link: DataplaneLink, identity: DataplaneIdentity): void {
+  #updateIdentity(link: DataplaneLink, identity: DataplaneIdentity): void {
     const status = this.#status;
     if (this.#link !== link || status.type !== "connected") return;
     if (JSON.stringify(status.identity) === JSON.stringify(identity)) return;

@@ -3,7 +3,7 @@ import { networkInterfaces } from "node:os";
 import { hostPortText, isLoopback, parseHostPort } from "../transport/address.ts";
 
 /** Some members may see this host in the same private network, and others through its NAT. */
-const OBSERVED_MOST = 2;
+const MAX_OBSERVED = 2;
 
 /**
  * Adds the addresses from which this host's connections arrive at other members, if it does not announce them yet: it is
@@ -15,7 +15,7 @@ export function withObservedHosts(addresses: readonly string[], reported: readon
   for (const host of reported)
     if (isIP(host) !== 0 && !isLoopback(host) && !announced.has(host))
       countByHost.set(host, (countByHost.get(host) ?? 0) + 1);
-  const frequent = [...countByHost].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1)).slice(0, OBSERVED_MOST);
+  const frequent = [...countByHost].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1)).slice(0, MAX_OBSERVED);
   const observed = frequent.map(([host]) => hostPortText({ host, port })).sort();
   return [...addresses.slice(0, 16 - observed.length), ...observed];
 }

@@ -59,12 +59,12 @@ function relaysAmong(source: PlanSource, members: readonly PeerId[]): PeerId[] {
     const body = peerBody(source, peer);
     return body?.is_relay === true && body.pegasus !== undefined;
   });
-  return relays.sort().slice(0, RELAYS_MOST);
+  return relays.sort().slice(0, MAX_RELAYS);
 }
 
-const RELAYS_MOST = 3;
+const MAX_RELAYS = 3;
 /** More addresses of one peer only delay the attempts. */
-const ADDRESSES_MOST = 16;
+const MAX_ADDRESSES = 16;
 
 interface LocalService {
   readonly id: string;
@@ -167,10 +167,7 @@ function addressesOf(source: PlanSource, peer: PeerId, body: PeerBody): string[]
   const named = [...proven, ...body.addresses].flatMap((text) => parseHostPort(text)?.host ?? []);
   const hosts = named.flatMap((host) => (isIP(host) === 0 ? source.resolved(host) : host));
   const linked = end === undefined ? [] : [end.host];
-  return [...new Set(end?.direction === "out" ? [...linked, ...hosts] : [...hosts, ...linked])].slice(
-    0,
-    ADDRESSES_MOST,
-  );
+  return [...new Set(end?.direction === "out" ? [...linked, ...hosts] : [...hosts, ...linked])].slice(0, MAX_ADDRESSES);
 }
 
 /** Connections to these addresses are not captured. So they must be proven by a handshake, not merely announced by a peer. */

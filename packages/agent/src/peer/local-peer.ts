@@ -34,7 +34,7 @@ import { planFromRegistry } from "../network/plan-from-registry.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
 import { logNotice } from "./log-notice.ts";
-import { RecordUpkeep } from "./own-record.ts";
+import { OwnRecordUpdater } from "./own-record.ts";
 import { Pending } from "./pending.ts";
 
 export interface LocalPeerOptions {
@@ -86,7 +86,7 @@ export class LocalPeer {
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
   readonly #addresses: PeerAddresses;
-  readonly #upkeep: RecordUpkeep;
+  readonly #ownRecord: OwnRecordUpdater;
   readonly #joins: Pending<JoinOutcome>;
   readonly #calls: Pending<CallOutcome>;
   readonly #listeners = new Set<(notice: PeerNotice) => void>();
@@ -115,10 +115,10 @@ export class LocalPeer {
       plan: () => this.#plan(),
       clock: options.clock,
       log: options.log,
-      onObserved: () => this.#tell({ type: "services_observed" }),
-      onIdentity: (identity) => this.#upkeep.setDataplane(identity),
+      onObserved: () => this.#notify({ type: "services_observed" }),
+      onIdentity: (identity) => this.#ownRecord.setDataplane(identity),
     });
-    this.#upkeep = new RecordUpkeep(this, options);
+    this.#ownRecord = new OwnRecordUpdater(this, options);
   }
 
   get node(): ClusterNode {
@@ -146,19 +146,19 @@ export class LocalPeer {
     this.#driver.start();
     // After an upgrade from 0.1, the data plane keeps its plan until an operator has founded the cluster again.
     if (this.#metadata.old_secrets === undefined) this.dataplane.start();
-    this.#upkeep.start();
+    this.#ownRecord.start();
   }
 
   stop(): void {
-    this.#tell({ type: "stopped" });
-    this.#upkeep.stop();
+    this.#notify({ type: "stopped" });
+    this.#ownRecord.stop();
     this.dataplane.stop();
     this.#driver.stop();
   }
 
   /** Resolves once this peer may write, at most twenty seconds after its start. */
-  merged(): Promise<void> {
-    return this.#upkeep.merged();
+  initialSync(): Promise<void> {
+    return this.#ownRecord.initialSync();
   }
 
   /** Feeds core an operator's input. Returns the rejection, if any. Throws StoreError. */
@@ -236,7 +236,7 @@ export class LocalPeer {
   open(until: Millis, acceptKey: string | undefined): void {
     const key = acceptKey === undefined ? undefined : bytesFromBase64url(acceptKey);
     const { accept_key: _, ...rest } = this.#metadata;
-    this.#keepMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
+    this.#storeMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
     this.feed({ type: "open", until, ...(key === undefined ? {} : { acceptKey: key }) });
   }
 
@@ -245,7 +245,7 @@ export class LocalPeer {
     const rejection = this.feed({ type: "move", cluster, records });
     if (rejection !== undefined) return rejection;
     const { old_secrets: _, ...metadata } = this.#metadata;
-    this.#keepMetadata(metadata);
+    this.#storeMetadata(metadata);
     this.dataplane.start();
     return undefined;
   }
@@ -253,12 +253,12 @@ export class LocalPeer {
   /** Sets the addresses to announce. `undefined` goes back to the configured or detected ones. Throws StoreError. */
   announce(addresses: readonly string[] | undefined): void {
     const { announced_addresses: _, ...rest } = this.#metadata;
-    this.#keepMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
+    this.#storeMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
   }
 
   /** The addresses that this peer's record should contain. */
   announcedAddresses(): readonly string[] {
-    return this.#upkeep.addresses();
+    return this.#ownRecord.addresses();
   }
 
   /** The addresses to announce unless an operator has set others. */
@@ -266,14 +266,14 @@ export class LocalPeer {
     return this.#options.defaultAddresses();
   }
 
-  #keepMetadata(metadata: LocalMetadata): void {
+  #storeMetadata(metadata: LocalMetadata): void {
     this.#options.store.commit({ metadata });
     this.#metadata = metadata;
   }
 
   /** Updates this peer's record after a change of the host's configuration. */
   hostChanged(): void {
-    this.#upkeep.update();
+    this.#ownRecord.update();
   }
 
   /** A host without a battery for its clock starts in the past. Until the clock is set, others' records seem invalid. */
@@ -295,13 +295,13 @@ export class LocalPeer {
     });
   }
 
-  #tell(notice: PeerNotice): void {
+  #notify(notice: PeerNotice): void {
     for (const listener of [...this.#listeners]) listener(notice);
   }
 
   #onNotice(notice: Notice): void {
     logNotice(this.#options.log, notice);
-    this.#tell(notice);
+    this.#notify(notice);
     switch (notice.type) {
       case "joined":
         this.#joins.settle(notice.address, { type: "joined", peer: notice.peer });
@@ -320,7 +320,7 @@ export class LocalPeer {
         return;
       case "peer_linked":
         this.#addresses.linked(notice);
-        this.#upkeep.linked();
+        this.#ownRecord.linked();
         this.dataplane.changed();
         return;
       case "applied":

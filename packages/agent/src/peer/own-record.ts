@@ -14,7 +14,7 @@ import { AGENT_VERSION } from "../host/version.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
 import type { LocalMetadata } from "../store/store.ts";
 
-/** The peer whose record is kept. */
+/** The part of `LocalPeer` that the updater uses. */
 export interface RecordOwner {
   readonly identity: Identity;
   readonly node: ClusterNode;
@@ -25,7 +25,7 @@ export interface RecordOwner {
   write(kind: string, id: string, body: JsonObject): { readonly rejection?: Rejection };
 }
 
-export interface RecordUpkeepOptions {
+export interface OwnRecordOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly tlsFingerprint: string;
@@ -36,13 +36,13 @@ const EVERY_MS = 2_000;
 /** After a record was refused or not stored, the next attempt waits this long. */
 const RETRY_MS = 30_000;
 /** After a start, a peer with neighbours waits this long for one of them before it writes. */
-const MERGE_FIRST_MS = 10_000;
-const MERGE_POLL_MS = 50;
+const INITIAL_SYNC_MS = 10_000;
+const INITIAL_SYNC_POLL_MS = 50;
 
 /** Rewrites a peer's own record when the host has changed: its addresses, certificate, version or data plane. */
-export class RecordUpkeep {
+export class OwnRecordUpdater {
   readonly #owner: RecordOwner;
-  readonly #options: RecordUpkeepOptions;
+  readonly #options: OwnRecordOptions;
   readonly #startedAtMs: number;
   #mayWriteAtMs: number;
   #dataplane: DataplaneIdentity | undefined;
@@ -50,12 +50,12 @@ export class RecordUpkeep {
   #observedHosts: readonly string[] = [];
   #cancel: (() => void) | undefined;
 
-  constructor(owner: RecordOwner, options: RecordUpkeepOptions) {
+  constructor(owner: RecordOwner, options: OwnRecordOptions) {
     this.#owner = owner;
     this.#options = options;
     this.#startedAtMs = options.clock.elapsedMs();
     const knowsOthers = owner.node.peers.list().some((peer) => peer.standing === "member");
-    this.#mayWriteAtMs = this.#startedAtMs + (knowsOthers ? MERGE_FIRST_MS : 0);
+    this.#mayWriteAtMs = this.#startedAtMs + (knowsOthers ? INITIAL_SYNC_MS : 0);
   }
 
   start(): void {
@@ -70,11 +70,11 @@ export class RecordUpkeep {
    * Resolves once this peer may write. After a start, it first gets its own records back from its neighbours, which takes
    * ten seconds at most.
    */
-  async merged(): Promise<void> {
+  async initialSync(): Promise<void> {
     const { clock } = this.#options;
-    const isLate = () => clock.elapsedMs() >= this.#startedAtMs + 2 * MERGE_FIRST_MS;
+    const isLate = () => clock.elapsedMs() >= this.#startedAtMs + 2 * INITIAL_SYNC_MS;
     while (clock.now() < this.#owner.node.cluster.writesFrom && !isLate())
-      await new Promise<void>((resolve) => void clock.after(MERGE_POLL_MS, resolve));
+      await new Promise<void>((resolve) => void clock.after(INITIAL_SYNC_POLL_MS, resolve));
   }
 
   /** To be called when a neighbour is linked: this peer's records arrive from it within a second. */

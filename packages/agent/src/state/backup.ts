@@ -9,7 +9,7 @@ import {
   renameFile,
   syncFile,
 } from "../host/secret-file.ts";
-import { checkSound } from "../store/database-file.ts";
+import { checkIntegrity } from "../store/database-file.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
 import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 
@@ -46,7 +46,7 @@ function copyDatabase(source: string, target: string): void {
   const database = new DatabaseSync(source, { readOnly: true });
   try {
     database.exec("PRAGMA busy_timeout = 5000");
-    checkSound(database, source);
+    checkIntegrity(database, source);
     database.prepare("VACUUM INTO ?").run(target);
   } finally {
     database.close();

@@ -41,7 +41,7 @@ export function openState(
     const identity = loadIdentity(stateDir, stored.metadata, crypto);
     if (identity !== undefined && stored.license === undefined)
       throw new Error(`${databasePath(stateDir)} contains a peer but no license: restore it from a backup`);
-    leaveRecoveryToken(stateDir, recoveryToken, log);
+    writeRecoveryToken(stateDir, recoveryToken, log);
     const guarded = new GuardedStore({ store, reserve, clock, log, meters, stored });
     const { metadata, outcomes } = stored;
     return { store: guarded, metadata, identity, tls, outcomes };
@@ -52,7 +52,7 @@ export function openState(
 }
 
 /** Writes the recovery token. If that fails, the agent runs without one, because carrying traffic matters more. */
-function leaveRecoveryToken(stateDir: string, token: string, log: Log): void {
+function writeRecoveryToken(stateDir: string, token: string, log: Log): void {
   const path = recoveryTokenPath(stateDir);
   try {
     replaceSecretFile(path, token);

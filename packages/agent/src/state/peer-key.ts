@@ -13,7 +13,7 @@ export function preparePeerKey(stateDir: string, secretKey: Uint8Array): void {
   createSecretFile(pendingPath(stateDir), base64urlFromBytes(secretKey));
 }
 
-export function settlePeerKey(stateDir: string): void {
+export function commitPeerKey(stateDir: string): void {
   renameFile(pendingPath(stateDir), peerKeyPath(stateDir));
 }
 
@@ -41,7 +41,7 @@ export function loadIdentity(
     return undefined;
   }
   if (readSecretFile(path) === undefined && readSecretFile(pendingPath(stateDir)) !== undefined)
-    settlePeerKey(stateDir);
+    commitPeerKey(stateDir);
   const text = readSecretFile(path);
   if (text === undefined)
     throw new Error(`${path} is missing: restore it, because the peer ${metadata.peer_id} cannot run without its key`);

@@ -11,12 +11,12 @@ import {
   replaceSecretFile,
   syncFile,
 } from "../host/secret-file.ts";
-import { checkSound, lockFor } from "../store/database-file.ts";
+import { checkIntegrity, lockFor } from "../store/database-file.ts";
 import { migrate } from "../store/migrations.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
 import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 import { BACKUP_TABLE } from "./backup.ts";
-import { preparePeerKey, settlePeerKey } from "./peer-key.ts";
+import { commitPeerKey, preparePeerKey } from "./peer-key.ts";
 
 /**
  * Restores a backup's identity and state into a state directory without a peer. The backup may be old. When the peer runs,
@@ -35,17 +35,17 @@ export function restore(file: string, stateDir: string): string {
     removeFile(made);
     createEmptySecretFile(made);
     copyFileSync(file, made);
-    const taken = takeFiles(made, file);
+    const contents = extractFiles(made, file);
     syncFile(made);
-    putInPlace(stateDir, made, taken);
-    return `${stateDir} holds the peer ${taken.peer} as of ${taken.madeAt}: start the agent, it takes back from its peers what it wrote since`;
+    putInPlace(stateDir, made, contents);
+    return `${stateDir} holds the peer ${contents.peer} as of ${contents.madeAt}: start the agent, and it gets its later changes back from its peers`;
   } finally {
     removeFile(made);
     lock.close();
   }
 }
 
-interface Taken {
+interface BackupContents {
   readonly peer: string;
   readonly madeAt: string;
   readonly secretKey: Uint8Array;
@@ -77,10 +77,10 @@ function isWithoutPeer(path: string): boolean {
 }
 
 /** Removes the table of files from the copy and returns its content. The copy is then a normal database of this version. */
-function takeFiles(path: string, file: string): Taken {
+function extractFiles(path: string, file: string): BackupContents {
   const database = new DatabaseSync(path);
   try {
-    checkSound(database, file);
+    checkIntegrity(database, file);
     const hasTable = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(BACKUP_TABLE) !== undefined;
     if (!hasTable) throw new Error(`${file} is not a backup of arctic-agent`);
     migrate(database, file);
@@ -90,25 +90,25 @@ function takeFiles(path: string, file: string): Taken {
     const metadata = metadataOf(database);
     if (metadata === undefined || secretKey?.length !== 32) throw new Error(`${file} contains no peer`);
     const tls = text("tls.pem");
-    const taken = {
+    const contents = {
       peer: metadata.peer_id,
       madeAt: String(text("made_at")),
       secretKey,
       tls: tls === undefined ? undefined : String(tls),
     };
     database.exec(`PRAGMA secure_delete = ON; DROP TABLE ${BACKUP_TABLE}`);
-    return taken;
+    return contents;
   } finally {
     database.close();
   }
 }
 
 /** Moves the files into place in the same order as a bootstrap. If it is killed, the host has either no peer or all of it. */
-function putInPlace(stateDir: string, made: string, { secretKey, tls }: Taken): void {
+function putInPlace(stateDir: string, made: string, { secretKey, tls }: BackupContents): void {
   const path = databasePath(stateDir);
   preparePeerKey(stateDir, secretKey);
   if (tls !== undefined) replaceSecretFile(tlsPath(stateDir), tls);
   for (const suffix of ["-wal", "-shm"]) removeFile(`${path}${suffix}`);
   renameFile(made, path);
-  settlePeerKey(stateDir);
+  commitPeerKey(stateDir);
 }

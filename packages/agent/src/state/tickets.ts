@@ -45,12 +45,12 @@ export class Tickets {
     this.#keep(this.#open.map((other) => (other === ticket ? { ...other, host } : other)));
   }
 
-  /** To be called every minute. It also repeats what the disk refused before. */
+  /** To be called every minute. It also retries deletions that the disk refused. */
   forgetExpired(now: Millis): void {
     this.#forget(({ expires_at }) => now >= expires_at);
   }
 
-  /** The peer has come, so its host has its key. */
+  /** To be called when the peer has connected: its host no longer needs the ticket. */
   forgetPeer(peer: PeerId): void {
     this.#forget(({ peer_id }) => peer_id === peer);
   }
@@ -59,7 +59,7 @@ export class Tickets {
     try {
       this.#keep(this.#open.filter((ticket) => !isOver(ticket)));
     } catch (error) {
-      // The ticket ends with its time in any case.
+      // The ticket expires in any case.
       if (!(error instanceof StoreError)) throw error;
     }
   }

@@ -16,7 +16,7 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
   const database = new DatabaseSync(path);
   try {
     database.exec("PRAGMA busy_timeout = 2000");
-    checkSound(database, path);
+    checkIntegrity(database, path);
     database.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL");
     migrate(database, path, migrations);
     return database;
@@ -27,7 +27,7 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
 }
 
 /** Throws an Error that says what to do if SQLite finds the file damaged. */
-export function checkSound(database: DatabaseSync, path: string): void {
+export function checkIntegrity(database: DatabaseSync, path: string): void {
   const verdict = verdictOn(database);
   if (verdict === "ok") return;
   throw new Error(

@@ -32,7 +32,7 @@ export interface GuardedStoreOptions {
  */
 export class GuardedStore implements Store {
   readonly #options: GuardedStoreOptions;
-  readonly #waiting = new Waiting();
+  readonly #deferred = new DeferredChanges();
   #first: Snapshot | undefined;
   /** This peer's id. Its own records must never be lost. Absent before the bootstrap. */
   #self: string | undefined;
@@ -63,7 +63,7 @@ export class GuardedStore implements Store {
 
   load() {
     // A new node starts from what is on disk. Gossip brings the waiting records again.
-    this.#waiting.clear();
+    this.#deferred.clear();
     const first = this.#first;
     this.#first = undefined;
     return first ?? this.#options.store.load();
@@ -98,7 +98,7 @@ export class GuardedStore implements Store {
   close(): void {
     this.#cancelRetry?.();
     try {
-      if (!this.#waiting.isEmpty) this.#options.store.commit(this.#waiting.toChange());
+      if (!this.#deferred.isEmpty) this.#options.store.commit(this.#deferred.toChange());
     } catch (error) {
       this.#options.log.warn("storage.not_flushed", { reason: messageOf(error) });
     }
@@ -126,7 +126,7 @@ export class GuardedStore implements Store {
 
   #commitWhileFull(change: Change): void {
     if (this.#isReceived(change)) {
-      this.#waiting.add(change);
+      this.#deferred.add(change);
       return;
     }
     try {
@@ -135,7 +135,7 @@ export class GuardedStore implements Store {
       this.#options.meters.failedCommits.inc();
       throw error;
     }
-    this.#waiting.forget(change);
+    this.#deferred.forget(change);
   }
 
   /** Whether the change holds only received data, which gossip would bring again. */
@@ -159,9 +159,9 @@ export class GuardedStore implements Store {
   #retry(): void {
     const { store, reserve, log } = this.#options;
     try {
-      if (this.#waiting.isEmpty) store.probe();
-      else store.commit(this.#waiting.toChange());
-      this.#waiting.clear();
+      if (this.#deferred.isEmpty) store.probe();
+      else store.commit(this.#deferred.toChange());
+      this.#deferred.clear();
       reserve.fill();
     } catch {
       this.#scheduleRetry();
@@ -173,7 +173,7 @@ export class GuardedStore implements Store {
 }
 
 /** Changes that wait for the disk, the latest for each key. They refer to objects of the registry, so its limits bound them. */
-class Waiting {
+class DeferredChanges {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
   readonly #dropped = new Set<RecordKey>();
   readonly #entryByPeer = new Map<string, PeerBookEntry>();

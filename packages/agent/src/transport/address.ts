@@ -11,12 +11,12 @@ export function parseHostPort(address: string): HostPort | undefined {
   const match = /^(?:\[([0-9a-f:]+)\]|([A-Za-z0-9.-]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
-  if (host === undefined || port < 1 || port > 65535 || isOddNumber(host)) return undefined;
+  if (host === undefined || port < 1 || port > 65535 || isNonCanonicalIpv4(host)) return undefined;
   return { host, port };
 }
 
 /** Resolvers accept `127.1`, `0x7f.0.0.1` and `2130706433` as addresses. They could hide a forbidden one, so they are refused. */
-function isOddNumber(host: string): boolean {
+function isNonCanonicalIpv4(host: string): boolean {
   return /(^|\.)(\d+|0x[0-9a-f]*)\.?$/i.test(host) && isIP(host) === 0;
 }
 

@@ -128,7 +128,7 @@ describe.each(cases)("the $name", ({ open }) => {
     expect(loaded.flags).toEqual({ hasLeft: true });
   });
 
-  it("is not changed by what a caller does to the values afterwards", () => {
+  it("is not affected if a caller changes the values afterwards", () => {
     opened = open();
     opened.store.commit({ records: [service("one")] });
     (opened.store.load().records as unknown[]).push("garbage");

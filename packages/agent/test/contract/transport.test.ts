@@ -69,7 +69,7 @@ describe.each([
 });
 
 describe("the websocket transport", () => {
-  it("does not dial loopback unless that is allowed, nor link-local or metadata addresses ever", async () => {
+  it("dials loopback only if that is allowed, and never link-local or metadata addresses", async () => {
     for (const [allowLoopback, address] of [
       [false, "127.0.0.1:9"],
       [false, "[::1]:9"],

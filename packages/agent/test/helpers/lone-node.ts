@@ -25,7 +25,7 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
     feed: (input: Input) => driver.feed(input).rejection,
     ownBody: () => ({ api_access: "full" }),
     peerRecord: () => undefined,
-    merged: async () => undefined,
+    initialSync: async () => undefined,
   } as unknown as LocalPeer;
   return { peer, node, founder, customerId: license.customer_id };
 }

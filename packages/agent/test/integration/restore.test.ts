@@ -61,7 +61,7 @@ describe("a backup and its restore", () => {
     return { a, b, c, madeA, madeB };
   };
 
-  it("brings back what was written since, keeps what was deleted deleted, and never uses a version twice", async () => {
+  it("recovers later writes and deletions from other peers, and never uses a version twice", async () => {
     const { a, b, madeA, madeB } = await cluster();
     const auth = authOf(madeA);
     const client = a.client(auth);
@@ -96,7 +96,7 @@ describe("a backup and its restore", () => {
 
     expect(await command("restore", file, "restored")).toMatchObject({
       code: 0,
-      output: expect.stringContaining("takes back from its peers"),
+      output: expect.stringContaining("later changes back from its peers"),
     });
     const restored = await start("restored", a.port);
     const again = restored.client(auth);

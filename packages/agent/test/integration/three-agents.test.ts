@@ -34,7 +34,7 @@ describe("three agents on loopback", () => {
     authority.remove();
   });
 
-  it("joins two peers at A's adds, and B and C find each other by themselves", async () => {
+  it("lets A add B and C, and B and C find each other by themselves", async () => {
     const [a, b, c] = agents;
     const addedB = await clients[0].addPeer({ address: b.address() });
     expect(addedB).toMatchObject({ id: made[1].peer_id, name: "b", state: "connected", is_local: false });
@@ -78,7 +78,7 @@ describe("three agents on loopback", () => {
     }
   });
 
-  it("shows a service that was written on A on C, routes and all", async () => {
+  it("replicates a service with its routes from A to C", async () => {
     const created = await clients[0].createService({
       name: "web",
       target_peer_id: made[2].peer_id,

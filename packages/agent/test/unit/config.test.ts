@@ -170,7 +170,7 @@ describe("notifications to the service manager", () => {
   });
 });
 
-const TAKEN = { reload: "at SIGHUP", restart: "at the next start" } as const;
+const APPLIES_AT = { reload: "at SIGHUP", restart: "at the next start" } as const;
 
 /** The table of settings in docs/agent.md. */
 function settingsAsMarkdown(): string {
@@ -179,7 +179,7 @@ function settingsAsMarkdown(): string {
     `\`${fileKeyOf(setting)}\``,
     setting.fallback === "" ? "" : `\`${setting.fallback}\``,
     setting.text,
-    TAKEN[setting.taken],
+    APPLIES_AT[setting.appliesAt],
   ]);
   const head = ["variable", "in the file", "default", "meaning", "a change applies"];
   const widths = head.map((text, column) => Math.max(text.length, ...rows.map((row) => row[column]?.length ?? 0)));

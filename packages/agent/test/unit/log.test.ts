@@ -13,7 +13,7 @@ describe.each<LogOptions["format"]>(["json", "text"])("a log line as %s", (forma
     return lines.at(-1) ?? "";
   };
 
-  it("shows no client secret and no token, wherever in it they turn up", () => {
+  it("shows no client secret and no token, in any part of a line", () => {
     for (const value of [SECRET, TOKEN, SECRET.slice(0, 30), TOKEN.slice(0, 60), [SECRET], { deep: { er: TOKEN } }]) {
       const line = lineOf("api.failed", { reason: `it said ${JSON.stringify(value)} and more`, value });
       expect(line).toContain("api.failed");

@@ -172,7 +172,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const differs = [
     ...(change.name === undefined ? [] : [`name: ${name} → ${wanted.name}`]),
     ...(change.api_access === undefined ? [] : [`api_access: ${heldAccess} → ${change.api_access}`]),
-    ...(change.entry === undefined ? [] : [`entry: ${heldRole} → ${change.entry.role}`]),
+    ...(change.entry === undefined ? [] : [`primary role: ${heldRole} → ${change.entry.role}`]),
     ...(change.dashboard === undefined ? [] : [`dashboard: ${heldWebui} → ${webui}`]),
   ];
   if (change.is_relay !== undefined) differs.push(`relay: ${!change.is_relay} → ${change.is_relay}`);

@@ -47,7 +47,7 @@ export function peerFields(peer: Peer, now: number): string {
     ["public key", peer.public_key],
     ["certificate", peer.tls_fingerprint === undefined ? undefined : `SHA-256 ${peer.tls_fingerprint}`],
     ["api access", peer.api_access],
-    ["entry", peer.entry === undefined ? undefined : `${peer.entry.role}, since ${peer.entry.claimed_at}`],
+    ["primary role", peer.entry === undefined ? undefined : `${peer.entry.role}, since ${peer.entry.claimed_at}`],
     ["data plane", peer.has_dataplane ? "yes" : "no"],
     ["dashboard", peer.dashboard === false ? "off" : undefined],
     ["path", peer.path === "relayed" ? `relayed by ${peer.relay_id}` : peer.path],

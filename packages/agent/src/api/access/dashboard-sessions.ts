@@ -11,7 +11,7 @@ export interface DashboardSession {
 
 const LINK_TTL_MS = 5 * 60_000;
 const SESSION_TTL_MS = 12 * 3_600_000;
-const MOST = 100;
+const MAX_ENTRIES = 100;
 
 /** The sign-in links and sessions of this agent. They are in memory only, so they end when it stops. */
 export class DashboardSessions {
@@ -56,10 +56,10 @@ function find(byHash: Map<string, DashboardSession>, secret: string, now: Millis
   return found === undefined || found.expiresAt <= now ? undefined : found;
 }
 
-/** Drops what has expired, and the oldest if there are too many. */
-function keep(byHash: Map<string, DashboardSession>, secret: string, held: DashboardSession, now: Millis): void {
-  for (const [hash, { expiresAt }] of byHash) if (expiresAt <= now || byHash.size >= MOST) byHash.delete(hash);
-  byHash.set(hashOf(secret), held);
+/** Adds an entry. Drops expired entries, and the oldest if there are too many. */
+function keep(byHash: Map<string, DashboardSession>, secret: string, session: DashboardSession, now: Millis): void {
+  for (const [hash, { expiresAt }] of byHash) if (expiresAt <= now || byHash.size >= MAX_ENTRIES) byHash.delete(hash);
+  byHash.set(hashOf(secret), session);
 }
 
 function hashOf(secret: string): string {

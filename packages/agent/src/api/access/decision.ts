@@ -28,8 +28,8 @@ export interface WantedDecision {
   readonly sign: (by: Decider) => SignedRecord;
 }
 
-/** A request as far as its decision depends on it. */
-interface Asked {
+/** The parts of a request that its decision depends on. */
+interface DecisionRequest {
   readonly peer: LocalPeer;
   readonly caller: Caller | undefined;
   readonly headers: RequestHeaders;
@@ -37,7 +37,7 @@ interface Asked {
 
 /** Returns the caller's own decision in the request, if any. Throws Problem if it is malformed or does not fit the request. */
 export function decisionIn(
-  { peer, caller, headers }: Asked,
+  { peer, caller, headers }: DecisionRequest,
   { kind, id }: Pick<WantedDecision, "kind" | "id">,
 ): SignedRecord | undefined {
   const text = headers.get(DECISION_HEADER);
@@ -67,13 +67,13 @@ function recordFrom(text: string): SignedRecord {
  */
 export function decisionOf(
   { crypto, clock }: { readonly crypto: Crypto; readonly clock: Clock },
-  asked: Asked,
+  request: DecisionRequest,
   wanted: WantedDecision,
 ): SignedRecord {
-  const shown = decisionIn(asked, wanted);
-  if (shown !== undefined) return shown;
+  const attached = decisionIn(request, wanted);
+  if (attached !== undefined) return attached;
   const { kind, id, details, sign } = wanted;
-  const { peer, caller } = asked;
+  const { peer, caller } = request;
   const operator = caller?.operator;
   if (operator !== undefined)
     return sign({ crypto, operator, customerId: peer.metadata.customer_id, now: clock.now() });
@@ -85,6 +85,6 @@ export function decisionOf(
 }
 
 /** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */
-export function carryOut(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
+export function applyDecisions(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
   throwIfRejected(peer.feed({ type: "decide", records }));
 }

@@ -51,13 +51,13 @@ export class TokenVerifier {
     const { clients } = node.cluster;
     const key = validKey(clients, keyIdOf(token), now);
     const { jti = "", scope, request, peer } = await claimsOf(token, key, now);
-    const held = clients.get(key.clientId)?.scopes ?? [];
+    const granted = clients.get(key.clientId)?.scopes ?? [];
     const operator = this.#operatorByToken.get(jti)?.operator;
     const wanted = typeof scope === "string" ? parseScopes(scope.split(" ")) : undefined;
     return {
       type: "token",
       clientId: key.clientId,
-      scopes: wanted?.filter((one) => includesScope(held, one)) ?? held,
+      scopes: wanted?.filter((one) => includesScope(granted, one)) ?? granted,
       request: typeof request === "string" ? request : undefined,
       requestId: typeof request === "string" ? jti : undefined,
       peer: isId("peer", peer) ? peer : undefined,

@@ -85,8 +85,8 @@ export class Connection {
       const cancel = systemClock.after(wire.timeoutMs, () => outgoing.destroy(new Error(lateAfter(wire.timeoutMs))));
       outgoing.on("error", (error) => {
         cancel();
-        const isTold = error instanceof TlsMismatchError || error instanceof ConnectionError;
-        reject(isTold ? error : new ConnectionError(endpoint.text, reasonOf(error), false));
+        const isDescribed = error instanceof TlsMismatchError || error instanceof ConnectionError;
+        reject(isDescribed ? error : new ConnectionError(endpoint.text, reasonOf(error), false));
       });
       outgoing.on("response", (incoming) => {
         cancel();
@@ -194,7 +194,7 @@ async function* chunksOf(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const watch = () =>
-    systemClock.after(SILENT_MS, () => incoming.destroy(new Error(`nothing was heard for ${SILENT_MS / 1000} s`)));
+    systemClock.after(SILENT_MS, () => incoming.destroy(new Error(`nothing was received for ${SILENT_MS / 1000} s`)));
   let cancel = watch();
   try {
     for await (const chunk of incoming) {

@@ -98,14 +98,14 @@ function clientOver(session: Session, extra: CallHeaders) {
   };
 
   /** Repeating a write under the same key must use the same secret. */
-  let secretOfNamed: string | undefined;
-  const secretToGive = (): string => {
+  let secretOfKeyedWrite: string | undefined;
+  const newSecret = (): string => {
     if (extra.idempotencyKey === undefined) return createSecret(crypto);
-    secretOfNamed ??= createSecret(crypto);
-    return secretOfNamed;
+    secretOfKeyedWrite ??= createSecret(crypto);
+    return secretOfKeyedWrite;
   };
   /** Throws ApiError if an earlier request created the key, because its secret is not known here. */
-  const secretBehind = (clientId: ClientId, keyId: string, secret: string): string => {
+  const verifiedSecret = (clientId: ClientId, keyId: string, secret: string): string => {
     if (operatorKeyFrom(crypto, secret, { clientId }).keyId === keyId) return secret;
     const reason = `an earlier request with this Idempotency-Key created ${keyId}, and its secret is not known here: use a new Idempotency-Key`;
     throw new ApiError(session.currentEndpoint, 409, "CONFLICT", reason);
@@ -215,11 +215,11 @@ function clientOver(session: Session, extra: CallHeaders) {
       ),
     /** Creates a client. Its secret is only in the returned value. */
     createCredential: async (body: BodyOf<"createCredential"> = {}) => {
-      const secret = secretToGive();
+      const secret = newSecret();
       const made = await decided("createCredential", { body }, (by, { scopes }) =>
         createClientRecord(by, operatorKeyFrom(by.crypto, secret, { now: by.now }), parseScopes(scopes as string[])),
       );
-      return { ...made, client_secret: made.client_secret ?? secretBehind(made.client_id, made.client_id, secret) };
+      return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
     /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
@@ -238,14 +238,14 @@ function clientOver(session: Session, extra: CallHeaders) {
     getClusterCredentials: () => call("getClusterCredentials"),
     /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
     rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}) => {
-      const secret = secretToGive();
+      const secret = newSecret();
       const graceMs = body.now === true ? 0 : undefined;
       const rotated = await decided("rotateClusterCredentials", { body }, (by, { replaces }) => {
         const key = operatorKeyFrom(by.crypto, secret, { clientId: by.operator.clientId });
         return rotateKey(by, key, replaces as OperatorKeyId[], graceMs);
       });
       const { client_id, rotation_id } = rotated;
-      return { ...rotated, client_secret: rotated.client_secret ?? secretBehind(client_id, rotation_id, secret) };
+      return { ...rotated, client_secret: rotated.client_secret ?? verifiedSecret(client_id, rotation_id, secret) };
     },
 
     /** Streams changes, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed. */

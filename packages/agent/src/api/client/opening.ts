@@ -15,7 +15,7 @@ export type Trust =
 export type Opened = (outcome: Socket | Error) => void;
 
 /** A server's certificate, which nobody has verified. */
-export interface ShownCertificate {
+export interface UnverifiedCertificate {
   /** SHA-256, lower-case hex. */
   readonly fingerprint: string;
   readonly pem: string;
@@ -27,7 +27,7 @@ export async function fetchTlsFingerprint(endpoint: string, timeoutMs: number): 
 }
 
 /** Fetches a server's certificate. Sends nothing except the TLS handshake. */
-export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<ShownCertificate> {
+export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<UnverifiedCertificate> {
   const parsed = parseEndpoint(endpoint);
   if (!parsed.isTls) throw new TypeError(`${endpoint} is plain HTTP, which shows no certificate`);
   return new Promise((resolve, reject) => {

@@ -176,7 +176,7 @@ export class Session {
     };
     const { endpoint } = connection;
     let stream = await open();
-    if (stream.status === 401 && this.#signer?.follow(stream.date) === true) {
+    if (stream.status === 401 && this.#signer?.adjustClock(stream.date) === true) {
       await stream.text();
       stream = await open();
     }
@@ -215,7 +215,7 @@ export class Session {
       return this.#send(method, path, headers, body);
     };
     const reply = await send();
-    return reply.status === 401 && this.#signer?.follow(reply.date) === true ? send() : reply;
+    return reply.status === 401 && this.#signer?.adjustClock(reply.date) === true ? send() : reply;
   }
 
   #authHeaders(request: RequestToSign): Record<string, string> {

@@ -45,7 +45,7 @@ export class Signer {
   }
 
   /** Adjusts to the agent's clock. Returns false if that changes nothing. */
-  follow(date: string | undefined): boolean {
+  adjustClock(date: string | undefined): boolean {
     const at = Date.parse(date ?? "");
     const skewMs = Number.isNaN(at) ? this.#skewMs : at - systemClock.now();
     const hasChanged = Math.abs(skewMs - this.#skewMs) > 10_000;

@@ -5,10 +5,10 @@ import type { Caller, TokenVerifier } from "../access/token.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import type { ClusterEvent } from "../schema/event.ts";
-import { EventSource } from "./event-source.ts";
+import { EventPublisher } from "./event-publisher.ts";
 
 /** The reader of an event stream. */
-export interface Listener {
+export interface EventReader {
   readonly context: ApiContext;
   readonly peer: LocalPeer;
   readonly caller: Caller | undefined;
@@ -26,25 +26,25 @@ const HEARTBEAT = Buffer.from(": heartbeat\n\n");
 
 /** The open streams of server-sent events (WHATWG HTML, section 9.2). Past events are not kept. */
 export class EventStreams {
-  readonly #source = new EventSource();
+  readonly #publisher = new EventPublisher();
   #open = 0;
 
   /** Writes events to the response until the reader leaves or the stream ends. Throws Problem if too many streams are open. */
-  open(listener: Listener, response: ServerResponse): void {
+  open(reader: EventReader, response: ServerResponse): void {
     if (this.#open >= MAX_STREAMS)
       throw new Problem("RATE_LIMITED", `${MAX_STREAMS} event streams are already open here: close one`);
     const { method, socket } = response.req;
     response.writeHead(200, HEADERS);
     // The reader may have left while its token was checked.
     if (method === "HEAD" || socket.destroyed) response.end();
-    else this.#start(listener, response);
+    else this.#start(reader, response);
   }
 
-  #start(listener: Listener, response: ServerResponse): void {
-    const { peer } = listener;
+  #start(reader: EventReader, response: ServerResponse): void {
+    const { peer } = reader;
     const { socket } = response.req;
-    const { clock, log } = listener.context;
-    const scopes = listener.caller?.scopes ?? [];
+    const { clock, log } = reader.context;
+    const scopes = reader.caller?.scopes ?? [];
     this.#open += 1;
     let isOpen = true;
     const end = () => {
@@ -58,7 +58,7 @@ export class EventStreams {
     const write = (chunk: Uint8Array) => {
       if (!isOpen) return;
       if (response.writableLength + chunk.length <= QUEUE_BYTES) return void response.write(chunk);
-      log.warn("events.slow_reader_cut", { by: listener.caller?.clientId, queue_bytes: QUEUE_BYTES });
+      log.warn("events.slow_reader_cut", { by: reader.caller?.clientId, queue_bytes: QUEUE_BYTES });
       end();
       socket.destroy();
     };
@@ -69,7 +69,7 @@ export class EventStreams {
       response.end();
     };
     const revalidate = () => {
-      refusalOf(listener).then((problem) => {
+      refusalOf(reader).then((problem) => {
         if (problem !== undefined) close({ type: "closed", code: problem.code, error: problem.message });
       });
     };
@@ -77,18 +77,18 @@ export class EventStreams {
       write(HEARTBEAT);
       revalidate();
     });
-    const unsubscribe = this.#source.subscribe(peer, (event) => {
+    const unsubscribe = this.#publisher.subscribe(peer, (event) => {
       if (event.type === "closed") return close(event);
       if (isFor(event, scopes)) write(encode(event));
       if (event.type === "record" && CAN_END_TOKENS.has(event.record.kind)) revalidate();
     });
     socket.once("close", end);
-    write(encode(this.#source.opening(peer, clock.now())));
+    write(encode(this.#publisher.opening(peer, clock.now())));
   }
 }
 
 /** The reason why a reader's token is no longer accepted, if it is not. */
-async function refusalOf({ peer, bearer, tokens, context }: Listener): Promise<Problem | undefined> {
+async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promise<Problem | undefined> {
   if (bearer === undefined) return undefined;
   try {
     const caller = await tokens.verify(peer, bearer, context.clock.now());

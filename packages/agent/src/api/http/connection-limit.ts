@@ -10,15 +10,15 @@ export interface Connection {
 
 const MAX_CONNECTIONS = 300;
 /** A full port keeps this many proven connections, the oldest ones. */
-const PROVEN_PLACES = 200;
+const PROVEN_SLOTS = 200;
 
 /**
  * Chooses the connection to close if too many are open: the oldest one of the source that has the most. A full port still
  * accepts newcomers, and a source that opens many connections loses its own. `open` lists the oldest first.
  */
-export function connectionToEnd<C extends Connection>(open: ReadonlySet<C>): C | undefined {
+export function connectionToEvict<C extends Connection>(open: ReadonlySet<C>): C | undefined {
   if (open.size <= MAX_CONNECTIONS) return undefined;
-  const staying = new Set([...open].filter(({ isProven }) => isProven).slice(0, PROVEN_PLACES));
+  const staying = new Set([...open].filter(({ isProven }) => isProven).slice(0, PROVEN_SLOTS));
   const others = [...open].filter((connection) => !staying.has(connection));
   let busiest: readonly C[] = [];
   // Among sources with equally many, the one with the oldest connection comes first.

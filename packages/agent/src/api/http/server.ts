@@ -10,7 +10,7 @@ import type { Duplex } from "node:stream";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
 import type { TlsIdentity } from "../../transport/tls.ts";
-import { type Connection, connectionToEnd, sourceOf } from "./connection-limit.ts";
+import { type Connection, connectionToEvict, sourceOf } from "./connection-limit.ts";
 
 export interface ServerOptions {
   readonly clock: Clock;
@@ -120,7 +120,7 @@ function admit(socket: Socket, open: Set<OpenConnection>): void {
     open.delete(connection);
     if (connectionByTuple.get(tuple) === connection) connectionByTuple.delete(tuple);
   });
-  const ending = connectionToEnd(open);
+  const ending = connectionToEvict(open);
   if (ending === undefined) return;
   open.delete(ending);
   ending.socket.destroy();

@@ -26,7 +26,7 @@ const SECURITY = {
 };
 
 /** The names of the built files contain their hashes, so browsers may keep them. The page itself names the current ones. */
-const KEPT = "public, max-age=31536000, immutable";
+const IMMUTABLE = "public, max-age=31536000, immutable";
 
 /** Reads files from the folder of the built dashboard, each once. */
 export class StaticFiles {
@@ -56,7 +56,7 @@ export class StaticFiles {
         ...SECURITY,
         "content-type": TYPES[name.slice(name.lastIndexOf(".") + 1)] ?? "application/octet-stream",
         "content-encoding": "gzip",
-        "cache-control": name === "index.html" ? "no-cache" : KEPT,
+        "cache-control": name === "index.html" ? "no-cache" : IMMUTABLE,
       };
       return { bytes: readFileSync(join(this.#folder, `${name}.gz`)), headers };
     } catch {

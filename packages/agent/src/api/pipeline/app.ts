@@ -15,7 +15,7 @@ import { TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
-import { type ApiState, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
+import { type ApiState, handleRequest, relayRequest, requirePeer } from "./handle-request.ts";
 import { Outcomes } from "./idempotency.ts";
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
 import { metricsText } from "./metrics.ts";
@@ -46,7 +46,7 @@ export function createApi(context: ApiContext): Api {
     const method = incoming.method === "HEAD" ? "GET" : incoming.method;
     const route = routeOf(method, path);
     try {
-      if (route !== undefined && FOR_STRANGERS.has(route.name))
+      if (route !== undefined && WITHOUT_TOKEN.has(route.name))
         return await handleRequest(state, route, withShortBody(incoming));
       if (route !== undefined) return await handleRequest(state, route, await signedForBrowser(state, incoming, route));
       const page = pages.get(`${method} ${path}`);
@@ -82,7 +82,7 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
 }
 
 /** Operations with a body that need no token. */
-const FOR_STRANGERS: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);
+const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);
 
 const MAX_SHORT_BODY_BYTES = 32 * 1024;
 
@@ -161,7 +161,7 @@ async function answerMetrics({ context, ...authState }: ApiState, incoming: Inco
     if (wanted === undefined) checkBinding(caller, parts, {}, { self: peer?.identity.peerId, origin });
     incoming.markProven();
     if (wanted !== undefined) {
-      return sendOn(
+      return relayRequest(
         requirePeer(context),
         { incoming, caller, id: createRequestId(context.crypto), bytes: new Uint8Array() },
         wanted,

@@ -4,8 +4,8 @@ import type { ApiContext } from "../resources/context.ts";
 import type { IncomingRequest } from "./incoming-request.ts";
 
 /**
- * Refuses pages of other sites: only browsers send an Origin, and that of the dashboard was checked and removed before. A plain HTTP request must name the host by its address
- * or by a known name. This stops DNS rebinding, where an attacker's name resolves to this host. Throws Problem.
+ * Refuses pages of other sites. Only browsers send an Origin, and `signedForBrowser` has removed the dashboard's own.
+ * A plain HTTP request must name the host by its address or by a known name, which stops DNS rebinding. Throws Problem.
  */
 export function checkBrowserSafety(context: ApiContext, { headers, origin, isTls }: IncomingRequest): void {
   if (origin.type === "relay") return;

@@ -24,7 +24,7 @@ import type { Route } from "./router.ts";
  * can be relayed to other peers.
  */
 
-/** Only a script of the dashboard itself can send this header. Another site's page would have to ask first, and is refused. */
+/** Only a script of the dashboard itself can send this header. Another site's page would need a CORS preflight, which fails. */
 const MARKER = "x-arctic-dashboard";
 
 const NO_BYTES = new Uint8Array();
@@ -68,7 +68,7 @@ export async function signedForBrowser(
   };
 }
 
-/** `GET`, `POST` and `DELETE /v1/dashboard/session`: who is signed in, sign in by a link's code, and sign out. */
+/** `GET`, `POST` and `DELETE /v1/dashboard/session`: read the session, sign in by a link's code, and sign out. */
 export async function answerSession({ context }: DashboardState, incoming: IncomingRequest): Promise<Answer> {
   if (!isFromDashboard(incoming)) throw new Problem("FORBIDDEN", "only the dashboard's own page can use this");
   const { headers, method } = incoming;
@@ -95,7 +95,7 @@ function isFromDashboard({ headers, origin, baseUrl }: IncomingRequest): boolean
   throw new Problem("FORBIDDEN", "requests from other web pages are not answered");
 }
 
-/** Its origin was checked. */
+/** Removes the header `Origin`, which `isFromDashboard` has checked. */
 function withoutOrigin(incoming: IncomingRequest): IncomingRequest {
   return { ...incoming, headers: { get: (name) => (name === "origin" ? null : incoming.headers.get(name)) } };
 }
@@ -110,11 +110,11 @@ function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSessi
 function sessionReply({ peer }: ApiContext, { operator, scopes, expiresAt }: DashboardSession): DashboardSessionReply {
   const self = peer();
   if (self === undefined) throw new Problem("NOT_BOOTSTRAPPED", "this host is not bootstrapped yet: run arctic init");
-  const held = self.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
+  const granted = self.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
   return {
     peer_id: self.identity.peerId,
     client_id: operator.clientId,
-    scopes: [...(scopes ?? held)],
+    scopes: [...(scopes ?? granted)],
     expires_at: rfc3339FromMs(expiresAt),
   };
 }

@@ -108,13 +108,13 @@ export async function handleRequest(
   if (caller !== undefined) incoming.markProven();
   if (peer !== undefined) checkLicense(peer, operation, caller);
 
-  const callersId = requestIdFrom(headers, caller?.requestId);
-  const id = callersId ?? createRequestId(context.crypto);
+  const chosenId = requestIdFrom(headers, caller?.requestId);
+  const id = chosenId ?? createRequestId(context.crypto);
   const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody();
   const self = peer?.identity.peerId;
   if (wanted === undefined)
     checkBinding(caller, { method: incoming.method, path: pathOf(incoming), body: bytes }, operation, { self, origin });
-  const request = { incoming, route, caller, id, isRepeatable: callersId !== undefined, bytes, wanted };
+  const request = { incoming, route, caller, id, isRepeatable: chosenId !== undefined, bytes, wanted };
   if (operation.format === "event_stream") return openStream(state, request);
   return operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
 }
@@ -153,7 +153,7 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
     notes.code = problem.code;
     return answerFromProblem(problem);
   });
-  if (!isQuestion(request, answer))
+  if (!asksForDecision(request, answer))
     logWrite(state.context.log, { route, caller, origin: incoming.origin, requestId: id }, answer.status, notes);
   return answer;
 }
@@ -162,7 +162,7 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
  * Whether the answer only asks a client that signs its requests for a decision. The client sends the request again with
  * it, so this is no refusal for the log.
  */
-function isQuestion({ caller }: Request, { status, body }: Answer): boolean {
+function asksForDecision({ caller }: Request, { status, body }: Answer): boolean {
   return caller?.request !== undefined && status === 422 && /"code":"(SIGNATURE|ADMISSION)_NEEDED"/.test(body);
 }
 
@@ -179,7 +179,7 @@ async function perform(state: ApiState, request: Request, notes: Notes): Promise
   const there = async (to: PeerId) => {
     notes.relayed_to = to;
     try {
-      return await sendOn(peer, request, to);
+      return await relayRequest(peer, request, to);
     } catch (error) {
       // A peer that leaves closes its links before it can answer. The record that says so arrives first.
       if (name === "removeSelf" && peer.node.peers.get(to)?.standing === "left")
@@ -209,24 +209,24 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
   const { incoming, route, caller, bytes } = request;
   const { headers, origin, baseUrl } = incoming;
   const peer = () => requirePeer(context);
-  if (route.operation.effect === "write") await context.peer()?.merged();
+  if (route.operation.effect === "write") await context.peer()?.initialSync();
   const handler = HANDLERS[route.name as keyof Handlers] as Handler<OperationName>;
-  const outcome = await handler({
+  const result = await handler({
     ...parseParts(route, incoming, bytes),
     context,
     caller,
     origin,
     baseUrl,
     peer,
-    shownDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
+    attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
     decide: (wanted) => decisionOf(context, { peer: peer(), caller, headers }, wanted),
   } as Call<OperationName>);
-  if (outcome.type === "relay") {
-    notes.relayed_to = outcome.to;
-    return sendOn(peer(), request, outcome.to);
+  if (result.type === "relay") {
+    notes.relayed_to = result.to;
+    return relayRequest(peer(), request, result.to);
   }
-  Object.assign(notes, outcome.notes);
-  return jsonAnswer(outcome.status ?? route.operation.status, outcome.body);
+  Object.assign(notes, result.notes);
+  return jsonAnswer(result.status ?? route.operation.status, result.body);
 }
 
 function openStream({ context, streams, tokens }: ApiState, request: Request): undefined {
@@ -242,7 +242,7 @@ function openStream({ context, streams, tokens }: ApiState, request: Request): u
  * Relays a request to the peer that should answer it. The request keeps its caller's signature, so this peer can neither
  * change it nor make up another one. Throws Problem.
  */
-export function sendOn(
+export function relayRequest(
   peer: LocalPeer,
   { incoming, caller, id, bytes }: Pick<Request, "incoming" | "caller" | "id" | "bytes">,
   to: PeerId,

@@ -59,17 +59,17 @@ export class Outcomes {
     const digest = requestDigest(name.method, name.path, name.body);
     const at = this.#clock.now();
     this.#forgetOld(at);
-    const held = this.#cachedByName.get(key);
-    if (held !== undefined && held.digest !== digest)
+    const cached = this.#cachedByName.get(key);
+    if (cached !== undefined && cached.digest !== digest)
       throw new Problem("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
-    if (held !== undefined) return { answer: await held.outcome, isRepeat: true };
+    if (cached !== undefined) return { answer: await cached.outcome, isRepeat: true };
     const entry: JournalEntry = { outcome: { key, digest, at }, isStored: false };
     const outcome = this.#store.journaled(entry, work);
     this.#cachedByName.set(key, { digest, outcome, at });
     try {
       const answer = await outcome;
       if (answer.status >= 400) this.#forget(entry);
-      else if (entry.isStored) this.#keepAnswer(entry.outcome, answer);
+      else if (entry.isStored) this.#storeAnswer(entry.outcome, answer);
       return { answer, isRepeat: false };
     } catch (error) {
       this.#forget(entry);
@@ -78,19 +78,19 @@ export class Outcomes {
   }
 
   /** Does not store an answer that contains a secret. */
-  #keepAnswer(outcome: StoredOutcome, { status, body, contentType }: Answer): void {
+  #storeAnswer(outcome: StoredOutcome, { status, body, contentType }: Answer): void {
     const answer = JSON.stringify({ status, body, contentType });
     if (answer.length <= STORED_CHARS && hideSecrets(answer) === answer)
-      this.#tryToKeep({ outcomes: [{ ...outcome, answer }] });
+      this.#tryToStore({ outcomes: [{ ...outcome, answer }] });
   }
 
   #forget({ outcome, isStored }: JournalEntry): void {
     this.#cachedByName.delete(outcome.key);
-    if (isStored) this.#tryToKeep({ forget: [outcome.key] });
+    if (isStored) this.#tryToStore({ forget: [outcome.key] });
   }
 
   /** The write itself is stored by now. It must not fail only because a repetition would get a shorter answer. */
-  #tryToKeep(change: Pick<Change, "outcomes" | "forget">): void {
+  #tryToStore(change: Pick<Change, "outcomes" | "forget">): void {
     try {
       this.#store.commit(change);
     } catch (error) {
@@ -106,7 +106,7 @@ export class Outcomes {
       this.#cachedByName.delete(key);
       forget.push(key);
     }
-    if (forget.length > 0) this.#tryToKeep({ forget });
+    if (forget.length > 0) this.#tryToStore({ forget });
   }
 }
 

@@ -28,8 +28,8 @@ export async function answerTokenRequest(
   if (form.get("grant_type") !== "client_credentials") {
     return refusal(400, "unsupported_grant_type", "INVALID_REQUEST", "grant_type has to be client_credentials");
   }
-  const shown = shownCredentials(request.headers, form);
-  if (shown === undefined)
+  const given = clientCredentials(request.headers, form);
+  if (given === undefined)
     return refusal(
       400,
       "invalid_request",
@@ -37,12 +37,12 @@ export async function answerTokenRequest(
       "send the client id and secret once: by form or by Basic",
     );
   const { clients } = peer.node.cluster;
-  const operator = isId("cli", shown.id)
-    ? operatorKeyFrom(context.crypto, shown.secret, { clientId: shown.id })
+  const operator = isId("cli", given.id)
+    ? operatorKeyFrom(context.crypto, given.secret, { clientId: given.id })
     : undefined;
   const key = operator === undefined ? undefined : clients.key(operator.keyId);
   const client = key === undefined ? undefined : clients.get(key.clientId);
-  const isRight = key !== undefined && key.clientId === shown.id && context.clock.now() < key.opensUntil;
+  const isRight = key !== undefined && key.clientId === given.id && context.clock.now() < key.opensUntil;
   if (!isRight || client === undefined || operator === undefined) {
     // Secrets have 256 random bits. A limit on attempts would not protect them, and could lock out the right client.
     refusals.write("api.token_refused", request.remoteAddress);
@@ -87,7 +87,7 @@ function grantedScopes(client: Client, text: string | null): readonly Scope[] | 
 }
 
 /** RFC 6749 section 2.3.1. A request must not use both ways at once. */
-function shownCredentials(headers: RequestHeaders, form: URLSearchParams) {
+function clientCredentials(headers: RequestHeaders, form: URLSearchParams) {
   const basic = /^Basic ([A-Za-z0-9+/=]{1,1024})$/i.exec(headers.get("authorization") ?? "")?.[1];
   const id = form.get("client_id");
   const secret = form.get("client_secret");

@@ -43,7 +43,7 @@ function latest(claims: readonly RoleClaim[], role: "server" | "fallback", now: 
   return candidates[0]?.peer;
 }
 
-export interface CentralWork {
+export interface CentralOperation {
   readonly here: () => Promise<Answer>;
   readonly there: (peer: PeerId) => Promise<Answer>;
 }
@@ -57,7 +57,7 @@ export async function atPrimary(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
   peer: LocalPeer,
   origin: RequestOrigin,
-  { here, there }: CentralWork,
+  { here, there }: CentralOperation,
 ): Promise<Answer> {
   const self = peer.identity.peerId;
   const { primary, fallback } = currentElection(peer, clock.now());

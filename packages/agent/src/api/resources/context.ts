@@ -41,7 +41,7 @@ export interface ApiContext {
   readonly dashboard: DashboardSessions;
   /** The files of the dashboard. */
   readonly files: StaticFiles;
-  /** Connects to the host's data plane, for one question. Rejects with what to do if there is none. */
+  /** Connects to the host's data plane, for one request. If none runs, the error says what to do. */
   readonly openDataplane: () => Promise<DataplaneClient>;
   /** The agent's latest log lines. */
   readonly recentLog: () => string;
@@ -73,12 +73,12 @@ export interface Call<N extends OperationName> {
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
   /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */
-  readonly shownDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
+  readonly attachedDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
   /** The caller's signed decision. Throws Problem if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
 
-export type Outcome<R> =
+export type HandlerResult<R> =
   /** `status` defaults to that of the operation. */
   | {
       readonly type: "reply";
@@ -89,15 +89,17 @@ export type Outcome<R> =
   /** The request goes on to the peer that owns the record. */
   | { readonly type: "relay"; readonly to: PeerId };
 
-export type Handler<N extends OperationName> = (call: Call<N>) => Outcome<ReplyOf<N>> | Promise<Outcome<ReplyOf<N>>>;
+export type Handler<N extends OperationName> = (
+  call: Call<N>,
+) => HandlerResult<ReplyOf<N>> | Promise<HandlerResult<ReplyOf<N>>>;
 /** `EventStreams` answers `getEvents`. */
 export type Handlers = { readonly [N in Exclude<OperationName, "getEvents">]: Handler<N> };
 
 /** `notes` go into the audit log. They hold the ids of what a write created. */
-export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): Outcome<R> {
+export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): HandlerResult<R> {
   return { type: "reply", body, notes };
 }
 
-export function relayTo<R>(to: PeerId): Outcome<R> {
+export function relayTo<R>(to: PeerId): HandlerResult<R> {
   return { type: "relay", to };
 }

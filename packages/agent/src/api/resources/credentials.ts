@@ -13,7 +13,7 @@ import {
   scopeName,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { carryOut } from "../access/decision.ts";
+import { applyDecisions } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
@@ -39,7 +39,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
       details: { scopes },
       sign: (by) => createClient(by, key, scopes),
     });
-    carryOut(peer, record);
+    applyDecisions(peer, record);
     const client = clientOrProblem(peer, record.id as ClientId);
     const made = client.clientId === key.clientId ? { client_secret: secret } : {};
     const notes = { client_id: client.clientId, scopes: client.scopes.join(" ") };
@@ -54,7 +54,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const { ended } = clientOrProblem(peer, client_id);
     if (ended !== undefined && until === undefined) return reply(undefined);
     const reason = `revoked by ${callerName(call.caller)}`;
-    carryOut(
+    applyDecisions(
       peer,
       call.decide({ kind: "revocation", id: client_id, sign: (by) => revoke(by, client_id, reason, until) }),
     );
@@ -69,10 +69,10 @@ function clientOrProblem(peer: LocalPeer, clientId: ClientId): Client {
 }
 
 /** The named scopes, or by default the caller's own. Throws Problem if the caller does not have one of them. */
-function scopesFor(named: readonly string[], held: readonly Scope[]): readonly Scope[] {
-  if (named.length === 0) return held;
+function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
+  if (named.length === 0) return granted;
   const scopes = parseScopes(named);
-  const beyond = scopes.filter((scope) => !includesScope(held, scope));
+  const beyond = scopes.filter((scope) => !includesScope(granted, scope));
   if (beyond.length === 0) return scopes;
   throw new Problem(
     "FORBIDDEN",

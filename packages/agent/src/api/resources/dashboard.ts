@@ -3,7 +3,7 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "./context.ts";
 import { servesDashboard } from "./peer-state.ts";
 
-/** With this scope a browser can look at everything but the clients of the API. */
+/** With these scopes a browser can read everything but the clients of the API. */
 const READING = SCOPES.filter((scope) => scope === "peers.read" || scope === "services.read");
 
 export const dashboardHandlers: Pick<Handlers, "createDashboardLink"> = {

@@ -58,7 +58,7 @@ function storage({ storageError }: LocalPeer, invalid: readonly RecordKey[]): Ch
   };
 }
 
-const DUPLICATE_TOLD_MS = 3_600_000;
+const DUPLICATE_WARNING_MS = 3_600_000;
 
 function identity({ node, duplicateSeenAt }: LocalPeer, now: Millis): Check {
   const name = "identity";
@@ -72,7 +72,7 @@ function identity({ node, duplicateSeenAt }: LocalPeer, now: Millis): Check {
       status: "failing",
       reason: "no valid decision makes this peer a member any more: add it again",
     };
-  if (duplicateSeenAt === undefined || now > duplicateSeenAt + DUPLICATE_TOLD_MS) return { name, status: "ok" };
+  if (duplicateSeenAt === undefined || now > duplicateSeenAt + DUPLICATE_WARNING_MS) return { name, status: "ok" };
   return {
     name,
     status: "warning",
@@ -148,15 +148,15 @@ function clock({ node }: LocalPeer): Check {
   const skews = node.peers.list().flatMap(({ peerId, skewMs }) => (skewMs === undefined ? [] : [{ peerId, skewMs }]));
   const off = skews.filter(({ skewMs }) => Math.abs(skewMs) > SKEW_NOTABLE_MS);
   if (off.length === 0) return { name, status: "ok" };
-  const told = off.map(({ peerId, skewMs }) => `${peerId} by ${minutes(skewMs)}`).join(", ");
+  const list = off.map(({ peerId, skewMs }) => `${peerId} by ${minutes(skewMs)}`).join(", ");
   if (off.length * 2 <= skews.length)
-    return { name, status: "warning", reason: `the clocks of these peers differ from ours: ${told}: set them` };
+    return { name, status: "warning", reason: `the clocks of these peers differ from ours: ${list}: set them` };
   const isTooFar = off.some(({ skewMs }) => Math.abs(skewMs) > SKEW_LIMIT_MS);
   const effect = isTooFar ? "; beyond 10 min, peers refuse records, and the license's state does not change" : "";
   return {
     name,
     status: "warning",
-    reason: `this host's clock differs from most neighbours (${told})${effect}: set it, and use NTP`,
+    reason: `this host's clock differs from most neighbours (${list})${effect}: set it, and use NTP`,
   };
 }
 

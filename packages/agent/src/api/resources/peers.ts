@@ -10,7 +10,7 @@ import {
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { parseHostPort } from "../../transport/address.ts";
-import { carryOut } from "../access/decision.ts";
+import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
@@ -52,7 +52,7 @@ export const peerHandlers: Pick<
       );
     if (peerOrProblem(peer, peer_id).state !== "revoked") {
       const reason = `deleted by ${callerName(call.caller)}`;
-      carryOut(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
+      applyDecisions(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
     }
     return reply(peerOrProblem(peer, peer_id));
   },
@@ -79,8 +79,8 @@ async function addPeer(call: Call<"addPeer">) {
     peer.node.peers.list().flatMap((view) => (view.link === undefined ? [] : view.peerId)),
   );
   const expectKey = expect_key === undefined ? undefined : bytesFromBase64url(expect_key);
-  const shown = call.shownDecision("admission");
-  const first = await peer.join(address, expectKey, shown);
+  const attached = call.attachedDecision("admission");
+  const first = await peer.join(address, expectKey, attached);
   const found = first.type === "failed" ? first.found : undefined;
   const outcome = found === undefined ? first : await peer.join(address, expectKey, admission(call, address, found));
   if (outcome.type === "failed") throw joinProblem(address, outcome.rejection);

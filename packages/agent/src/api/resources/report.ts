@@ -96,7 +96,7 @@ function bytesOf({ role, pegasus, tempest }: ServiceObservation): [sent: number,
   return role === "entry" ? [inward, outward] : [outward, inward];
 }
 
-/** The kernel's measurement of the traffic's own links counts. Without one, that of gossip does. */
+/** Prefers the kernel's measurement of the data plane's links to the round trip of gossip. */
 function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number; loss?: number } {
   const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;

@@ -73,7 +73,7 @@ export const serviceHandlers: Pick<
       const { service_id, route_id } = call.params;
       requireRoute(body, route_id);
       const route = { route_id, ...compact(call.body) };
-      const routes = body.routes.map((held) => (held.route_id === route_id ? route : held));
+      const routes = body.routes.map((current) => (current.route_id === route_id ? route : current));
       writeService(peer, service_id, { ...body, routes });
       return route;
     }),
@@ -81,7 +81,10 @@ export const serviceHandlers: Pick<
     onOwner(call, (peer, body) => {
       const { service_id, route_id } = call.params;
       requireRoute(body, route_id);
-      writeService(peer, service_id, { ...body, routes: body.routes.filter((held) => held.route_id !== route_id) });
+      writeService(peer, service_id, {
+        ...body,
+        routes: body.routes.filter((current) => current.route_id !== route_id),
+      });
       return undefined;
     }),
 };
@@ -127,27 +130,27 @@ function newBody(body: CreateService, id: ServiceId, createdAt: string): Service
 }
 
 /** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address. */
-function merged(held: ServiceBody, change: UpdateService): ServiceBody {
+function merged(current: ServiceBody, change: UpdateService): ServiceBody {
   const ipv4 = change.desired_ipv4_cidr;
   const ipv6 = change.desired_ipv6_cidr;
   return {
-    ...held,
-    name: change.name ?? held.name,
-    target_peer_id: change.target_peer_id ?? held.target_peer_id,
-    transport_type: change.transport_type ?? held.transport_type,
-    requires_interface: change.requires_interface ?? held.requires_interface,
-    fully_transparent: change.fully_transparent ?? held.fully_transparent,
-    bandwidth_limit_mbps: change.bandwidth_limit_mbps ?? held.bandwidth_limit_mbps,
+    ...current,
+    name: change.name ?? current.name,
+    target_peer_id: change.target_peer_id ?? current.target_peer_id,
+    transport_type: change.transport_type ?? current.transport_type,
+    requires_interface: change.requires_interface ?? current.requires_interface,
+    fully_transparent: change.fully_transparent ?? current.fully_transparent,
+    bandwidth_limit_mbps: change.bandwidth_limit_mbps ?? current.bandwidth_limit_mbps,
     ...(ipv4 === undefined ? {} : { desired_ipv4_cidr: ipv4 ?? undefined }),
     ...(ipv6 === undefined ? {} : { desired_ipv6_cidr: ipv6 ?? undefined }),
-    routes: change.routes === undefined ? held.routes : replacedRoutes(held.routes, change.routes),
+    routes: change.routes === undefined ? current.routes : replacedRoutes(current.routes, change.routes),
   };
 }
 
 /** Equal routes keep their ids. New routes get unused ids. */
-function replacedRoutes(held: ServiceBody["routes"], wanted: readonly RouteInput[]): ServiceBody["routes"] {
-  const free = [...held];
-  let nextId = nextRouteId(held);
+function replacedRoutes(current: ServiceBody["routes"], wanted: readonly RouteInput[]): ServiceBody["routes"] {
+  const free = [...current];
+  let nextId = nextRouteId(current);
   return wanted.map((route) => {
     const index = free.findIndex((candidate) => isSameRoute(candidate, route));
     const [kept] = index < 0 ? [] : free.splice(index, 1);
@@ -157,12 +160,12 @@ function replacedRoutes(held: ServiceBody["routes"], wanted: readonly RouteInput
   });
 }
 
-function isSameRoute(held: RouteInput, route: RouteInput): boolean {
+function isSameRoute(current: RouteInput, route: RouteInput): boolean {
   return (
-    held.priority === route.priority &&
-    held.weight === route.weight &&
-    held.source_cidr === route.source_cidr &&
-    held.dest_cidr === route.dest_cidr
+    current.priority === route.priority &&
+    current.weight === route.weight &&
+    current.source_cidr === route.source_cidr &&
+    current.dest_cidr === route.dest_cidr
   );
 }
 

@@ -10,7 +10,7 @@ import {
   scopeName,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { carryOut } from "../access/decision.ts";
+import { applyDecisions } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
 import { Problem } from "../http/problem.ts";
 import type { ClusterCredentials } from "../schema/credential.ts";
@@ -72,7 +72,7 @@ function rotate(call: Call<"rotateClusterCredentials">) {
     details: { replaces: replaced },
     sign: (by) => rotateKey(by, key, replaced, graceMs),
   });
-  carryOut(peer, record);
+  applyDecisions(peer, record);
   const { body } = record as { readonly body?: Readonly<Record<string, unknown>> };
   const notes = { client_id: clientId, rotation_id: record.id };
   return reply(

@@ -63,7 +63,7 @@ function openTicketFor({ context, body }: Call<"redeemTicket">): OpenTicket {
   const hash = crypto.sha256(bytesFromBase64url(body.proof) ?? new Uint8Array());
   const ticket = tickets.find(base64urlFromBytes(hash), clock.now());
   if (ticket === undefined)
-    throw new Problem("NOT_FOUND", "this ticket opens nothing: it was used, or it is more than an hour old");
+    throw new Problem("NOT_FOUND", "this ticket is not valid: it was used, or it is more than an hour old");
   if (ticket.host === undefined || ticket.host === body.host) return ticket;
   throw new Problem("CONFLICT", "another host has used this ticket", { peer_id: ticket.peer_id });
 }

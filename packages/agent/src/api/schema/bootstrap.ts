@@ -15,7 +15,7 @@ import {
 } from "./fields.ts";
 
 /** Which cluster may take over the peer within an hour. Without either field, none may. */
-const whoMayTakeIt = {
+const takeoverFields = {
   /** Only the cluster of the peer with this key. */
   accept_key: publicKey.optional(),
   /** Any cluster of the same customer. Anyone who knows the customer's license can take over the host. */
@@ -29,13 +29,13 @@ export const bootstrapSchema = z.strictObject({
   license_root: licenseRoot.optional(),
   name: name.optional(),
   description: description.optional(),
-  ...whoMayTakeIt,
+  ...takeoverFields,
   /** Announced instead of the configured or detected addresses. */
   addresses: z.array(address).min(1).max(16).optional(),
 });
 export type Bootstrap = z.infer<typeof bootstrapSchema>;
 
-export const reopenSchema = z.strictObject(whoMayTakeIt);
+export const reopenSchema = z.strictObject(takeoverFields);
 export const reopenedSchema = z.object({ open_until: instant });
 
 export const bootstrappedSchema = z.object({

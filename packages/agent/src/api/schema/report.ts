@@ -73,7 +73,7 @@ const traceSchema = z.object({
 });
 export type Trace = z.infer<typeof traceSchema>;
 
-/** Operations for people who want to see how the cluster does: reports of a peer on itself, and the dashboard. */
+/** Operations for diagnosis: a peer's report about itself, traces, and the dashboard. */
 export const reportOperations = {
   getReport: {
     ...base,

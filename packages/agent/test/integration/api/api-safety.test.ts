@@ -61,7 +61,7 @@ describe("the API under hostile requests", () => {
     expect(Object.keys(headers).some((name) => name.startsWith("access-control-"))).toBe(false);
   });
 
-  it("outlives a query whose name looks like an escape and a token", async () => {
+  it("survives a query whose name looks like an escape and a token", async () => {
     expect(await send("/livez?%1EyJaaaaaaaa.aaaaaaaa")).toMatchObject({
       status: 400,
       body: { code: "INVALID_REQUEST" },

@@ -55,7 +55,7 @@ describe("health and metrics of an agent", () => {
       expect(name.endsWith("_total"), `${name} is a ${type}`).toBe(type === "counter");
   });
 
-  it("counts what happens", async () => {
+  it("count the agent's activity", async () => {
     const peer = { peer_id: otherMade.peer_id };
     const before = await read();
     expect(before.value("arctic_peer_linked", peer)).toBe(1);

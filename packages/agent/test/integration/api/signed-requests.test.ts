@@ -227,7 +227,7 @@ describe("a client with several endpoints", () => {
 });
 
 describe("an honest member that is given a token for an hour", () => {
-  it("says that another peer wants each request signed", async () => {
+  it("says that relayed requests must be signed individually", async () => {
     const cluster = await startCluster(2);
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const { access_token: token } = await a.client.getToken();

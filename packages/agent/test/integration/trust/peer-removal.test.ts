@@ -62,7 +62,7 @@ describe("the removal of a peer", () => {
     expect((await b.client.getStatus()).reason).toBe("lost");
   });
 
-  it("keeps those that were added through it", async () => {
+  it("keeps the peers that were added through it", async () => {
     const cluster = await clusterOf(2);
     const [a, b] = [cluster.at(0), cluster.at(1)];
     const agent = await startTestAgent(cluster.authority.rootsPath);

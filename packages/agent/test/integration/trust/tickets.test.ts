@@ -41,7 +41,7 @@ async function invited() {
   return { identity, proof, key_half };
 }
 
-it("gives its half to the first host that proves the secret, and to no other", async () => {
+it("gives its half of the key to the first host that proves the secret, and to no other", async () => {
   const { identity, proof, key_half } = await invited();
   const host = random();
   await expect(stranger.redeemTicket({ proof: random(), host, time: now() })).rejects.toMatchObject({
@@ -78,7 +78,7 @@ it("refuses a ticket by a client without the right to add peers", async () => {
   reader.close();
 });
 
-it("admits nobody with what the inviting host knows: another key is not the invited peer", async () => {
+it("refuses another key than the invited peer's, so the inviting host cannot use the admission", async () => {
   const { identity, proof } = await invited();
   const { key_half, ...redeemed } = await stranger.redeemTicket({ proof, host: random(), time: now() });
   const token = readFileSync(join(beta.config.stateDir, "recovery.token"), "utf8").trim();

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { type Connection, connectionToEnd, sourceOf } from "../../../src/api/http/connection-limit.ts";
+import { type Connection, connectionToEvict, sourceOf } from "../../../src/api/http/connection-limit.ts";
 
 const connections = (count: number, source: (index: number) => string, isProven = false): Connection[] =>
   Array.from({ length: count }, (_, index) => ({ source: source(index), isProven }));
 const placeToEnd = (open: readonly Connection[]) => {
-  const ending = connectionToEnd(new Set(open));
+  const ending = connectionToEvict(new Set(open));
   return ending === undefined ? undefined : open.indexOf(ending);
 };
 

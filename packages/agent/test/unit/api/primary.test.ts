@@ -16,7 +16,7 @@ describe("the primary and its fallback", () => {
     expect(electPrimary([claim("A", "none", "2026-01-01T00:00:00Z")], NOW)).toEqual({});
   });
 
-  it("are those that claimed latest, whatever order they come in", () => {
+  it("are the peers with the latest claims, in any order", () => {
     const claims = [
       claim("A", "server", "2026-01-01T00:00:00Z"),
       claim("B", "server", "2026-01-01T00:00:02Z"),

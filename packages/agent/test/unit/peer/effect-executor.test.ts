@@ -97,7 +97,7 @@ it("forwards received records at once, and reports them when they are on disk", 
   expect(await diskEnds()).toEqual(["told cluster_changed"]);
 });
 
-it("waits once more for what was written while the disk worked", async () => {
+it("syncs again for changes that were written during a sync", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
   executor.executeInTurn([persist(self), send("one")]);
   executor.executeInTurn([persist(self), send("two")]);

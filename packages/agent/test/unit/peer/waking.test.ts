@@ -75,7 +75,7 @@ it("inputs that postpone the next wake-up keep the timer, and the node wakes at 
   expect(clock.timersSet).toBe(3);
 });
 
-it("a node that asks for it sooner is woken sooner, and one timer waits at a time", () => {
+it("an earlier wake-up replaces the timer", () => {
   const { clock, wokenAt, ask } = sleeper();
   ask(100);
   expect(clock.waiting).toBe(1);
@@ -86,7 +86,7 @@ it("a node that asks for it sooner is woken sooner, and one timer waits at a tim
   expect(clock.waiting).toBe(1);
 });
 
-it.each([-HOUR_MS, HOUR_MS])("a waking comes on time if the wall clock is set by %i ms meanwhile", (byMs) => {
+it.each([-HOUR_MS, HOUR_MS])("a wake-up comes on time if the wall clock is set by %i ms meanwhile", (byMs) => {
   const { clock, wokenAt, ask } = sleeper();
   ask(1700);
   clock.pass(300);

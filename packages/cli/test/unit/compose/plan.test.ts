@@ -46,7 +46,7 @@ describe("a compose plan", () => {
     const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [name, { type: "blank" }]);
     const planned = steps(`${FILE}server: {peer: gamma}\n`, blank, []);
     expect(planned[0]).toBe("bootstrap gamma at gamma:8080: the first peer of the cluster");
-    expect(planned).toContain("update peer gamma: entry: none → server");
+    expect(planned).toContain("update peer gamma: primary role: none → server");
   });
 
   test("is empty if the cluster matches the file", () => {
@@ -139,8 +139,8 @@ describe("a compose plan", () => {
   test("lets the server and its fallback relay, if the file says so", () => {
     const server = "server: {peer: alpha, fallback_peer: beta, features: {stun: true}}";
     expect(steps(`${FILE}${server}\n`, members(), [lan])).toEqual([
-      "update peer alpha: entry: none → server, relay: false → true",
-      "update peer beta: entry: none → fallback, relay: false → true",
+      "update peer alpha: primary role: none → server, relay: false → true",
+      "update peer beta: primary role: none → fallback, relay: false → true",
     ]);
   });
 
@@ -165,8 +165,8 @@ describe("a compose plan", () => {
     );
     expect(steps(FILE, peers, [lan])).toEqual([]);
     expect(steps(`${FILE}server: {peer: beta}\n`, peers, [lan])).toEqual([
-      "update peer alpha: entry: server → none",
-      "update peer beta: entry: none → server",
+      "update peer alpha: primary role: server → none",
+      "update peer beta: primary role: none → server",
     ]);
   });
 });

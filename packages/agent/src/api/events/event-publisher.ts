@@ -7,10 +7,10 @@ import type { ClusterEvent } from "../schema/event.ts";
 type Subscriber = (event: ClusterEvent) => void;
 
 /** Turns a peer's notices into events, once for all subscribers. It watches the peer only while there are subscribers. */
-export class EventSource {
+export class EventPublisher {
   readonly #subscribers = new Set<Subscriber>();
   /** The last state that was sent for each id. Only changes are sent. */
-  readonly #toldById = new Map<string, string>();
+  readonly #lastSentById = new Map<string, string>();
   #stopWatching: (() => void) | undefined;
 
   /** The first event of a stream. */
@@ -38,7 +38,7 @@ export class EventSource {
   }
 
   #watch(peer: LocalPeer): () => void {
-    this.#toldById.clear();
+    this.#lastSentById.clear();
     for (const event of [...peerEvents(peer), ...serviceEvents(peer)]) this.#hasChanged(event);
     return peer.subscribe((notice) => {
       for (const event of eventsFrom(peer, notice)) {
@@ -49,12 +49,12 @@ export class EventSource {
   }
 
   #hasChanged(event: ClusterEvent): boolean {
-    if (event.type === "record" && isTombstone(event.record)) this.#toldById.delete(event.record.id);
+    if (event.type === "record" && isTombstone(event.record)) this.#lastSentById.delete(event.record.id);
     const id = event.type === "peer_state" ? event.peer_id : event.type === "service_state" ? event.service_id : "";
     if (id === "") return true;
     const text = JSON.stringify(event);
-    const hasChanged = this.#toldById.get(id) !== text;
-    this.#toldById.set(id, text);
+    const hasChanged = this.#lastSentById.get(id) !== text;
+    this.#lastSentById.set(id, text);
     return hasChanged;
   }
 }
