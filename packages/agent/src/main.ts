@@ -11,10 +11,11 @@ import {
 import { helpText } from "./config/help.ts";
 import type { AgentConfig } from "./config/settings.ts";
 import { systemClock } from "./host/clock.ts";
-import { connectServiceManager, noServiceManager, type ServiceManager } from "./sd-notify.ts";
+import { messageOf } from "./host/log.ts";
+import { AGENT_VERSION } from "./host/version.ts";
+import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./state/backup.ts";
 import { restore } from "./state/restore.ts";
-import { AGENT_VERSION } from "./version.ts";
 
 /** The same exit codes as `arctic`: 0 done, 1 failed, 2 wrong use, 3 wrong configuration. */
 const EXIT = { failed: 1, usage: 2, configuration: 3 } as const;
@@ -62,7 +63,7 @@ async function run(configPath: string | undefined): Promise<void> {
   const stop = () => {
     if (isStopping) return;
     isStopping = true;
-    serviceManager.stopping();
+    serviceManager?.stopping();
     systemClock.after(STOP_LIMIT_MS, () => fail(EXIT.failed, "the agent did not stop in time and was cut off"));
     agent.stop().then(
       () => process.exit(0),
@@ -77,7 +78,7 @@ async function run(configPath: string | undefined): Promise<void> {
   } catch (error) {
     if (!isStopping) fail(EXIT.failed, messageOf(error));
   }
-  if (!isStopping) serviceManager.ready(`port ${agent.status().port}`);
+  if (!isStopping) serviceManager?.ready(`port ${agent.status().port}`);
 }
 
 /** Applies the configuration file. If the file is wrong, it changes nothing and the log says why. */
@@ -87,9 +88,9 @@ function reload(agent: Agent, configPath: string | undefined): void {
   else agent.refuseConfig(read.problems);
 }
 
-async function connectToServiceManager(): Promise<ServiceManager> {
+async function connectToServiceManager(): Promise<ServiceManager | undefined> {
   const settings = notifySettingsFromEnvironment(process.pid);
-  if (settings === undefined) return noServiceManager;
+  if (settings === undefined) return undefined;
   try {
     return await connectServiceManager(settings, systemClock);
   } catch (error) {
@@ -110,8 +111,4 @@ function readConfig(path: string | undefined): ConfigResult {
 function fail(code: number, message: string): never {
   process.stderr.write(`arctic-agent: ${message}\n`);
   process.exit(code);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,6 @@
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
+import { fileURLToPath } from "node:url";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -14,17 +16,19 @@ import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
 import { createApi } from "./api/pipeline/app.ts";
-import type { Bootstrap, Bootstrapped, Join } from "./api/schema/index.ts";
+import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
+import type { Join } from "./api/schema/ticket.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
 import type { AgentConfig } from "./config/settings.ts";
-import { dashboardFolder } from "./dashboard-folder.ts";
 import type { Clock } from "./host/clock.ts";
 import type { Log } from "./host/log.ts";
+import { AGENT_VERSION } from "./host/version.ts";
 import { HashWatch } from "./metrics/hash-watch.ts";
+import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
+import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
-import { interfaceAddresses, interfaceNetworks } from "./peer/own-record.ts";
 import { ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
@@ -34,8 +38,7 @@ import { createJournalingStore } from "./store/idempotency-journal.ts";
 import type { LocalMetadata } from "./store/store.ts";
 import { parseHostPort, resolvePermitted } from "./transport/address.ts";
 import { fingerprintOf } from "./transport/tls.ts";
-import { createWebSocketTransport, type WebSocketTransport } from "./transport/websocket-transport.ts";
-import { AGENT_VERSION } from "./version.ts";
+import { WebSocketTransport } from "./transport/websocket-transport.ts";
 
 export interface Dependencies {
   readonly clock: Clock;
@@ -71,11 +74,11 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const rootsWith = (root: LicenseRoot | undefined) =>
     root === undefined ? configuredRoots : [...configuredRoots, root];
   const recoveryToken = base64urlFromBytes(given.crypto.randomBytes(32));
-  const state = openState(fixed.stateDir, recoveryToken, hostNames(fixed), given);
-  const meters = createMeters(clock);
+  const meters = createMeters();
+  const state = openState(fixed.stateDir, recoveryToken, hostNames(fixed), { ...given, meters });
   const crypto = meters.crypto(given.crypto);
   const dependencies = { clock, log, crypto };
-  const store = createJournalingStore(meters.store(state.store));
+  const store = createJournalingStore(state.store);
   const tickets = new Tickets(ticketsPath(fixed.stateDir));
   const tlsFingerprint = fingerprintOf(state.tls.certificate);
   const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
@@ -89,19 +92,20 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     return advertise.length > 0 ? advertise : interfaceAddresses(port);
   };
   const resolve = (host: string) => resolvePermitted(host, fixed.allowLoopbackPeers);
-  const transport = createWebSocketTransport({
+  const transport = new WebSocketTransport({
     clock,
     allowLoopback: fixed.allowLoopbackPeers,
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),
   });
   const hashWatch = new HashWatch(clock, () => peer?.node);
+  const loopWatch = new LoopWatch(clock);
   const stopAll = async () => {
     cancelForgetting();
     peer?.stop();
     transport.stop();
     hashWatch.stop();
     integrityScan?.stop();
-    meters.stop();
+    loopWatch.stop();
     await server?.stop(STOP_GRACE_MS);
     store.close();
   };
@@ -116,18 +120,16 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       transport,
       heartbeatEveryMs: fixed.heartbeatEveryMs,
       tlsFingerprint,
-      agentVersion: AGENT_VERSION,
       apiPort: port,
       defaultAddresses: addresses,
       resolve,
       connectDataplane: () => connectDataplane(fixed.dataplaneSocket),
-      meterNotice: (notice) => {
-        meters.noticed(notice);
-        given.onNotice?.(notice);
-      },
+      answerCall: api.answerRelayed,
     });
-    peer.answerCalls((from, body) => api.answerRelayed(from, body));
     peer.subscribe((notice) => {
+      if (notice.type === "services_observed" || notice.type === "stopped") return;
+      meters.noticed(notice);
+      given.onNotice?.(notice);
       if (notice.type === "peer_linked") tickets.forgetPeer(notice.peer);
     });
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
@@ -139,7 +141,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     const now = clock.now();
     const roots = rootsWith(request.license_root);
     const { license, isRootLimited } = validateLicense(crypto, roots, request.license, now);
-    if (!isTrusted && !isRootLimited) throw notFromThere(license);
+    if (!isTrusted && !isRootLimited) throw remoteBootstrapForbidden(license);
     const made = bootstrapPeer(partsWith(roots), license, request, now);
     runNew(made);
     return made.reply;
@@ -160,7 +162,6 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     hostName: hostname(),
     addresses: addresses(),
     tlsFingerprint,
-    agentVersion: AGENT_VERSION,
   });
   const runNew = ({ identity, metadata }: { readonly identity: Identity; readonly metadata: LocalMetadata }) => {
     const { peer_id, cluster_id, customer_id } = metadata;
@@ -177,7 +178,6 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     tickets,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,
-    agentVersion: AGENT_VERSION,
     resolve,
     hostNames: () => [
       hostname().toLowerCase(),
@@ -187,16 +187,33 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     files: new StaticFiles(dashboardFolder()),
     openDataplane: () => connectDataplane(fixed.dataplaneSocket),
     recentLog: given.recentLog,
-    outcomes: {
-      stored: state.outcomes,
-      journaled: (request, work) => store.journaled(request, work),
-      keep: (change) => store.commit(change),
+    store,
+    storedOutcomes: state.outcomes,
+    gauges: {
+      meters,
+      hashWatch,
+      loopWatch,
+      voucher: () => state.store.flags.voucher,
+      traffic: transport.traffic,
+      invalidRecords: () => integrityScan?.invalid ?? [],
     },
-    gauges: { meters, hashWatch, traffic: transport.traffic, invalidRecords: () => integrityScan?.invalid ?? [] },
   });
 
   try {
-    server = await listen(fixed, given, state.tls, transport, api);
+    server = await startApiServer({
+      clock,
+      port: fixed.apiPort,
+      host: fixed.apiHost,
+      tls: state.tls,
+      allowPlain: fixed.plainHttp,
+      onRequest: (request, response) => {
+        api.answer(request, response).catch((error: unknown) => {
+          log.error("api.not_answered", { reason: String(error) });
+          response.destroy();
+        });
+      },
+      onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
+    });
     port = server.port;
     log.info("agent.listening", { port, version: AGENT_VERSION, tls_fingerprint: tlsFingerprint });
     const { identity, metadata } = state;
@@ -227,29 +244,6 @@ function logPosture(log: Log, config: AgentConfig, port: number, roots: readonly
   else log.info("agent.security_posture", posture);
 }
 
-function listen(
-  config: AgentConfig,
-  { clock, log }: Pick<Dependencies, "clock" | "log">,
-  tls: Parameters<typeof startApiServer>[0]["tls"],
-  transport: WebSocketTransport,
-  api: ReturnType<typeof createApi>,
-): Promise<ApiServer> {
-  return startApiServer({
-    clock,
-    port: config.apiPort,
-    host: config.apiHost,
-    tls,
-    allowPlain: config.plainHttp,
-    onRequest: (request, response) => {
-      api.answer(request, response).catch((error: unknown) => {
-        log.error("api.not_answered", { reason: String(error) });
-        response.destroy();
-      });
-    },
-    onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
-  });
-}
-
 /** The names and addresses by which other programs may call this agent. `arctic-agent` is the same on every host. */
 function hostNames({ advertise }: AgentConfig): string[] {
   const own = interfaceNetworks().map(({ cidr }) => cidr.split("/")[0] ?? "");
@@ -262,9 +256,17 @@ function alreadyBootstrapped(peer: LocalPeer): Problem {
   return new Problem("ALREADY_BOOTSTRAPPED", `this host is already the peer ${peer_id}`, { peer_id });
 }
 
-function notFromThere(license: License): Problem {
+function remoteBootstrapForbidden(license: License): Problem {
   return new Problem(
     "FORBIDDEN",
     `the root ${license.key_id} may sign for every customer, so its licenses can bootstrap a host only from that host: run the command there, or use the recovery token`,
   );
+}
+
+/** The folder of the built dashboard: next to the built agent, or in its own package if the sources run. */
+function dashboardFolder(): string {
+  const folders = ["./dashboard/", "../../dashboard/dist/"].map((path) =>
+    fileURLToPath(new URL(path, import.meta.url)),
+  );
+  return folders.find(existsSync) ?? "";
 }

@@ -1,4 +1,4 @@
-import { type Logger as PinoLogger, pino } from "pino";
+import { pino } from "pino";
 import { hideSecrets } from "./hide-secrets.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
@@ -40,34 +40,18 @@ export function createLog(options: LogOptions): AdjustableLog {
     { write },
   );
   return {
-    debug: (event, fields) => logAt(logger, "debug", event, fields),
-    info: (event, fields) => logAt(logger, "info", event, fields),
-    warn: (event, fields) => logAt(logger, "warn", event, fields),
-    error: (event, fields) => logAt(logger, "error", event, fields),
+    debug: (event, fields) => logger.debug({ event, ...fields }),
+    info: (event, fields) => logger.info({ event, ...fields }),
+    warn: (event, fields) => logger.warn({ event, ...fields }),
+    error: (event, fields) => logger.error({ event, ...fields }),
     setLevel: (level) => {
       logger.level = level;
     },
   };
 }
 
-export const silentLog: Log = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};
-
 const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
 const SECRET_PATHS = SECRET_NAMES.flatMap((name) => [name, `*.${name}`]);
-
-function logAt(
-  logger: PinoLogger,
-  level: LogLevel,
-  event: string,
-  fields: Readonly<Record<string, unknown>> = {},
-): void {
-  logger[level]({ event, ...fields });
-}
 
 /** Formats a line as `time LEVEL event key=value …`, for a terminal. */
 function textFromLine(line: string): string {
@@ -76,4 +60,9 @@ function textFromLine(line: string): string {
     ([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`,
   );
   return `${[time, String(level).toUpperCase().padEnd(5), event, ...rest].join(" ").replace(/[\r\n]+/g, " ")}\n`;
+}
+
+/** The text of a caught value, for a log line or another error. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }

@@ -1,9 +1,6 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
-import { checkSound } from "../store/database-file.ts";
-import { metadataOf } from "../store/sqlite-store.ts";
-import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 import {
   checkOwnDirectory,
   createEmptySecretFile,
@@ -11,7 +8,10 @@ import {
   removeFile,
   renameFile,
   syncFile,
-} from "./secret-file.ts";
+} from "../host/secret-file.ts";
+import { checkIntegrity } from "../store/database-file.ts";
+import { metadataOf } from "../store/sqlite-store.ts";
+import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 
 /** The table of a backup that holds the other files of the state directory, by name. */
 export const BACKUP_TABLE = "backup";
@@ -46,7 +46,7 @@ function copyDatabase(source: string, target: string): void {
   const database = new DatabaseSync(source, { readOnly: true });
   try {
     database.exec("PRAGMA busy_timeout = 5000");
-    checkSound(database, source);
+    checkIntegrity(database, source);
     database.prepare("VACUUM INTO ?").run(target);
   } finally {
     database.close();

@@ -1,19 +1,19 @@
 import type { Crypto, Identity } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
-import { createGuardedStore } from "../store/guarded-store.ts";
+import { type Log, messageOf } from "../host/log.ts";
+import { prepareStateDir, replaceSecretFile } from "../host/secret-file.ts";
+import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";
 import { createFileReserve } from "../store/reserve.ts";
 import { openSqliteStore } from "../store/sqlite-store.ts";
-import type { LocalMetadata, Store, StoredOutcome } from "../store/store.ts";
+import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
 import type { TlsIdentity } from "../transport/tls.ts";
 import { databasePath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
-import { prepareStateDir, replaceSecretFile } from "./secret-file.ts";
 import { loadTlsIdentity } from "./tls-files.ts";
 
 /** An agent's state on disk. */
 export interface AgentState {
-  readonly store: Store;
+  readonly store: GuardedStore;
   /** `metadata` and `identity` are absent on a host that was never bootstrapped. */
   readonly metadata: LocalMetadata | undefined;
   readonly identity: Identity | undefined;
@@ -27,9 +27,9 @@ export function openState(
   stateDir: string,
   recoveryToken: string,
   names: readonly string[],
-  dependencies: { readonly clock: Clock; readonly crypto: Crypto; readonly log: Log },
+  dependencies: { readonly clock: Clock; readonly crypto: Crypto; readonly log: Log; readonly meters: StoreMeters },
 ): AgentState {
-  const { clock, crypto, log } = dependencies;
+  const { clock, crypto, log, meters } = dependencies;
   prepareStateDir(stateDir);
   // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
@@ -41,8 +41,8 @@ export function openState(
     const identity = loadIdentity(stateDir, stored.metadata, crypto);
     if (identity !== undefined && stored.license === undefined)
       throw new Error(`${databasePath(stateDir)} contains a peer but no license: restore it from a backup`);
-    leaveRecoveryToken(stateDir, recoveryToken, log);
-    const guarded = createGuardedStore({ store, reserve, clock, log, stored });
+    writeRecoveryToken(stateDir, recoveryToken, log);
+    const guarded = new GuardedStore({ store, reserve, clock, log, meters, stored });
     const { metadata, outcomes } = stored;
     return { store: guarded, metadata, identity, tls, outcomes };
   } catch (error) {
@@ -52,11 +52,11 @@ export function openState(
 }
 
 /** Writes the recovery token. If that fails, the agent runs without one, because carrying traffic matters more. */
-function leaveRecoveryToken(stateDir: string, token: string, log: Log): void {
+function writeRecoveryToken(stateDir: string, token: string, log: Log): void {
   const path = recoveryTokenPath(stateDir);
   try {
     replaceSecretFile(path, token);
   } catch (error) {
-    log.error("recovery_token.not_written", { path, reason: error instanceof Error ? error.message : String(error) });
+    log.error("recovery_token.not_written", { path, reason: messageOf(error) });
   }
 }

@@ -1,15 +1,24 @@
-import { type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
+import { type NodeFlags, type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
+import { type Log, messageOf } from "../host/log.ts";
 import type { Reserve } from "./reserve.ts";
 import type { Change, Snapshot, Store } from "./store.ts";
+
+const RETRY_EVERY_MS = 5_000;
+
+/** The metrics that the store updates. */
+export interface StoreMeters {
+  readonly commitSeconds: { observe(seconds: number): void };
+  readonly failedCommits: { inc(): void };
+}
 
 export interface GuardedStoreOptions {
   readonly store: Store;
   readonly reserve: Reserve;
   readonly clock: Clock;
   readonly log: Log;
+  readonly meters: StoreMeters;
   /** The store's content, which the caller has just loaded. The first `load` returns it. */
   readonly stored: Snapshot;
 }
@@ -21,24 +30,20 @@ export interface GuardedStoreOptions {
  * memory, because gossip brings them again if they are lost. Every five seconds the store tries to write them and to fill
  * the reserve. If both succeed, it accepts writes again.
  */
-export function createGuardedStore(options: GuardedStoreOptions): Store {
-  return new GuardedStore(options);
-}
-
-const RETRY_EVERY_MS = 5_000;
-
-class GuardedStore implements Store {
+export class GuardedStore implements Store {
   readonly #options: GuardedStoreOptions;
-  readonly #waiting = new Waiting();
+  readonly #deferred = new DeferredChanges();
   #first: Snapshot | undefined;
   /** This peer's id. Its own records must never be lost. Absent before the bootstrap. */
   #self: string | undefined;
+  #flags: NodeFlags;
   #refusal: StoreError | undefined;
   #cancelRetry: (() => void) | undefined;
 
   constructor(options: GuardedStoreOptions) {
     this.#options = options;
     this.#first = options.stored;
+    this.#flags = options.stored.flags;
     this.#self = options.stored.metadata?.peer_id;
     try {
       options.reserve.fill();
@@ -51,16 +56,23 @@ class GuardedStore implements Store {
     return this.#refusal;
   }
 
+  /** The node's flags, as last stored. */
+  get flags(): NodeFlags {
+    return this.#flags;
+  }
+
   load() {
     // A new node starts from what is on disk. Gossip brings the waiting records again.
-    this.#waiting.clear();
+    this.#deferred.clear();
     const first = this.#first;
     this.#first = undefined;
     return first ?? this.#options.store.load();
   }
 
   commit(change: Change): void {
+    const measure = this.#stopwatch();
     this.#keep(change, () => this.#options.store.commit(change));
+    measure();
   }
 
   write(change: Change): void {
@@ -68,9 +80,12 @@ class GuardedStore implements Store {
   }
 
   async flush(): Promise<void> {
+    const measure = this.#stopwatch();
     try {
       await this.#options.store.flush();
+      measure();
     } catch (error) {
+      this.#options.meters.failedCommits.inc();
       if (error instanceof StoreError && this.#refusal === undefined) this.#refuse(error);
       throw error;
     }
@@ -83,34 +98,44 @@ class GuardedStore implements Store {
   close(): void {
     this.#cancelRetry?.();
     try {
-      if (!this.#waiting.isEmpty) this.#options.store.commit(this.#waiting.toChange());
+      if (!this.#deferred.isEmpty) this.#options.store.commit(this.#deferred.toChange());
     } catch (error) {
       this.#options.log.warn("storage.not_flushed", { reason: messageOf(error) });
     }
     this.#options.store.close();
   }
 
+  #stopwatch(): () => void {
+    const { clock, meters } = this.#options;
+    const startedAtMs = clock.elapsedMs();
+    return () => meters.commitSeconds.observe((clock.elapsedMs() - startedAtMs) / 1000);
+  }
+
   #keep(change: Change, keep: () => void): void {
     this.#first = undefined;
     this.#self = change.metadata?.peer_id ?? this.#self;
-    if (this.#refusal !== undefined) this.#commitWhileFull(change);
-    else {
-      try {
-        keep();
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error;
-        this.#refuse(error);
-        this.#commitWhileFull(change);
-      }
+    try {
+      if (this.#refusal === undefined) keep();
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.#refuse(error);
     }
+    if (this.#refusal !== undefined) this.#commitWhileFull(change);
+    this.#flags = change.flags ?? this.#flags;
   }
 
   #commitWhileFull(change: Change): void {
-    if (this.#isReceived(change)) this.#waiting.add(change);
-    else {
-      this.#options.store.commit(change);
-      this.#waiting.forget(change);
+    if (this.#isReceived(change)) {
+      this.#deferred.add(change);
+      return;
     }
+    try {
+      this.#options.store.commit(change);
+    } catch (error) {
+      this.#options.meters.failedCommits.inc();
+      throw error;
+    }
+    this.#deferred.forget(change);
   }
 
   /** Whether the change holds only received data, which gossip would bring again. */
@@ -134,9 +159,9 @@ class GuardedStore implements Store {
   #retry(): void {
     const { store, reserve, log } = this.#options;
     try {
-      if (this.#waiting.isEmpty) store.probe();
-      else store.commit(this.#waiting.toChange());
-      this.#waiting.clear();
+      if (this.#deferred.isEmpty) store.probe();
+      else store.commit(this.#deferred.toChange());
+      this.#deferred.clear();
       reserve.fill();
     } catch {
       this.#scheduleRetry();
@@ -148,7 +173,7 @@ class GuardedStore implements Store {
 }
 
 /** Changes that wait for the disk, the latest for each key. They refer to objects of the registry, so its limits bound them. */
-class Waiting {
+class DeferredChanges {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
   readonly #dropped = new Set<RecordKey>();
   readonly #entryByPeer = new Map<string, PeerBookEntry>();
@@ -188,8 +213,4 @@ class Waiting {
     this.#dropped.clear();
     this.#entryByPeer.clear();
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -9,9 +9,16 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import { StoreError } from "@arctic/core/host";
-import { isSpaceError, isSqliteError, lockFor, openDatabaseFile, type SqliteError } from "./database-file.ts";
-import { type Migration, schemaVersionOf } from "./schema.ts";
+import { messageOf } from "../host/log.ts";
+import {
+  isSqliteError,
+  lockFor,
+  openDatabaseFile,
+  openWriteAheadLog,
+  storeErrorFrom,
+  type WriteAheadLog,
+} from "./database-file.ts";
+import { type Migration, schemaVersionOf } from "./migrations.ts";
 import {
   type Change,
   type LocalMetadata,
@@ -20,7 +27,6 @@ import {
   type Store,
   type StoredOutcome,
 } from "./store.ts";
-import { openWriteAheadLog, type WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
  * Opens or creates the database at the path. Throws an Error that says what to do if the file is damaged, was written by a
@@ -126,7 +132,7 @@ function loadFrom(database: DatabaseSync, path: string): Snapshot {
       outcomes: database.prepare("SELECT * FROM outcome ORDER BY at").all().map(outcomeFrom),
     };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : "unreadable";
+    const reason = messageOf(error);
     throw new Error(`${path} holds data that no agent wrote (${reason}): restore it from a backup`);
   }
 }
@@ -141,9 +147,4 @@ function licenseFrom(document: unknown): License | undefined {
   const complaint = complaintOfLicense(document);
   if (complaint !== undefined) throw new Error(`the stored license is damaged: ${complaint}`);
   return document as License;
-}
-
-function storeErrorFrom(error: SqliteError): StoreError {
-  const isFull = isSpaceError(error);
-  return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);
 }

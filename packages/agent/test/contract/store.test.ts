@@ -15,11 +15,11 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { recordKey } from "@arctic/core";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { createMemoryStore } from "../../src/store/memory-store.ts";
-import { MIGRATIONS, migrate } from "../../src/store/schema.ts";
+import { MIGRATIONS, migrate } from "../../src/store/migrations.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Store } from "../../src/store/store.ts";
 import { createAuthority } from "../helpers/authority.ts";
+import { createMemoryStore } from "../helpers/doubles/memory-store.ts";
 import { metadataOf, newIdentity, recordOf } from "../helpers/records.ts";
 
 interface Case {
@@ -128,7 +128,7 @@ describe.each(cases)("the $name", ({ open }) => {
     expect(loaded.flags).toEqual({ hasLeft: true });
   });
 
-  it("is not changed by what a caller does to the values afterwards", () => {
+  it("is not affected if a caller changes the values afterwards", () => {
     opened = open();
     opened.store.commit({ records: [service("one")] });
     (opened.store.load().records as unknown[]).push("garbage");

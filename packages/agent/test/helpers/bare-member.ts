@@ -15,15 +15,14 @@ import type { Client } from "../../src/api/client/index.ts";
 import type { RelayedRequest } from "../../src/api/relaying/relay.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { databasePath } from "../../src/state/agent-files.ts";
-import { createMemoryStore } from "../../src/store/memory-store.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Snapshot } from "../../src/store/store.ts";
-import type { Transport } from "../../src/transport/transport.ts";
-import { createWebSocketTransport } from "../../src/transport/websocket-transport.ts";
+import { type Transport, WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "./agents.ts";
 import type { Authority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
 import type { TestMember } from "./cluster.ts";
+import { createMemoryStore } from "./doubles/memory-store.ts";
 import { crypto, recordOf } from "./records.ts";
 import { stolenPeerKey } from "./tokens.ts";
 
@@ -54,7 +53,7 @@ export interface BareMember {
 }
 
 export function startBareMember({ identity, license, authority, cluster }: BareMemberParts): BareMember {
-  const wire = createWebSocketTransport({
+  const wire = new WebSocketTransport({
     clock: systemClock,
     allowLoopback: true,
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),

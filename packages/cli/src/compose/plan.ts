@@ -146,7 +146,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const current = observed.type === "member" ? observed.peer : undefined;
   // A new peer gets its name when it is bootstrapped or added.
   const name = current === undefined ? wanted.name : current.name;
-  const role = entryRole(compose, wanted.name);
+  const role = primaryRole(compose, wanted.name);
   const currentRole = current?.entry?.role ?? "none";
   const currentAccess = current?.api_access ?? "full";
   const webui = compose.server?.features?.webui;
@@ -167,7 +167,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const differs = [
     ...(change.name === undefined ? [] : [`name: ${name} → ${wanted.name}`]),
     ...(change.api_access === undefined ? [] : [`api_access: ${currentAccess} → ${change.api_access}`]),
-    ...(change.entry === undefined ? [] : [`entry: ${currentRole} → ${change.entry.role}`]),
+    ...(change.entry === undefined ? [] : [`primary role: ${currentRole} → ${change.entry.role}`]),
     ...(change.dashboard === undefined ? [] : [`dashboard: ${currentWebui} → ${webui}`]),
   ];
   if (change.is_relay !== undefined) differs.push(`relay: ${!change.is_relay} → ${change.is_relay}`);
@@ -176,7 +176,7 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
 }
 
 /** `undefined` if the file has no `server` section. The roles then stay as they are. */
-function entryRole(compose: Compose, peer: string): "server" | "fallback" | "none" | undefined {
+function primaryRole(compose: Compose, peer: string): "server" | "fallback" | "none" | undefined {
   const { server } = compose;
   if (server?.peer === undefined && server?.fallback_peer === undefined) return undefined;
   if (server.peer === peer) return "server";

@@ -66,7 +66,7 @@ const isUpWithin = (links: PeerLinks, waitMs: number) =>
   new Promise<boolean>((resolve) => links.whenUp(waitMs, (link) => resolve(link !== undefined)));
 
 /** Sends a preface with a plain TLS client, and returns the reply and the open socket. */
-async function welcomeOf(port: number, { privateKey: key, certificate: cert }: LinkIdentity, preface: Preface) {
+async function sendPreface(port: number, { privateKey: key, certificate: cert }: LinkIdentity, preface: Preface) {
   const options = { key, cert, ALPNProtocols: [LINK_PROTOCOL], rejectUnauthorized: false };
   const socket = tls.connect({ port, host: "127.0.0.1", ...options });
   cleanUps.push(() => socket.destroy());
@@ -175,10 +175,7 @@ describe("links", () => {
     const { server: second } = await serve(known, [], { port, worker: 1, workers: 2 });
     const fingerprint = identities.dialled.tlsFingerprint;
     const dialled = [0, 1, 2].map((worker) => dial(port, identities.dialler, fingerprint, ["127.0.0.1"], worker));
-    for (let waited = 0; dialled.some(({ openCount }) => openCount < 4); waited += 20) {
-      if (waited > 10_000) throw new Error(`links: ${dialled.map(({ openCount }) => openCount)}`);
-      await sleep(20);
-    }
+    await expect.poll(() => dialled.map(({ openCount }) => openCount)).toEqual([4, 4, 4]);
     expect([first.links.size, second.links.size]).toEqual([8, 4]);
   });
 
@@ -186,34 +183,34 @@ describe("links", () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint, identities.stranger.tlsFingerprint]);
     const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
     const joined = { type: "joined", received: 0 };
-    const own = await welcomeOf(port, identities.dialler, preface);
+    const own = await sendPreface(port, identities.dialler, preface);
     expect(own.reply).toEqual(joined);
-    const others = await welcomeOf(port, identities.stranger, { ...preface, isResumed: true });
+    const others = await sendPreface(port, identities.stranger, { ...preface, isResumed: true });
     expect(others.reply).toEqual({ type: "lost" });
-    expect((await welcomeOf(port, identities.stranger, preface)).reply).toEqual(joined);
+    expect((await sendPreface(port, identities.stranger, preface)).reply).toEqual(joined);
     expect([own.socket.closed, server.links.size]).toEqual([false, 2]);
-    expect((await welcomeOf(port, identities.dialler, { ...preface, isResumed: true })).reply).toEqual(joined);
+    expect((await sendPreface(port, identities.dialler, { ...preface, isResumed: true })).reply).toEqual(joined);
     await once(own.socket, "close");
   });
 
   test("resume a session although the peer's next worker has come back before its old one", async () => {
     const { port } = await serve(() => [identities.dialler.tlsFingerprint]);
     const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
-    const old = await welcomeOf(port, identities.dialler, preface);
+    const old = await sendPreface(port, identities.dialler, preface);
     old.socket.destroy();
     await sleep(100);
-    await welcomeOf(port, identities.dialler, { ...preface, sessionId: "0b".repeat(16) });
-    const resumed = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true });
+    await sendPreface(port, identities.dialler, { ...preface, sessionId: "0b".repeat(16) });
+    const resumed = await sendPreface(port, identities.dialler, { ...preface, isResumed: true });
     expect(resumed.reply).toEqual({ type: "joined", received: 0 });
   });
 
   test("end a session if the peer claims to have received bytes that were not sent", async () => {
     const { port } = await serve(() => [identities.dialler.tlsFingerprint]);
     const preface = { sessionId: "0a".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 };
-    await welcomeOf(port, identities.dialler, preface);
-    const claim = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true, received: 1000 });
+    await sendPreface(port, identities.dialler, preface);
+    const claim = await sendPreface(port, identities.dialler, { ...preface, isResumed: true, received: 1000 });
     await once(claim.socket, "close");
-    const next = await welcomeOf(port, identities.dialler, { ...preface, isResumed: true });
+    const next = await sendPreface(port, identities.dialler, { ...preface, isResumed: true });
     expect(next.reply).toEqual({ type: "lost" });
   });
 

@@ -264,12 +264,12 @@ for (const workers of [1, 2])
     test("a killed worker is replaced with the same plan, and its counts remain", async () => {
       await client("hold", { key: "cut", host: ADDRESSES.server[4], port: 9000 });
       const before = await countsOf(a, PLAIN);
-      const [first] = workersOf(a.pid);
-      for (const pid of workersOf(a.pid)) process.kill(pid, "SIGKILL");
+      const killed = workersOf(a.pid);
+      for (const pid of killed) process.kill(pid, "SIGKILL");
       expect(["ECONNRESET", "closed"]).toContain(await client("outcome", "cut"));
-      await sleep(200);
+      await expect.poll(() => workersOf(a.pid).filter((pid) => !killed.includes(pid))).toHaveLength(workers);
       await untilLinked();
-      expect(workersOf(a.pid)).not.toContain(first);
+      expect(workersOf(a.pid)).not.toContain(killed[0]);
       expect(await fetch(ADDRESSES.server[4], 9000, 1000, 1000)).toMatchObject({ isUpWhole: true, isDownWhole: true });
       const after = await countsOf(a, PLAIN);
       expect(after.flowsTotal).toBeGreaterThan(before.flowsTotal);

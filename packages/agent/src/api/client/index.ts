@@ -16,57 +16,46 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createSecret } from "../access/secret.ts";
-import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../operations/index.ts";
-import type { ClusterEvent, Credential, Peer, Service } from "../schema/index.ts";
+import type { Credential } from "../schema/credential.ts";
+import type { ClusterEvent } from "../schema/event.ts";
+import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
+import type { Peer } from "../schema/peer.ts";
+import type { Service } from "../schema/service.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./error.ts";
-import { allPages } from "./reply.ts";
-import type { Parts } from "./request.ts";
-import { type CallHeaders, type ClientOptions, Session } from "./session.ts";
+import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
+export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
+export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster } from "../schema/cluster.ts";
 export type {
-  AddPeer,
-  Bootstrap,
-  Bootstrapped,
   ClusterCredentials,
-  ClusterEvent,
-  ClusterIdentity,
-  ClusterStatus,
   CreateCredential,
   CreatedCredential,
-  CreateService,
   Credential,
-  Hop,
-  InitCluster,
-  InitiatedCluster,
-  LicenseReply,
-  Peer,
-  ProblemCode,
-  Readiness,
-  Redeemed,
-  Report,
   Rotated,
-  Route,
-  RouteInput,
-  Service,
   Token,
-  Trace,
-  TraceRequest,
-  Traffic,
-  UpdatePeer,
-  UpdateService,
-} from "../schema/index.ts";
+} from "../schema/credential.ts";
+export type { ClusterEvent } from "../schema/event.ts";
+export type { Readiness } from "../schema/health.ts";
+export type { LicenseReply } from "../schema/license.ts";
+export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
+export { PROBLEM_CODES, type ProblemCode } from "../schema/problem.ts";
+export type { Hop, Report, Trace, TraceRequest } from "../schema/report.ts";
 export {
-  addPeerSchema,
+  type CreateService,
   createServiceSchema,
-  PROBLEM_CODES,
+  type Route,
+  type RouteInput,
   routeInputSchema,
-  updatePeerSchema,
+  type Service,
+  type Traffic,
+  type UpdateService,
   updateServiceSchema,
-} from "../schema/index.ts";
+} from "../schema/service.ts";
+export type { Redeemed } from "../schema/ticket.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";
 export { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
@@ -109,14 +98,14 @@ function clientOver(session: Session, extra: CallHeaders) {
   };
 
   /** Repeating a write under the same key must use the same secret. */
-  let secretOfNamed: string | undefined;
-  const secretToGive = (): string => {
+  let secretOfKeyedWrite: string | undefined;
+  const newSecret = (): string => {
     if (extra.idempotencyKey === undefined) return createSecret(crypto);
-    secretOfNamed ??= createSecret(crypto);
-    return secretOfNamed;
+    secretOfKeyedWrite ??= createSecret(crypto);
+    return secretOfKeyedWrite;
   };
   /** Throws ApiError if an earlier request created the key, because its secret is not known here. */
-  const secretBehind = (clientId: ClientId, keyId: string, secret: string): string => {
+  const verifiedSecret = (clientId: ClientId, keyId: string, secret: string): string => {
     if (operatorKeyFrom(crypto, secret, { clientId }).keyId === keyId) return secret;
     const reason = `an earlier request with this Idempotency-Key created ${keyId}, and its secret is not known here: use a new Idempotency-Key`;
     throw new ApiError(session.currentEndpoint, 409, "CONFLICT", reason);
@@ -226,11 +215,11 @@ function clientOver(session: Session, extra: CallHeaders) {
       ),
     /** Creates a client. Its secret is only in the returned value. */
     createCredential: async (body: BodyOf<"createCredential"> = {}) => {
-      const secret = secretToGive();
+      const secret = newSecret();
       const made = await decided("createCredential", { body }, (by, { scopes }) =>
         createClientRecord(by, operatorKeyFrom(by.crypto, secret, { now: by.now }), parseScopes(scopes as string[])),
       );
-      return { ...made, client_secret: made.client_secret ?? secretBehind(made.client_id, made.client_id, secret) };
+      return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
     /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
@@ -249,14 +238,14 @@ function clientOver(session: Session, extra: CallHeaders) {
     getClusterCredentials: () => call("getClusterCredentials"),
     /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
     rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}) => {
-      const secret = secretToGive();
+      const secret = newSecret();
       const graceMs = body.now === true ? 0 : undefined;
       const rotated = await decided("rotateClusterCredentials", { body }, (by, { replaces }) => {
         const key = operatorKeyFrom(by.crypto, secret, { clientId: by.operator.clientId });
         return rotateKey(by, key, replaces as OperatorKeyId[], graceMs);
       });
       const { client_id, rotation_id } = rotated;
-      return { ...rotated, client_secret: rotated.client_secret ?? secretBehind(client_id, rotation_id, secret) };
+      return { ...rotated, client_secret: rotated.client_secret ?? verifiedSecret(client_id, rotation_id, secret) };
     },
 
     /** Streams changes, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed. */
@@ -290,3 +279,18 @@ const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "getDiscovery",
   "getJwks",
 ]);
+
+/** Loads all pages of a list and returns their items. */
+async function allPages<P extends { readonly next_cursor?: string | undefined }, T>(
+  load: (cursor: { readonly cursor?: string }) => Promise<P>,
+  itemsOf: (page: P) => readonly T[],
+): Promise<T[]> {
+  const items: T[] = [];
+  let page = await load({});
+  items.push(...itemsOf(page));
+  while (page.next_cursor !== undefined) {
+    page = await load({ cursor: page.next_cursor });
+    items.push(...itemsOf(page));
+  }
+  return items;
+}

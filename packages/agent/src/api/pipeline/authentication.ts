@@ -5,10 +5,13 @@ import type { RefusalLog } from "../access/refusal-log.ts";
 import { hashSecret } from "../access/secret.ts";
 import { requestDigest } from "../access/sign-token.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import type { RequestHeaders, RequestOrigin } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
-import type { Access, Operation } from "../operations/operation.ts";
-import type { ApiContext, RequestOrigin } from "../request/context.ts";
+import type { ApiContext } from "../resources/context.ts";
+import type { Access, Operation } from "../schema/operation.ts";
+import type { OperationName } from "../schema/operations.ts";
+import type { IncomingRequest } from "./incoming-request.ts";
+import type { Route } from "./router.ts";
 
 /** The tokens in a request's headers. */
 export interface Credentials {
@@ -100,14 +103,7 @@ function isForPeer(named: PeerId | undefined, isAboutItself: boolean, { self, or
 
 /** The recovery token proves that the caller can read the host's files. It is valid on this host only and never relayed. */
 function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigin, refusals: RefusalLog): Caller {
-  if (origin.type === "relay") throw new Problem("UNAUTHORIZED", "a recovery token is not accepted over a relay");
-  if (!timingSafeEqual(hashSecret(token), context.recoveryHash)) {
-    refusals.write("api.recovery_refused", origin.remoteAddress);
-    throw new Problem(
-      "UNAUTHORIZED",
-      "the recovery token is not this peer's: read it again, it changes at every start of the agent",
-    );
-  }
+  checkRecoveryToken(context, token, origin, refusals);
   // Root uses it for everyday commands on the host itself.
   const level = origin.isLoopback ? "info" : "warn";
   context.log[level]("api.recovery_used", { remote_address: origin.remoteAddress });
@@ -119,4 +115,48 @@ function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigi
     operator: undefined,
   };
   return { type: "recovery", scopes: ["admin"], ...nothing };
+}
+
+/** Throws Problem if the token is not this host's recovery token, or if it was relayed. */
+function checkRecoveryToken(
+  context: ApiContext,
+  token: string,
+  origin: RequestOrigin,
+  refusals: RefusalLog,
+): asserts origin is Extract<RequestOrigin, { type: "http" }> {
+  if (origin.type === "relay") throw new Problem("UNAUTHORIZED", "a recovery token is not accepted over a relay");
+  if (!timingSafeEqual(hashSecret(token), context.recoveryHash)) {
+    refusals.write("api.recovery_refused", origin.remoteAddress);
+    throw new Problem(
+      "UNAUTHORIZED",
+      "the recovery token is not this peer's: read it again, it changes at every start of the agent",
+    );
+  }
+}
+
+/** Operations that an internal peer answers to anyone. */
+const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set(["getLive", "getReady", "getIdentity", "redeemTicket"]);
+
+/** Only the peer itself can answer these, so other members may relay them. */
+const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"]);
+
+/**
+ * Refuses operators on a peer whose `api_access` is `internal`, before their tokens and bodies are read. Such a peer still
+ * answers health, identity, invited hosts, callers with the recovery token, and relayed requests that only it
+ * can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
+ */
+export function checkInternal(
+  context: ApiContext,
+  { headers, origin }: IncomingRequest,
+  route: Route | undefined,
+  refusals: RefusalLog,
+): void {
+  if (context.peer()?.ownBody()?.api_access !== "internal") return;
+  if (route !== undefined && ALWAYS_ANSWERED.has(route.name)) return;
+  const isOnlyHere = route !== undefined && (route.operation.effect === "write" || ABOUT_THE_PEER.has(route.name));
+  if (isOnlyHere && origin.type === "relay") return;
+  const { recovery } = credentialsFrom(headers);
+  if (recovery === undefined)
+    throw new Problem("API_INTERNAL_ONLY", "this peer answers operators only through other peers: call one of those");
+  checkRecoveryToken(context, recovery, origin, refusals);
 }

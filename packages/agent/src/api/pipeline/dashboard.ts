@@ -1,15 +1,21 @@
 import { rfc3339FromMs } from "@arctic/core";
 import type { DashboardSession } from "../access/dashboard-sessions.ts";
-import { requestDigest, signToken } from "../access/sign-token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import {
+  createRequestId,
+  REQUEST_TTL_SECONDS,
+  requestDigest,
+  STREAM_TTL_SECONDS,
+  signToken,
+} from "../access/sign-token.ts";
+import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
-import { type Answer, JSON_TYPE, wantedPeer } from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
-import { requestIdFrom } from "../request/idempotency.ts";
-import { type DashboardSessionReply, signInSchema } from "../schema/index.ts";
+import { wantedPeer } from "../relaying/relay.ts";
+import type { ApiContext } from "../resources/context.ts";
+import { servesDashboard } from "../resources/peer-state.ts";
+import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
 import type { AuthState } from "./authentication.ts";
-import { checkJson, jsonFrom } from "./browser-guard.ts";
-import type { IncomingRequest } from "./incoming-request.ts";
+import { requestIdFrom } from "./idempotency.ts";
+import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
 
 /**
@@ -18,13 +24,10 @@ import type { Route } from "./router.ts";
  * can be relayed to other peers.
  */
 
-/** Only a script of the dashboard itself can send this header. Another site's page would have to ask first, and is refused. */
+/** Only a script of the dashboard itself can send this header. Another site's page would need a CORS preflight, which fails. */
 const MARKER = "x-arctic-dashboard";
 
 const NO_BYTES = new Uint8Array();
-const REQUEST_TTL_SECONDS = 60;
-/** The agent checks the token of an event stream again and again. */
-const STREAM_TTL_SECONDS = 3600;
 
 type DashboardState = AuthState & { readonly context: ApiContext };
 
@@ -42,7 +45,7 @@ export async function signedForBrowser(
   const { operator, scopes } = sessionOf(context, headers);
   const body = method === "GET" ? NO_BYTES : await incoming.readBody();
   const { operation } = route;
-  const tokenId = requestIdFrom(headers) ?? Buffer.from(context.crypto.randomBytes(16)).toString("base64url");
+  const tokenId = requestIdFrom(headers) ?? createRequestId(context.crypto);
   const now = context.clock.now();
   const token = signToken(
     context.crypto,
@@ -65,22 +68,22 @@ export async function signedForBrowser(
   };
 }
 
-/** `GET`, `POST` and `DELETE /v1/dashboard/session`: who is signed in, sign in by a link's code, and sign out. */
+/** `GET`, `POST` and `DELETE /v1/dashboard/session`: read the session, sign in by a link's code, and sign out. */
 export async function answerSession({ context }: DashboardState, incoming: IncomingRequest): Promise<Answer> {
   if (!isFromDashboard(incoming)) throw new Problem("FORBIDDEN", "only the dashboard's own page can use this");
   const { headers, method } = incoming;
   const now = context.clock.now();
-  if (method === "GET") return answerFrom(200, sessionReply(context, sessionOf(context, headers)));
+  if (method === "GET") return jsonAnswer(200, sessionReply(context, sessionOf(context, headers)));
   if (method === "DELETE") {
     context.dashboard.signOut(cookieIn(context, headers) ?? "");
-    return { ...answerFrom(204), headers: { "set-cookie": cookieText(context, "", 0) } };
+    return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, "", 0) } };
   }
   checkJson(headers.get("content-type") ?? "");
   const parsed = signInSchema.safeParse(jsonFrom(await incoming.readBody()));
   const session = parsed.success ? context.dashboard.signIn(parsed.data.code, now) : undefined;
   if (session === undefined)
     throw new Problem("UNAUTHORIZED", "this link is used up or too old: run arctic dashboard for a new one");
-  return { ...answerFrom(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
+  return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
 }
 
 /** Whether the dashboard's own script sent the request. Throws Problem if a page of another origin did. */
@@ -92,12 +95,13 @@ function isFromDashboard({ headers, origin, baseUrl }: IncomingRequest): boolean
   throw new Problem("FORBIDDEN", "requests from other web pages are not answered");
 }
 
-/** Its origin was checked. */
+/** Removes the header `Origin`, which `isFromDashboard` has checked. */
 function withoutOrigin(incoming: IncomingRequest): IncomingRequest {
   return { ...incoming, headers: { get: (name) => (name === "origin" ? null : incoming.headers.get(name)) } };
 }
 
 function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSession {
+  if (!servesDashboard(context.peer()?.ownBody())) throw new Problem("NOT_FOUND", "this peer's dashboard is off");
   const session = context.dashboard.find(cookieIn(context, headers) ?? "", context.clock.now());
   if (session !== undefined) return session;
   throw new Problem("UNAUTHORIZED", "nobody is signed in here: run arctic dashboard for a link");
@@ -106,11 +110,11 @@ function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSessi
 function sessionReply({ peer }: ApiContext, { operator, scopes, expiresAt }: DashboardSession): DashboardSessionReply {
   const self = peer();
   if (self === undefined) throw new Problem("NOT_BOOTSTRAPPED", "this host is not bootstrapped yet: run arctic init");
-  const held = self.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
+  const granted = self.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
   return {
     peer_id: self.identity.peerId,
     client_id: operator.clientId,
-    scopes: [...(scopes ?? held)],
+    scopes: [...(scopes ?? granted)],
     expires_at: rfc3339FromMs(expiresAt),
   };
 }
@@ -128,8 +132,4 @@ function cookieIn(context: ApiContext, headers: RequestHeaders): string | undefi
 
 function cookieText(context: ApiContext, value: string, maxAgeSeconds: number): string {
   return `${cookieName(context)}=${value}; Path=/v1; Max-Age=${maxAgeSeconds}; HttpOnly; Secure; SameSite=Strict`;
-}
-
-function answerFrom(status: number, body?: object): Answer {
-  return { status, body: body === undefined ? "" : JSON.stringify(body), contentType: JSON_TYPE };
 }

@@ -1,22 +1,54 @@
-import { base64urlFromBytes, type PeerId } from "@arctic/core";
+import type { PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { DECISION_HEADER, decisionIn, decisionOf, type WantedDecision } from "../access/decision.ts";
-import type { Caller } from "../access/token.ts";
+import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
+import { createRequestId } from "../access/sign-token.ts";
+import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
+import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import type { OperationName } from "../operations/index.ts";
-import { type Answer, answerFromProblem, JSON_TYPE, relay, wantedPeer } from "../relaying/relay.ts";
-import { type AuditedWrite, callerName, logWrite } from "../request/audit.ts";
-import type { ApiContext, Call, Handler, Outcome } from "../request/context.ts";
-import { type Outcomes, requestIdFrom } from "../request/idempotency.ts";
-import { type AuthState, checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
-import { checkBrowserSafety, checkJson, parseParts } from "./browser-guard.ts";
-import { HANDLERS } from "./handler-table.ts";
-import { type IncomingRequest, queryOf } from "./incoming-request.ts";
-import { checkInternal } from "./internal-access.ts";
-import { atEntry } from "./relay-to-entry.ts";
-import type { Reply } from "./reply.ts";
+import { atPrimary } from "../relaying/primary.ts";
+import { relay, wantedPeer } from "../relaying/relay.ts";
+import { clusterHandlers } from "../resources/cluster.ts";
+import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
+import { credentialHandlers } from "../resources/credentials.ts";
+import { dashboardHandlers } from "../resources/dashboard.ts";
+import { healthHandlers } from "../resources/health.ts";
+import { initHandlers } from "../resources/init.ts";
+import { licenseHandlers } from "../resources/license.ts";
+import { peerHandlers } from "../resources/peers.ts";
+import { reportHandlers } from "../resources/report.ts";
+import { serviceHandlers } from "../resources/services.ts";
+import { sharedClientHandlers } from "../resources/shared-client.ts";
+import { ticketHandlers } from "../resources/tickets.ts";
+import type { OperationName } from "../schema/operations.ts";
+import { logWrite } from "./audit.ts";
+import {
+  type AuthState,
+  checkBinding,
+  checkInternal,
+  credentialsFrom,
+  identifyCaller,
+  requireAccess,
+} from "./authentication.ts";
+import { checkBrowserSafety } from "./browser-guard.ts";
+import { type Outcomes, requestIdFrom } from "./idempotency.ts";
+import { checkJson, type IncomingRequest, parseParts } from "./incoming-request.ts";
 import type { Route } from "./router.ts";
+
+/** The handler of each operation. */
+const HANDLERS: Handlers = {
+  ...healthHandlers,
+  ...clusterHandlers,
+  ...initHandlers,
+  ...licenseHandlers,
+  ...peerHandlers,
+  ...ticketHandlers,
+  ...serviceHandlers,
+  ...credentialHandlers,
+  ...sharedClientHandlers,
+  ...reportHandlers,
+  ...dashboardHandlers,
+};
 
 /** State that all requests share. */
 export interface ApiState extends AuthState {
@@ -38,8 +70,15 @@ interface Request {
   readonly wanted: PeerId | undefined;
 }
 
-/** Runs the checks that all operations share, the cheapest first. Then carries out the operation, here or on another peer. */
-export async function handleRequest(state: ApiState, route: Route, incoming: IncomingRequest): Promise<Reply> {
+/**
+ * Runs the checks that all operations share, the cheapest first. Then carries out the operation, here or on another peer.
+ * Returns `undefined` for an event stream, which writes its response itself. Throws Problem and StoreError.
+ */
+export async function handleRequest(
+  state: ApiState,
+  route: Route,
+  incoming: IncomingRequest,
+): Promise<Answer | undefined> {
   const { context } = state;
   const { name, operation } = route;
   const { headers, origin } = incoming;
@@ -51,8 +90,7 @@ export async function handleRequest(state: ApiState, route: Route, incoming: Inc
   if (name === "upgradeCluster" && peer?.metadata.old_secrets === undefined)
     throw new Problem("CONFLICT", "this host needs no upgrade: its cluster already has operators");
   const credentials = credentialsFrom(headers);
-  const hasRecoveryToken = credentials.recovery !== undefined;
-  if (peer !== undefined) checkInternal(peer, { operation: name, effect: operation.effect, origin, hasRecoveryToken });
+  checkInternal(context, incoming, route, state.refusals);
   const named = wantedPeer(headers);
   const wanted = named === peer?.identity.peerId ? undefined : named;
   // Some operations need no token on this peer. Relaying them to another peer does.
@@ -63,25 +101,22 @@ export async function handleRequest(state: ApiState, route: Route, incoming: Inc
     requireAccess(access, caller);
   } catch (error) {
     // Unknown callers could fill the log, so only refusals of known callers are logged.
-    if (caller !== undefined && operation.effect === "write")
-      logRefusal(context, { operation: name, caller, origin, requestId: "", params: namedParams(route) }, error);
+    if (error instanceof Problem && caller !== undefined && operation.effect === "write")
+      logWrite(context.log, { route, caller, origin }, error.status, { code: error.code });
     throw error;
   }
   if (caller !== undefined) incoming.markProven();
   if (peer !== undefined) checkLicense(peer, operation, caller);
 
-  // A read that this peer answers itself needs no id.
-  const needsId = operation.effect === "write" || wanted !== undefined;
-  const callersId = requestIdFrom(headers, caller?.requestId);
-  const id = callersId ?? (needsId ? freshId(context) : "");
+  const chosenId = requestIdFrom(headers, caller?.requestId);
+  const id = chosenId ?? createRequestId(context.crypto);
   const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody();
   const self = peer?.identity.peerId;
   if (wanted === undefined)
     checkBinding(caller, { method: incoming.method, path: pathOf(incoming), body: bytes }, operation, { self, origin });
-  const request = { incoming, route, caller, id, isRepeatable: callersId !== undefined, bytes, wanted };
-  if (operation.format === "event_stream") return stream(state, request);
-  const done = operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
-  return { type: "whole", answer: await done };
+  const request = { incoming, route, caller, id, isRepeatable: chosenId !== undefined, bytes, wanted };
+  if (operation.format === "event_stream") return openStream(state, request);
+  return operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
 }
 
 /** The operations that a peer answers between an upgrade from 0.1 and `arctic cluster upgrade`. */
@@ -110,44 +145,25 @@ function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], 
 type Notes = Record<string, unknown>;
 
 async function performAndLog(state: ApiState, request: Request): Promise<Answer> {
+  const { route, caller, incoming, id } = request;
   const notes: Notes = {};
-  const written: AuditedWrite = {
-    operation: request.route.name,
-    caller: request.caller,
-    origin: request.incoming.origin,
-    requestId: request.id,
-    params: namedParams(request.route),
-  };
-  try {
-    const done = await perform(state, request, notes);
-    if (!isQuestion(request, done)) logWrite(state.context, written, done, notes);
-    return done;
-  } catch (error) {
+  const answer = await perform(state, request, notes).catch((error: unknown) => {
     const problem = problemFromError(error);
     if (problem === undefined) throw error;
-    const refusal = answerFromProblem(problem);
-    if (!isQuestion(request, refusal)) logRefusal(state.context, written, error, notes);
-    return refusal;
-  }
+    notes.code = problem.code;
+    return answerFromProblem(problem);
+  });
+  if (!asksForDecision(request, answer))
+    logWrite(state.context.log, { route, caller, origin: incoming.origin, requestId: id }, answer.status, notes);
+  return answer;
 }
 
 /**
  * Whether the answer only asks a client that signs its requests for a decision. The client sends the request again with
  * it, so this is no refusal for the log.
  */
-function isQuestion({ caller }: Request, { status, body }: Answer): boolean {
+function asksForDecision({ caller }: Request, { status, body }: Answer): boolean {
   return caller?.request !== undefined && status === 422 && /"code":"(SIGNATURE|ADMISSION)_NEEDED"/.test(body);
-}
-
-/** The path's parameters if they are valid. Anything else may be a secret in the wrong place, and must not be logged. */
-function namedParams({ operation, params }: Route): unknown {
-  const parsed = operation.params.safeParse(params);
-  return parsed.success ? parsed.data : {};
-}
-
-function logRefusal(context: ApiContext, written: AuditedWrite, error: unknown, notes: Notes = {}): void {
-  const problem = problemFromError(error);
-  if (problem !== undefined) logWrite(context, written, answerFromProblem(problem), { ...notes, code: problem.code });
 }
 
 async function perform(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
@@ -163,16 +179,16 @@ async function perform(state: ApiState, request: Request, notes: Notes): Promise
   const there = async (to: PeerId) => {
     notes.relayed_to = to;
     try {
-      return await sendOn(peer, request, to);
+      return await relayRequest(peer, request, to);
     } catch (error) {
       // A peer that leaves closes its links before it can answer. The record that says so arrives first.
       if (name === "removeSelf" && peer.node.peers.get(to)?.standing === "left")
-        return answerFrom(operation.status, undefined);
+        return jsonAnswer(operation.status, undefined);
       throw error;
     }
   };
   if (wanted !== undefined) return there(wanted);
-  return operation.place === "entry" ? atEntry(context, peer, request.incoming.origin, { here, there }) : here();
+  return operation.place === "primary" ? atPrimary(context, peer, request.incoming.origin, { here, there }) : here();
 }
 
 /**
@@ -189,67 +205,44 @@ async function performOnce(state: ApiState, request: Request, notes: Notes): Pro
   return answer;
 }
 
-async function performHere(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
-  const { context } = state;
-  const { operation, name } = request.route;
-  const outcome = await outcomeOf(state, request);
-  switch (outcome.type) {
-    case "reply":
-      Object.assign(notes, outcome.notes);
-      return answerFrom(operation.status, outcome.body);
-    case "status":
-      return answerFrom(outcome.status, outcome.body);
-    case "relay":
-      notes.relayed_to = outcome.to;
-      return sendOn(requirePeer(context), request, outcome.to);
-    case "stream":
-      throw new Error(`${name} answers with a stream, but its row does not say so`);
-  }
-}
-
-async function outcomeOf({ context, streams, tokens }: ApiState, request: Request): Promise<Outcome<unknown>> {
-  const { incoming, caller, bytes } = request;
-  const { name, operation, params } = request.route;
+async function performHere({ context }: ApiState, request: Request, notes: Notes): Promise<Answer> {
+  const { incoming, route, caller, bytes } = request;
   const { headers, origin, baseUrl } = incoming;
-  if (operation.effect === "write") await context.peer()?.merged();
-  const parts = parseParts(operation, {
-    params,
-    query: queryOf(incoming),
-    contentType: headers.get("content-type") ?? "",
-    body: bytes,
-  });
-  const call = {
-    ...parts,
+  const peer = () => requirePeer(context);
+  if (route.operation.effect === "write") await context.peer()?.initialSync();
+  const handler = HANDLERS[route.name as keyof Handlers] as Handler<OperationName>;
+  const result = await handler({
+    ...parseParts(route, incoming, bytes),
     context,
     caller,
     origin,
     baseUrl,
-    openEvents: () => {
-      const { bearer } = credentialsFrom(headers);
-      return streams.open({ context, peer: requirePeer(context), caller, bearer, tokens, cut: () => incoming.cut() });
-    },
-    peer: () => requirePeer(context),
-    shownDecision: (kind: WantedDecision["kind"]) =>
-      decisionIn({ peer: requirePeer(context), caller, headers }, { kind }),
-    decide: (wanted: WantedDecision) => decisionOf(context, { peer: requirePeer(context), caller, headers }, wanted),
-  } as Call<OperationName>;
-  return (HANDLERS[name] as Handler<OperationName>)(call);
+    peer,
+    attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
+    decide: (wanted) => decisionOf(context, { peer: peer(), caller, headers }, wanted),
+  } as Call<OperationName>);
+  if (result.type === "relay") {
+    notes.relayed_to = result.to;
+    return relayRequest(peer(), request, result.to);
+  }
+  Object.assign(notes, result.notes);
+  return jsonAnswer(result.status ?? route.operation.status, result.body);
 }
 
-async function stream(state: ApiState, request: Request): Promise<Reply> {
-  const { incoming, route, wanted } = request;
-  if (wanted !== undefined || incoming.origin.type === "relay")
+function openStream({ context, streams, tokens }: ApiState, request: Request): undefined {
+  const { incoming, route, caller, bytes, wanted } = request;
+  if (wanted !== undefined || incoming.response === undefined)
     throw new Problem("INVALID_REQUEST", "X-Arctic-Peer: streams are not relayed; open the stream at that peer itself");
-  const outcome = await outcomeOf(state, request);
-  if (outcome.type !== "stream") throw new Error(`${route.name} answers without a stream`);
-  return { type: "stream", body: outcome.body };
+  parseParts(route, incoming, bytes);
+  const { bearer } = credentialsFrom(incoming.headers);
+  streams.open({ context, peer: requirePeer(context), caller, bearer, tokens }, incoming.response);
 }
 
 /**
  * Relays a request to the peer that should answer it. The request keeps its caller's signature, so this peer can neither
  * change it nor make up another one. Throws Problem.
  */
-export function sendOn(
+export function relayRequest(
   peer: LocalPeer,
   { incoming, caller, id, bytes }: Pick<Request, "incoming" | "caller" | "id" | "bytes">,
   to: PeerId,
@@ -272,16 +265,7 @@ export function sendOn(
   });
 }
 
-/** A new, unique request id. */
-export function freshId(context: ApiContext): string {
-  return base64urlFromBytes(context.crypto.randomBytes(16));
-}
-
 /** With its query. */
 function pathOf({ path, search }: IncomingRequest): string {
   return path + search;
-}
-
-function answerFrom(status: number, body: unknown): Answer {
-  return { status, body: status === 204 ? "" : JSON.stringify(body), contentType: JSON_TYPE };
 }

@@ -1,14 +1,15 @@
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { LIMITS, type PeerId } from "@arctic/core";
+import { LIMITS, type PeerId, parseJson } from "@arctic/core";
+import type * as z from "zod";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
 import { DECISION_HEADER } from "../access/decision.ts";
-import type { RequestHeaders } from "../http/headers.ts";
-import { Problem } from "../http/problem.ts";
+import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/message.ts";
+import { Problem, problemFromIssues } from "../http/problem.ts";
 import { markProven } from "../http/server.ts";
-import { JSON_TYPE, type RelayedRequest } from "../relaying/relay.ts";
-import type { RequestOrigin } from "../request/context.ts";
+import type { RelayedRequest } from "../relaying/relay.ts";
+import type { Route } from "./router.ts";
 
 /** A request that arrived over HTTP, or over a member's link. */
 export interface IncomingRequest {
@@ -26,12 +27,12 @@ export interface IncomingRequest {
   readBody(): Promise<Uint8Array>;
   /** Marks the connection as one whose caller sent a valid token. */
   markProven(): void;
-  /** Ends the connection at once. */
-  cut(): void;
+  /** For event streams, which write it themselves. Absent if the request was relayed. */
+  readonly response: ServerResponse | undefined;
 }
 
 /** Wraps an HTTP request. The body is read on demand, so an early refusal costs little. */
-export function incomingFromHttp(message: IncomingMessage): IncomingRequest {
+export function incomingFromHttp(message: IncomingMessage, response: ServerResponse): IncomingRequest {
   const { socket, headers } = message;
   const { path, search } = partsOf(message.url ?? "/");
   const isTls = socket instanceof TLSSocket;
@@ -45,7 +46,7 @@ export function incomingFromHttp(message: IncomingMessage): IncomingRequest {
     baseUrl: `${isTls ? "https" : "http"}://${headers.host ?? "localhost"}`,
     readBody: () => bodyOf(message),
     markProven: () => markProven(socket),
-    cut: () => void socket.destroy(),
+    response,
   };
 }
 
@@ -67,20 +68,17 @@ export function incomingFromRelay(from: PeerId, request: RelayedRequest): Incomi
     baseUrl: "http://relay.invalid",
     readBody: async () => bytesOfText(body ?? ""),
     markProven: () => undefined,
-    cut: () => undefined,
+    response: undefined,
   };
 }
 
 /** The query's parameters. A repeated parameter becomes a list, which the schemas refuse. */
-export function queryOf({ search }: IncomingRequest): Readonly<Record<string, string | string[]>> {
-  if (search === "") return NOTHING;
+function queryOf({ search }: IncomingRequest): Readonly<Record<string, string | string[]>> {
   const valuesByName = Map.groupBy(new URLSearchParams(search), ([name]) => name);
   return Object.fromEntries(
     [...valuesByName].map(([name, pairs]) => [name, oneOrAll(pairs.map(([, value]) => value))]),
   );
 }
-
-const NOTHING = {};
 
 function oneOrAll(values: readonly string[]): string | string[] {
   const [first, ...more] = values;
@@ -137,4 +135,38 @@ const NO_BODY = Promise.resolve(new Uint8Array());
 
 function tooLarge(): Problem {
   return new Problem("TOO_LARGE", "the body is larger than 1 MiB");
+}
+
+/** Parses a request by the schemas of its operation. Throws Problem that names the wrong field. */
+export function parseParts(route: Route, incoming: IncomingRequest, bytes: Uint8Array) {
+  const { operation } = route;
+  const params = checked("path", operation.params, route.params);
+  const query = checked("query", operation.query, queryOf(incoming));
+  if (operation.body === undefined) {
+    if (bytes.length > 0) throw new Problem("INVALID_REQUEST", "this request takes no body");
+    return { params, query, body: undefined };
+  }
+  if (bytes.length > 0) checkJson(incoming.headers.get("content-type") ?? "");
+  return { params, query, body: checked("body", operation.body, bytes.length === 0 ? {} : jsonFrom(bytes)) };
+}
+
+/** Throws Problem if the content type is not JSON. */
+export function checkJson(contentType: string): void {
+  if (/^application\/json\s*(;|$)/i.test(contentType)) return;
+  throw new Problem("INVALID_REQUEST", "the body has to be JSON: send Content-Type: application/json");
+}
+
+function checked(where: string, schema: z.ZodType, value: unknown): unknown {
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw problemFromIssues(where, parsed.error);
+  return parsed.data;
+}
+
+/** Throws Problem if the bytes are not JSON. */
+export function jsonFrom(bytes: Uint8Array): unknown {
+  try {
+    return parseJson(bytes);
+  } catch (error) {
+    throw new Problem("INVALID_REQUEST", error instanceof Error ? error.message.slice(0, 200) : "the body is not JSON");
+  }
 }

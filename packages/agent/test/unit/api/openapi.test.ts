@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { OPERATIONS } from "../../../src/api/operations/index.ts";
 import { openApiDocument } from "../../../src/api/pipeline/openapi.ts";
-import { AGENT_VERSION } from "../../../src/version.ts";
+import { OPERATIONS } from "../../../src/api/schema/operations.ts";
+import { AGENT_VERSION } from "../../../src/host/version.ts";
 
 const SNAPSHOT = new URL("../../../../../docs/openapi.json", import.meta.url);
 const document = JSON.parse(JSON.stringify(openApiDocument(AGENT_VERSION)));

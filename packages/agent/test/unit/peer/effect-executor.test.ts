@@ -2,10 +2,10 @@ import { type Effect, type Notice, type PeerBookEntry, recordKey } from "@arctic
 import { StoreError } from "@arctic/core/host";
 import { expect, it } from "vitest";
 import { EffectExecutor } from "../../../../core/src/host/effect-executor.ts";
-import { silentLog } from "../../../src/host/log.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
 import type { Change } from "../../../src/store/store.ts";
 import { createAuthority } from "../../helpers/authority.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { newClusterId, newIdentity, recordOf } from "../../helpers/records.ts";
 
@@ -97,7 +97,7 @@ it("forwards received records at once, and reports them when they are on disk", 
   expect(await diskEnds()).toEqual(["told cluster_changed"]);
 });
 
-it("waits once more for what was written while the disk worked", async () => {
+it("syncs again for changes that were written during a sync", async () => {
   const { executor, happened, diskEnds } = executorOnSlowDisk();
   executor.executeAsync([persist(self), send("one")]);
   executor.executeAsync([persist(self), send("two")]);

@@ -2,10 +2,11 @@ import { recordKey, type SignedRecord, versionAt } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
 import type { Clock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../../src/host/log.ts";
-import { createGuardedStore } from "../../../src/store/guarded-store.ts";
-import { createMemoryStore } from "../../../src/store/memory-store.ts";
+import { createMeters } from "../../../src/metrics/meters.ts";
+import { GuardedStore } from "../../../src/store/guarded-store.ts";
 import type { Store } from "../../../src/store/store.ts";
+import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { metadataOf, newIdentity, recordOf } from "../../helpers/records.ts";
 
 /** A disk with space for a given number of changes. The reserve takes one of them and can be released. */
@@ -53,7 +54,7 @@ function smallDisk(room: number) {
   const own = newIdentity();
   const metadata = metadataOf(own);
   const stored = { ...memory.load(), metadata };
-  const guarded = createGuardedStore({ store, reserve, clock, log: silentLog, stored });
+  const guarded = new GuardedStore({ store, reserve, clock, log: silentLog, meters: createMeters(), stored });
   const fire = () => {
     const due = timers;
     timers = [];

@@ -2,9 +2,9 @@ import { createId, createIdentity } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { requestDigest, signToken, type TokenTerms } from "../../../src/api/access/sign-token.ts";
 import { createApi } from "../../../src/api/pipeline/app.ts";
-import type { ApiContext } from "../../../src/api/request/context.ts";
+import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../../src/host/log.ts";
+import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";
 
@@ -17,9 +17,9 @@ const context = {
   crypto,
   peer: () => peer,
   recoveryHash: new Uint8Array(32),
-  agentVersion: "0",
   hostNames: () => [],
-  outcomes: { stored: [], journaled: (_: unknown, work: () => unknown) => work(), keep: () => undefined },
+  storedOutcomes: [],
+  store: { journaled: (_: unknown, work: () => unknown) => work(), commit: () => undefined },
 } as unknown as ApiContext;
 
 const ID = "0123456789abcdef";

@@ -5,9 +5,8 @@ import { hideSecrets } from "../../host/hide-secrets.ts";
 import type { JournalEntry, JournalingStore } from "../../store/idempotency-journal.ts";
 import type { Change, StoredOutcome } from "../../store/store.ts";
 import { requestDigest } from "../access/sign-token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
+import type { Answer, RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
-import type { Answer } from "../relaying/relay.ts";
 
 /** Identifies a request of a caller. A repeated request gets the first answer and is not carried out again. */
 export interface RequestName {
@@ -24,15 +23,6 @@ export interface OutcomeOnce {
   readonly answer: Answer;
   /** True if the request was carried out before, or still is. */
   readonly isRepeat: boolean;
-}
-
-/** Keeps outcomes across restarts of the agent. */
-export interface OutcomeMemory {
-  /** Outcomes from before this start, the oldest first. */
-  readonly stored: readonly StoredOutcome[];
-  readonly journaled: JournalingStore["journaled"];
-  /** Throws StoreError. */
-  readonly keep: (change: Pick<Change, "outcomes" | "forget">) => void;
 }
 
 interface CachedOutcome {
@@ -54,13 +44,13 @@ const STORED_CHARS = 8192;
  */
 export class Outcomes {
   readonly #clock: Clock;
-  readonly #memory: OutcomeMemory;
+  readonly #store: JournalingStore;
   readonly #cachedByName = new Map<string, CachedOutcome>();
 
-  constructor(clock: Clock, memory: OutcomeMemory) {
+  constructor(clock: Clock, store: JournalingStore, storedOutcomes: readonly StoredOutcome[]) {
     this.#clock = clock;
-    this.#memory = memory;
-    for (const stored of memory.stored) this.#cachedByName.set(stored.key, cachedFrom(stored));
+    this.#store = store;
+    for (const stored of storedOutcomes) this.#cachedByName.set(stored.key, cachedFrom(stored));
   }
 
   /** Does the work at most once for each name. Throws Problem if the id belongs to another request. */
@@ -69,17 +59,17 @@ export class Outcomes {
     const digest = requestDigest(name.method, name.path, name.body);
     const at = this.#clock.now();
     this.#forgetOld(at);
-    const held = this.#cachedByName.get(key);
-    if (held !== undefined && held.digest !== digest)
+    const cached = this.#cachedByName.get(key);
+    if (cached !== undefined && cached.digest !== digest)
       throw new Problem("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
-    if (held !== undefined) return { answer: await held.outcome, isRepeat: true };
+    if (cached !== undefined) return { answer: await cached.outcome, isRepeat: true };
     const entry: JournalEntry = { outcome: { key, digest, at }, isStored: false };
-    const outcome = this.#memory.journaled(entry, work);
+    const outcome = this.#store.journaled(entry, work);
     this.#cachedByName.set(key, { digest, outcome, at });
     try {
       const answer = await outcome;
       if (answer.status >= 400) this.#forget(entry);
-      else if (entry.isStored) this.#keepAnswer(entry.outcome, answer);
+      else if (entry.isStored) this.#storeAnswer(entry.outcome, answer);
       return { answer, isRepeat: false };
     } catch (error) {
       this.#forget(entry);
@@ -88,21 +78,21 @@ export class Outcomes {
   }
 
   /** Does not store an answer that contains a secret. */
-  #keepAnswer(outcome: StoredOutcome, { status, body, contentType }: Answer): void {
+  #storeAnswer(outcome: StoredOutcome, { status, body, contentType }: Answer): void {
     const answer = JSON.stringify({ status, body, contentType });
     if (answer.length <= STORED_CHARS && hideSecrets(answer) === answer)
-      this.#tryToKeep({ outcomes: [{ ...outcome, answer }] });
+      this.#tryToStore({ outcomes: [{ ...outcome, answer }] });
   }
 
   #forget({ outcome, isStored }: JournalEntry): void {
     this.#cachedByName.delete(outcome.key);
-    if (isStored) this.#tryToKeep({ forget: [outcome.key] });
+    if (isStored) this.#tryToStore({ forget: [outcome.key] });
   }
 
   /** The write itself is stored by now. It must not fail only because a repetition would get a shorter answer. */
-  #tryToKeep(change: Pick<Change, "outcomes" | "forget">): void {
+  #tryToStore(change: Pick<Change, "outcomes" | "forget">): void {
     try {
-      this.#memory.keep(change);
+      this.#store.commit(change);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     }
@@ -116,7 +106,7 @@ export class Outcomes {
       this.#cachedByName.delete(key);
       forget.push(key);
     }
-    if (forget.length > 0) this.#tryToKeep({ forget });
+    if (forget.length > 0) this.#tryToStore({ forget });
   }
 }
 

@@ -1,19 +1,23 @@
-import type { Crypto, PeerId, RecordKey, SignedRecord } from "@arctic/core";
+import type { Crypto, PeerId, RecordKey, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
 import type { HashWatch } from "../../metrics/hash-watch.ts";
+import type { LoopWatch } from "../../metrics/loop-delay.ts";
 import type { Meters } from "../../metrics/meters.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Tickets } from "../../state/tickets.ts";
+import type { JournalingStore } from "../../store/idempotency-journal.ts";
+import type { StoredOutcome } from "../../store/store.ts";
 import type { Traffic } from "../../transport/traffic.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
+import type { RequestOrigin } from "../http/message.ts";
 import type { StaticFiles } from "../http/static-files.ts";
-import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../operations/index.ts";
-import type { Bootstrap, Bootstrapped, Join } from "../schema/index.ts";
-import type { OutcomeMemory } from "./idempotency.ts";
+import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
+import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
+import type { Join } from "../schema/ticket.ts";
 
 /** Everything that the API needs from the agent. */
 export interface ApiContext {
@@ -30,7 +34,6 @@ export interface ApiContext {
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   /** Resolves a host to the addresses that this peer may dial. Throws an Error with a message for a person. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   /** The host names that plain HTTP accepts besides IP addresses and localhost. */
@@ -38,15 +41,19 @@ export interface ApiContext {
   readonly dashboard: DashboardSessions;
   /** The files of the dashboard. */
   readonly files: StaticFiles;
-  /** Connects to the host's data plane, for one question. Rejects with what to do if there is none. */
+  /** Connects to the host's data plane, for one request. If none runs, the error says what to do. */
   readonly openDataplane: () => Promise<DataplaneClient>;
   /** The agent's latest log lines. */
   readonly recentLog: () => string;
-  readonly outcomes: OutcomeMemory;
+  readonly store: JournalingStore;
+  /** Outcomes of requests from before this start, the oldest first. */
+  readonly storedOutcomes: readonly StoredOutcome[];
   /** The sources of `/metrics` besides the peer itself. */
   readonly gauges: {
     readonly meters: Meters;
     readonly hashWatch: HashWatch;
+    readonly loopWatch: LoopWatch;
+    readonly voucher: () => Voucher | undefined;
     readonly traffic: Traffic;
     /** Stored records whose signature was not valid in the check after the start. */
     readonly invalidRecords: () => readonly RecordKey[];
@@ -65,41 +72,34 @@ export interface Call<N extends OperationName> {
   readonly origin: RequestOrigin;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Opens a stream of server-sent events for this caller. Throws Problem. */
-  readonly openEvents: () => ReadableStream<Uint8Array>;
   /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */
-  readonly shownDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
+  readonly attachedDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
   /** The caller's signed decision. Throws Problem if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
 
-/** The way by which a request arrived. */
-export type RequestOrigin =
-  | { readonly type: "http"; readonly remoteAddress: string; readonly isLoopback: boolean }
-  /** A member relayed it. `hops` counts the links that it has travelled. */
-  | { readonly type: "relay"; readonly from: PeerId; readonly hops: number };
-
-export type Outcome<R> =
-  | { readonly type: "reply"; readonly body: R; readonly notes: Readonly<Record<string, unknown>> }
-  /** Server-sent events. */
-  | { readonly type: "stream"; readonly body: ReadableStream<Uint8Array> }
-  /** A reply with another status than the operation's own. */
-  | { readonly type: "status"; readonly status: 503; readonly body: R }
+export type HandlerResult<R> =
+  /** `status` defaults to that of the operation. */
+  | {
+      readonly type: "reply";
+      readonly body: R;
+      readonly status?: 503;
+      readonly notes?: Readonly<Record<string, unknown>>;
+    }
   /** The request goes on to the peer that owns the record. */
   | { readonly type: "relay"; readonly to: PeerId };
 
-export type Handler<N extends OperationName> = (call: Call<N>) => Outcome<ReplyOf<N>> | Promise<Outcome<ReplyOf<N>>>;
-export type Handlers = { readonly [N in OperationName]: Handler<N> };
+export type Handler<N extends OperationName> = (
+  call: Call<N>,
+) => HandlerResult<ReplyOf<N>> | Promise<HandlerResult<ReplyOf<N>>>;
+/** `EventStreams` answers `getEvents`. */
+export type Handlers = { readonly [N in Exclude<OperationName, "getEvents">]: Handler<N> };
 
 /** `notes` go into the audit log. They hold the ids of what a write created. */
-export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): Outcome<R> {
+export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): HandlerResult<R> {
   return { type: "reply", body, notes };
 }
 
-export function stream<R>(body: ReadableStream<Uint8Array>): Outcome<R> {
-  return { type: "stream", body };
-}
-
-export function relayTo<R>(to: PeerId): Outcome<R> {
+export function relayTo<R>(to: PeerId): HandlerResult<R> {
   return { type: "relay", to };
 }

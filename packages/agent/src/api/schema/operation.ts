@@ -1,6 +1,5 @@
 import type { Scope } from "@arctic/core";
 import * as z from "zod";
-import { pageQuery } from "../schema/fields.ts";
 
 /** The access rule. It requires nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
 export type Access = "public" | "any_token" | "own_rule" | Scope;
@@ -16,8 +15,8 @@ export interface Operation {
   readonly effect: "read" | "write";
   /** `exempt`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
   readonly license: "needed" | "exempt";
-  /** `entry`: a central operation. The entry peer carries it out, if the cluster has one. */
-  readonly place: "here" | "entry";
+  /** `primary`: a central operation. The primary carries it out, if the cluster has one. */
+  readonly place: "here" | "primary";
   /** True if the request concerns the answering peer without naming it. The caller's token must name that peer. */
   readonly isAboutItself?: true;
   readonly summary: string;
@@ -31,8 +30,7 @@ export interface Operation {
   readonly status: 200 | 201 | 204;
 }
 
-export const none = z.strictObject({});
-export const page = z.strictObject(pageQuery);
+const none = z.strictObject({});
 
 /** Defaults for the rows. */
 export const base = {
