@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { parseAddress, parseCidr } from "./addresses/cidr.ts";
-import type { ExitPolicy } from "./contract/exit-policy.ts";
+import type { ExitPolicy } from "./contract/plan.ts";
+import type { HostConfig } from "./planning/host-info.ts";
 
 /** All settings of `arctic-dataplane`. A flag wins over the environment, and that over the default. `--help` prints this table. */
 export const SETTINGS = [
@@ -8,13 +9,13 @@ export const SETTINGS = [
     flag: "state-dir",
     env: "ARCTIC_DATAPLANE_STATE_DIR",
     fallback: "/var/lib/arctic/dataplane",
-    help: "keys, the last plan, what stood in sysctls (0700)",
+    help: "folder for keys, the last plan and the original sysctl values (0700)",
   },
   {
     flag: "control-socket",
     env: "ARCTIC_DATAPLANE_SOCKET",
     fallback: "/run/arctic/dataplane.sock",
-    help: "unix socket that the agent speaks to (0600, or 0660 with a group)",
+    help: "unix socket for the agent (0600, or 0660 with a group)",
   },
   {
     flag: "control-group",
@@ -36,19 +37,19 @@ export const SETTINGS = [
     flag: "exit-allow-host",
     env: "ARCTIC_EXIT_ALLOW_HOST",
     fallback: "",
-    help: "addresses of this host that exits may reach: CIDR[@PROTOCOL[@PORT]], by comma",
+    help: "addresses of this host that exits may reach: CIDR[@PROTOCOL[@PORT]], comma-separated",
   },
   {
     flag: "exit-allow",
     env: "ARCTIC_EXIT_ALLOW",
     fallback: "",
-    help: "the only destinations that exits let out to: CIDRs by comma",
+    help: "the only destinations that exits allow: comma-separated CIDRs",
   },
   {
     flag: "exit-sources",
     env: "ARCTIC_EXIT_SOURCES",
     fallback: "",
-    help: "the only sources that exits let out: CIDRs by comma",
+    help: "the only sources that exits allow: comma-separated CIDRs",
   },
   {
     flag: "own-traffic",
@@ -60,13 +61,13 @@ export const SETTINGS = [
     flag: "reconcile-interval",
     env: "ARCTIC_RECONCILE_INTERVAL_SECONDS",
     fallback: "30",
-    help: "seconds between looks at the kernel",
+    help: "seconds between comparisons of the kernel with the plan",
   },
   {
     flag: "agent-silence-limit",
     env: "ARCTIC_AGENT_SILENCE_LIMIT_HOURS",
     fallback: "72",
-    help: "hours without the agent until the plan refuses",
+    help: "hours without the agent until services refuse traffic",
   },
   {
     flag: "drain-limit",
@@ -84,48 +85,54 @@ export const SETTINGS = [
     flag: "tunnel-key-overlap",
     env: "ARCTIC_TUNNEL_KEY_OVERLAP_SECONDS",
     fallback: "300",
-    help: "seconds from announcing a next key to taking it",
+    help: "seconds from announcing a next key to using it",
   },
   {
     flag: "flow-log",
     env: "ARCTIC_FLOW_LOG",
     fallback: "off",
-    help: "on: log each TCP connection that enters here when it ends (who, where, bytes, service)",
+    help: "on: log each TCP connection that enters here when it ends (client, destination, bytes, service)",
   },
   { flag: "log-format", env: "LOG_FORMAT", fallback: "json", help: "json or text" },
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
 ] as const;
 
+type Flag = (typeof SETTINGS)[number]["flag"];
+
 const SWITCHES = [
   {
     flag: "remove-on-stop",
     env: "ARCTIC_REMOVE_ON_STOP",
-    help: "on SIGTERM remove everything of ours instead of leaving what refuses",
+    help: "on SIGTERM also remove the rules that refuse the services' traffic",
   },
-  { flag: "cleanup", env: undefined, help: "remove everything of ours from this host, then exit" },
+  { flag: "cleanup", env: undefined, help: "remove the data plane's kernel state and plan from this host, then exit" },
   { flag: "help", env: undefined, help: "print this" },
   { flag: "version", env: undefined, help: "print the version" },
 ] as const;
 
-export interface Config {
+/** The settings of a running data plane that do not affect the desired kernel state. */
+export interface RunSettings {
+  readonly pegasusPort: number;
+  readonly workers: number;
+  /** Log each TCP connection that enters here when it ends. */
+  readonly flowLog: boolean;
+  /** The interval between regular comparisons of the kernel with the plan. */
+  readonly reconcileEveryMs: number;
+  /** If the agent sends nothing for this long, all services refuse their traffic. */
+  readonly agentSilenceLimitMs: number;
+  /** How long open TCP flows may outlive this data plane. If 0, they end with it. */
+  readonly drainLimitMs: number;
+  /** The age at which the tunnel key is replaced. If undefined, it is replaced only on request. */
+  readonly tunnelKeyLifetimeMs: number | undefined;
+  /** The time between announcing the next tunnel key and using it. */
+  readonly tunnelKeyOverlapMs: number;
+}
+
+export interface Config extends RunSettings, HostConfig {
   readonly stateDir: string;
   readonly controlSocket: string;
   /** Name or number. If undefined, only the owner may use the socket. */
   readonly controlGroup: string | undefined;
-  readonly tunnelInterface: string;
-  readonly tunnelPort: number;
-  readonly pegasusPort: number;
-  readonly capturePort: number;
-  readonly workers: number;
-  readonly exitPolicy: ExitPolicy;
-  readonly takesOwnTraffic: boolean;
-  readonly reconcileEveryMs: number;
-  readonly agentSilenceLimitMs: number;
-  readonly drainLimitMs: number;
-  /** If undefined, the key changes only on request. */
-  readonly tunnelKeyLifetimeMs: number | undefined;
-  readonly tunnelKeyOverlapMs: number;
-  readonly flowLog: boolean;
   readonly logFormat: "json" | "text";
   readonly logLevel: "debug" | "info" | "warn" | "error";
   readonly action: "run" | "check" | "rotate-tunnel-key" | "cleanup" | "help" | "version";
@@ -136,37 +143,37 @@ export interface Config {
 
 /** Throws an error that names the flag and its allowed values. */
 export function readConfig(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): Config {
-  const given = flagsFrom(argv);
-  const text = (name: (typeof SETTINGS)[number]["flag"]): string => {
-    const setting = SETTINGS.find(({ flag }) => flag === name);
-    const value = given.texts.get(name);
-    return value ?? (setting === undefined ? undefined : env[setting.env]) ?? setting?.fallback ?? "";
+  const given = parseFlags(argv);
+  const text = (flag: Flag): string => {
+    const setting = SETTINGS.find((one) => one.flag === flag);
+    return String(given.values[flag] ?? (setting && (env[setting.env] ?? setting.fallback)));
   };
+  const integer = (flag: Flag, least: number, most: number) => integerIn(flag, text(flag), least, most);
   return {
     stateDir: text("state-dir"),
     controlSocket: text("control-socket"),
     controlGroup: text("control-group") || undefined,
     tunnelInterface: linkName(text("tunnel-interface")),
-    tunnelPort: whole("tunnel-port", text("tunnel-port"), 1, 65_535),
-    pegasusPort: whole("pegasus-port", text("pegasus-port"), 1, 65_535),
-    capturePort: whole("capture-port", text("capture-port"), 1, 65_535),
-    workers: whole("workers", text("workers"), 1, 64),
+    tunnelPort: integer("tunnel-port", 1, 65_535),
+    pegasusPort: integer("pegasus-port", 1, 65_535),
+    capturePort: integer("capture-port", 1, 65_535),
+    workers: integer("workers", 1, 64),
     exitPolicy: {
       allowHost: list(text("exit-allow-host")).map(hostAllowance),
       allow: list(text("exit-allow")).map((cidr) => network("exit-allow", cidr)),
       sources: list(text("exit-sources")).map((cidr) => network("exit-sources", cidr)),
     },
-    takesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
-    reconcileEveryMs: whole("reconcile-interval", text("reconcile-interval"), 1, 3_600) * 1_000,
-    agentSilenceLimitMs: whole("agent-silence-limit", text("agent-silence-limit"), 1, 8_760) * 3_600_000,
-    drainLimitMs: whole("drain-limit", text("drain-limit"), 0, 8_760) * 3_600_000,
-    tunnelKeyLifetimeMs: whole("tunnel-key-lifetime", text("tunnel-key-lifetime"), 0, 3_650) * 86_400_000 || undefined,
-    tunnelKeyOverlapMs: whole("tunnel-key-overlap", text("tunnel-key-overlap"), 1, 86_400) * 1_000,
+    capturesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
+    reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
+    agentSilenceLimitMs: integer("agent-silence-limit", 1, 8_760) * 3_600_000,
+    drainLimitMs: integer("drain-limit", 0, 8_760) * 3_600_000,
+    tunnelKeyLifetimeMs: integer("tunnel-key-lifetime", 0, 3_650) * 86_400_000 || undefined,
+    tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
     flowLog: oneOf("flow-log", text("flow-log"), ["on", "off"]) === "on",
     logFormat: oneOf("log-format", text("log-format"), ["json", "text"]),
     logLevel: oneOf("log-level", text("log-level"), ["debug", "info", "warn", "error"]),
     action: actionFrom(given),
-    removeOnStop: given.switches.has("remove-on-stop") || env.ARCTIC_REMOVE_ON_STOP === "1",
+    removeOnStop: given.values["remove-on-stop"] === true || env.ARCTIC_REMOVE_ON_STOP === "1",
     notifySocket: env.NOTIFY_SOCKET || undefined,
   };
 }
@@ -185,40 +192,24 @@ export function helpText(): string {
   );
   return [
     "arctic-dataplane: programs this host's kernel from the agent's plan and carries its traffic. Needs root.",
-    "arctic-dataplane check: says what on this host stands in the way of its services, and what to change. Exit code 1 if anything does.",
-    "arctic-dataplane rotate-tunnel-key: has the running data plane announce its tunnel's next key, which it takes after the overlap.",
+    "arctic-dataplane check: lists the problems that block this host's services, and their remedies. Exit code 1 if there are any.",
+    "arctic-dataplane rotate-tunnel-key: announces the tunnel's next key. The running data plane uses it after the overlap.",
     "",
     ...lines,
     "",
   ].join("\n");
 }
 
-interface Given {
-  readonly verb: string | undefined;
-  readonly texts: ReadonlyMap<string, string>;
-  readonly switches: ReadonlySet<string>;
-}
-
-function actionFrom({ verb, switches }: Given): Config["action"] {
-  if (switches.has("help")) return "help";
-  if (switches.has("version")) return "version";
-  if (verb === undefined) return switches.has("cleanup") ? "cleanup" : "run";
+function actionFrom({ values, positionals }: ReturnType<typeof parseFlags>): Config["action"] {
+  if (values.help) return "help";
+  if (values.version) return "version";
+  if (positionals.length === 0) return values.cleanup ? "cleanup" : "run";
+  const verb = positionals.join(" ");
   if (verb === "check" || verb === "rotate-tunnel-key") return verb;
   throw new Error(`arctic-dataplane has no verb ${verb}: use check, rotate-tunnel-key, or none to run`);
 }
 
-function flagsFrom(argv: readonly string[]): Given {
-  const { values, positionals } = parsed(argv);
-  const texts = new Map<string, string>();
-  const switches = new Set<string>();
-  for (const [flag, value] of Object.entries(values)) {
-    if (typeof value === "string") texts.set(flag, value);
-    else if (value === true) switches.add(flag);
-  }
-  return { verb: positionals.length > 1 ? positionals.join(" ") : positionals[0], texts, switches };
-}
-
-function parsed(argv: readonly string[]) {
+function parseFlags(argv: readonly string[]) {
   const options = Object.fromEntries<{ type: "string" | "boolean" }>([
     ...SETTINGS.map(({ flag }) => [flag, { type: "string" }] as const),
     ...SWITCHES.map(({ flag }) => [flag, { type: "boolean" }] as const),
@@ -239,32 +230,33 @@ const list = (text: string): string[] =>
     .filter((part) => part !== "");
 
 function network(flag: string, text: string): string {
-  if (parseCidr(text) === undefined) throw new Error(`--${flag}: ${text} is no canonical network such as 10.0.0.0/8`);
+  if (parseCidr(text) === undefined)
+    throw new Error(`--${flag}: ${text} is not a canonical network such as 10.0.0.0/8`);
   return text;
 }
 
 function hostAllowance(text: string): ExitPolicy["allowHost"][number] {
   const [cidr = "", protocol, portText] = text.split("@");
   if (protocol !== undefined && !/^(tcp|udp|icmp|ipv6-icmp|[0-9]{1,3})$/.test(protocol)) {
-    throw new Error(`--exit-allow-host: ${protocol} is no protocol; use tcp, udp, icmp, ipv6-icmp or a number`);
+    throw new Error(`--exit-allow-host: ${protocol} is not a protocol; use tcp, udp, icmp, ipv6-icmp or a number`);
   }
   return {
     cidr:
       parseAddress(cidr) === undefined ? network("exit-allow-host", cidr) : `${cidr}/${cidr.includes(":") ? 128 : 32}`,
     ...(protocol === undefined ? {} : { protocol }),
-    ...(portText === undefined ? {} : { port: whole("exit-allow-host", portText, 1, 65_535) }),
+    ...(portText === undefined ? {} : { port: integerIn("exit-allow-host", portText, 1, 65_535) }),
   };
 }
 
-function whole(flag: string, text: string, least: number, most: number): number {
+function integerIn(flag: string, text: string, least: number, most: number): number {
   const value = Number(text);
   if (/^[0-9]+$/.test(text) && value >= least && value <= most) return value;
-  throw new Error(`--${flag}: ${text} is no whole number from ${least} to ${most}`);
+  throw new Error(`--${flag}: ${text} is not a whole number from ${least} to ${most}`);
 }
 
 function linkName(text: string): string {
   if (/^[a-zA-Z][a-zA-Z0-9_-]{0,14}$/.test(text)) return text;
-  throw new Error(`--tunnel-interface: ${text} is no name of a link; use up to 15 letters, digits, - and _`);
+  throw new Error(`--tunnel-interface: ${text} is not a valid link name; use up to 15 letters, digits, - and _`);
 }
 
 function oneOf<const T extends string>(flag: string, text: string, values: readonly T[]): T {

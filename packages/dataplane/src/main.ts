@@ -2,28 +2,25 @@
 import { readFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
-import { checkHost } from "./check-host.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
 import { connectDataplane } from "./control/control-client.ts";
-import { type ControlHandler, groupId, refuseSecond, serveControl } from "./control/control-server.ts";
-import { type Dataplane, startDataplane } from "./dataplane.ts";
-import type { DataplaneOptions } from "./dataplane-options.ts";
-import { createInspector, type Inspector } from "./inspection.ts";
-import { missingCapabilities } from "./linux/capabilities.ts";
-import { requireKernel } from "./linux/kernel-version.ts";
-import { createLog, type Log, RecentLines } from "./linux/log.ts";
+import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
+import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
+import { checkHost, inspectHost, traceHost } from "./inspection.ts";
+import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
-import { kernelClassUse } from "./linux/netlink/class-use.ts";
+import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { openPacketLog } from "./linux/netlink/packet-log.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
+import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { createRunner } from "./linux/runner.ts";
-import { tellReady } from "./linux/sd-notify.ts";
+import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { procSysctls } from "./linux/sysctl.ts";
-import { isInUserNamespace } from "./linux/user-namespace.ts";
 import { endWorkers, startPegasus } from "./pegasus/workers/start-pegasus.ts";
-import { PEGASUS_FOLDER, removeEverything } from "./reconcile/removal.ts";
+import { removeEverything } from "./reconcile/reconciler.ts";
+import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
 async function main(): Promise<void> {
@@ -61,7 +58,7 @@ async function check(config: Config): Promise<number> {
 }
 
 async function cleanUp(config: Config): Promise<void> {
-  await refuseSecond(config.controlSocket);
+  await requireNotRunning(config.controlSocket);
   const options = await optionsFrom(config, createLog({ format: config.logFormat, level: config.logLevel }));
   await endWorkers(join(config.stateDir, PEGASUS_FOLDER), options.log);
   await removeEverything(options);
@@ -81,7 +78,7 @@ async function run(config: Config): Promise<void> {
     process.stdout.write(line);
   };
   const log = createLog({ format: config.logFormat, level: config.logLevel, write });
-  await refuseSecond(config.controlSocket);
+  await requireNotRunning(config.controlSocket);
   for (const { name, without } of await missingCapabilities())
     log.warn(
       { capability: name, reason: `${without}: allow it in the unit's CapabilityBoundingSet` },
@@ -93,13 +90,9 @@ async function run(config: Config): Promise<void> {
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
-  const options = await optionsFrom(config, log);
-  const dataplane = await startDataplane({
-    ...withPacketLog(options),
-    onKernelReady: () => tellReady(config.notifySocket),
-  });
-  const inspector = createInspector(dataplane, options, recent);
-  const control = await serveControl(config.controlSocket, handlerFrom(dataplane, inspector), group);
+  const options = withPacketLog(await optionsFrom(config, log));
+  const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
+  const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
   log.info(
     {
@@ -121,7 +114,7 @@ async function run(config: Config): Promise<void> {
 }
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
-function handlerFrom(dataplane: Dataplane, inspector: Inspector): ControlHandler {
+function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
   return {
     get identity() {
       return dataplane.identity;
@@ -130,7 +123,8 @@ function handlerFrom(dataplane: Dataplane, inspector: Inspector): ControlHandler
     observe: () => dataplane.observe(),
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
-    ...inspector,
+    trace: (request) => traceHost(request, dataplane, options),
+    inspect: (withTexts) => inspectHost(withTexts, options, recent),
   };
 }
 
@@ -148,32 +142,18 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
 
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {
   return {
+    ...config,
     version: await ownVersion(),
     state: await openStateDir(config.stateDir),
     runner: createRunner(),
     generation: kernelGeneration(),
     changeWatch: kernelChangeWatch(),
-    classUse: kernelClassUse(),
+    htbCounters: kernelHtbCounters(),
     sysctls: procSysctls(),
     udpGro: kernelUdpGro(),
     startPegasus,
     log,
-    host: {
-      tunnelInterface: config.tunnelInterface,
-      tunnelPort: config.tunnelPort,
-      capturePort: config.capturePort,
-      exitPolicy: config.exitPolicy,
-      takesOwnTraffic: config.takesOwnTraffic,
-      keepsPorts: isInUserNamespace(),
-    },
-    pegasusPort: config.pegasusPort,
-    workers: config.workers,
-    flowLog: config.flowLog,
-    reconcileEveryMs: config.reconcileEveryMs,
-    agentSilenceLimitMs: config.agentSilenceLimitMs,
-    drainLimitMs: config.drainLimitMs,
-    tunnelKeyLifetimeMs: config.tunnelKeyLifetimeMs,
-    tunnelKeyOverlapMs: config.tunnelKeyOverlapMs,
+    host: { ...config, cannotRewritePorts: isInUserNamespace() },
   };
 }
 
@@ -197,7 +177,7 @@ function nextSignal(): Promise<string> {
 main().then(
   () => process.exit(),
   (error: unknown) => {
-    process.stderr.write(`arctic-dataplane: ${error instanceof Error ? error.message : String(error)}\n`);
+    process.stderr.write(`arctic-dataplane: ${messageOf(error)}\n`);
     process.exit(1);
   },
 );

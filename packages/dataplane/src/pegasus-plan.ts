@@ -1,16 +1,22 @@
 import { formatCidr, networkOf } from "./addresses/cidr.ts";
-import { exitStateOf } from "./contract/exit-report.ts";
+import { type ExitReports, exitStateOf } from "./contract/exit-report.ts";
 import type { NetworkPlan, PlanService } from "./contract/plan.ts";
-import type { ExitMonitor } from "./exit-monitor.ts";
 import type { PegasusPlan, PegasusService } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 
+export interface ExitStates {
+  /** The exits that this host's services lead to, as Pegasus reports them. */
+  reports: ExitReports;
+  /** This host's own exit services whose networks it cannot reach. */
+  lostServiceIds: ReadonlySet<string>;
+}
+
 /** Converts the plan for Pegasus. */
 export function pegasusPlanFrom(
   plan: NetworkPlan,
-  numbers: Allocations,
-  exits: Pick<ExitMonitor, "reports" | "lostServiceIds">,
+  allocations: Allocations,
+  exits: ExitStates,
   { host, pegasusPort }: { readonly host: HostConfig; readonly pegasusPort: number },
 ): PegasusPlan {
   return {
@@ -25,12 +31,12 @@ export function pegasusPlanFrom(
               tlsFingerprint: peer.pegasus.tls_fingerprint,
               ...(peer.is_relay === true ? { isRelay: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
-              ...packetPortOf(peer.peer_id, numbers),
+              ...packetPortOf(peer.peer_id, allocations),
             },
           ],
     ),
     services: plan.services.map((service) => ({
-      ...pegasusService(service, numbers.capture_ports.taken[service.service_id]),
+      ...pegasusService(service, allocations.capture_ports.taken[service.service_id]),
       ...(service.role === "entry"
         ? exitStateOf(service, exits.reports)
         : { isOut: exits.lostServiceIds.has(service.service_id) }),
@@ -38,13 +44,13 @@ export function pegasusPlanFrom(
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,
-    ...(host.keepsPorts === true ? {} : { stunPort: STUN_PORT }),
+    ...(host.cannotRewritePorts === true ? {} : { stunPort: STUN_PORT }),
     exitPolicy: host.exitPolicy,
   };
 }
 
-function packetPortOf(peerId: string, numbers: Allocations): { readonly packetPort?: number } {
-  const peerIndex = numbers.peers.taken[peerId];
+function packetPortOf(peerId: string, allocations: Allocations): { readonly packetPort?: number } {
+  const peerIndex = allocations.peers.taken[peerId];
   return peerIndex === undefined ? {} : { packetPort: packetPort(peerIndex) };
 }
 

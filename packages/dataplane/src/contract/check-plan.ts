@@ -1,3 +1,4 @@
+import * as z from "zod";
 import { parseCidr } from "../addresses/cidr.ts";
 import { type NetworkPlan, networkPlanSchema } from "./plan.ts";
 
@@ -11,7 +12,7 @@ export function checkPlan(value: unknown): PlanCheck {
   const parsed = networkPlanSchema.safeParse(value);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    const path = issue === undefined ? "" : pathText(issue.path);
+    const path = z.core.toDotPath(issue?.path ?? []);
     return { ok: false, problem: `${path || "plan"}: ${issue?.message ?? "malformed"}` };
   }
   const problem = planProblem(parsed.data);
@@ -42,20 +43,13 @@ function planProblem(plan: NetworkPlan): string | undefined {
 function findRouteProblem(sourceText: string | undefined, destinationText: string | undefined): string | undefined {
   const source = sourceText === undefined ? undefined : parseCidr(sourceText);
   const destination = destinationText === undefined ? undefined : parseCidr(destinationText);
-  if (sourceText !== undefined && source === undefined) return `.source_cidr: ${sourceText} is no canonical network`;
+  if (sourceText !== undefined && source === undefined) return `.source_cidr: ${sourceText} is not a canonical network`;
   if (destinationText !== undefined && destination === undefined) {
-    return `.dest_cidr: ${destinationText} is no canonical network`;
+    return `.dest_cidr: ${destinationText} is not a canonical network`;
   }
   if (source === undefined && destination === undefined) return ": names neither source_cidr nor dest_cidr";
   if (source !== undefined && destination !== undefined && source.family !== destination.family) {
     return ": source_cidr and dest_cidr are of two families";
   }
   return undefined;
-}
-
-function pathText(path: readonly PropertyKey[]): string {
-  return path
-    .map((part) => (typeof part === "number" ? `[${part}]` : `.${String(part)}`))
-    .join("")
-    .replace(/^\./, "");
 }

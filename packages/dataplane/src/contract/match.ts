@@ -36,8 +36,8 @@ interface RouteNetworks {
   readonly place: number;
   /** The network addresses as text. */
   readonly key: string;
-  readonly source?: Cidr;
-  readonly destination?: Cidr;
+  readonly source?: Cidr | undefined;
+  readonly destination?: Cidr | undefined;
 }
 
 /** From the most to the least specific. */
@@ -107,8 +107,8 @@ export function contested<S extends RoutedService>(services: readonly S[]): Read
 }
 
 /**
- * The alternative of each hash value of a client's address. Those that share are the ones with a weight and the priority of
- * the first. The list is empty if they do not share.
+ * The alternative of each hash value of a client's address. Alternatives share clients if they have a weight and the
+ * priority of the first one. The list is empty if fewer than two do.
  */
 export function sharedSlots<M extends RouteMatch<RoutedService>>(alternatives: readonly M[]): readonly M[] {
   const first = alternatives[0]?.route;
@@ -146,8 +146,8 @@ function networksOf(route: PlanRoute): RouteNetworks | undefined {
     class: routeClass,
     place: placeOf(routeClass, source, destination),
     key: keyText(destination?.network, source?.network),
-    ...(source === undefined ? {} : { source }),
-    ...(destination === undefined ? {} : { destination }),
+    source,
+    destination,
   };
 }
 

@@ -1,10 +1,12 @@
+import { once } from "node:events";
 import { chmod, chown, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
-import { type ControlErrorBody, type ControlReply, createLineReader, requestSchema } from "./control-protocol.ts";
+import { messageOf } from "../linux/log.ts";
+import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
 export interface ControlServer {
   close(): Promise<void>;
@@ -22,12 +24,12 @@ export interface ControlHandler {
   agentSeen(): void;
   /** Follows a connection over this host's end of a service. */
   trace(request: TraceRequest): Promise<Trace>;
-  /** Reports what stands in the way of services on this host. With texts: also its rules and its log. */
+  /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
 }
 
 /** Throws if another data plane answers at the path. Two would undo each other's changes. */
-export async function refuseSecond(path: string): Promise<void> {
+export async function requireNotRunning(path: string): Promise<void> {
   if (await isAnswering(path)) throw new Error(`a data plane is running already: ${path} answers`);
 }
 
@@ -50,13 +52,16 @@ export async function groupId(group: string): Promise<number> {
  */
 export async function serveControl(path: string, dataplane: ControlHandler, group?: number): Promise<ControlServer> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
-  await refuseSecond(path);
+  await requireNotRunning(path);
   await rm(path, { force: true });
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    serveSocket(socket, dataplane);
+    receiveLines(
+      socket,
+      (line) => void answer(line, dataplane).then((reply) => socket.write(`${JSON.stringify(reply)}\n`)),
+    );
   });
   await listen(server, path, group);
   return {
@@ -66,21 +71,6 @@ export async function serveControl(path: string, dataplane: ControlHandler, grou
       await rm(path, { force: true });
     },
   };
-}
-
-function serveSocket(socket: Socket, dataplane: ControlHandler): void {
-  const read = createLineReader(
-    (line) => void answer(line, dataplane).then((reply) => socket.write(`${JSON.stringify(reply)}\n`)),
-  );
-  // The client closed the connection before the reply.
-  socket.on("error", () => socket.destroy());
-  socket.on("data", (chunk) => {
-    try {
-      read(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
-    } catch {
-      socket.destroy();
-    }
-  });
 }
 
 async function answer(line: string, dataplane: ControlHandler): Promise<ControlReply> {
@@ -101,7 +91,7 @@ async function answer(line: string, dataplane: ControlHandler): Promise<ControlR
   try {
     return await perform(request.data, dataplane);
   } catch (error) {
-    return refusal(id, { code: "FAILED", message: error instanceof Error ? error.message : String(error) });
+    return refusal(id, { code: "FAILED", message: messageOf(error) });
   }
 }
 
@@ -143,13 +133,12 @@ function idOf(value: unknown): number {
 async function listen(server: Server, path: string, group: number | undefined): Promise<void> {
   const mask = process.umask(0o177);
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(path, () => resolve());
-    });
+    await once(server.listen(path), "listening");
   } finally {
     process.umask(mask);
   }
+  // A failed accept affects only that client, which connects again.
+  server.on("error", () => {});
   if (group !== undefined) await chown(path, process.getuid?.() ?? 0, group);
   await chmod(path, group === undefined ? 0o600 : 0o660);
 }

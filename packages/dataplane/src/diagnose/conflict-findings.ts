@@ -1,11 +1,11 @@
 import { TPROXY_MARK } from "../planning/mark.ts";
 import { VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import { dropperOf, type Probe } from "./firewall-walk.ts";
+import { droppingChain, type Probe } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-ruleset.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export interface Finding {
-  /** The affected traffic: TCP or everything except TCP. `slow`: it only slows TCP down. `nothing`: for information only. */
+  /** The affected traffic: TCP or everything except TCP. `speed`: it only slows TCP down. `nothing`: for information only. */
   readonly part: "tcp" | "tunnel" | "speed" | "nothing";
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
@@ -35,7 +35,7 @@ export interface ConflictInput {
   /** Whether Pegasus' links can use BBR. */
   readonly hasBbr: boolean;
   /** Peers whose route leads through another program's tunnel. */
-  readonly tunnelledWays: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
+  readonly peersBehindVpn: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
 }
 
 /** Pure; the same input gives the same findings in the same order. */
@@ -46,7 +46,7 @@ export function findingsFrom(input: ConflictInput): Finding[] {
     ...(input.tunnels.length > 0 ? tunnelFindings(input) : []),
     ...reversePathFindings(input),
     ...(input.hasBbr ? [] : [NO_BBR]),
-    ...wayFindings(input),
+    ...vpnFindings(input),
   ];
 }
 
@@ -57,7 +57,7 @@ const NO_BBR: Finding = {
 
 /** TPROXY delivers connections to the host itself, so its input rules apply to them. */
 function capturedFindings(input: ConflictInput): Finding[] {
-  return found(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "what TPROXY captured", [
+  return dropFindings(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "captured TCP connections", [
     {
       nft: `meta mark and 0xf == 0x${TPROXY_MARK.toString(16)} accept`,
       iptables: `-m mark --mark 0x${TPROXY_MARK.toString(16)}/0xf -j ACCEPT`,
@@ -77,7 +77,7 @@ function bridgeFindings(input: ConflictInput): Finding[] {
 function linkFindings(input: ConflictInput): Finding[] {
   const { pegasusPort: port } = input;
   const probe = { protocol: "tcp", mark: 0, port } as const;
-  return found(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
+  return dropFindings(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
     { nft: `tcp dport ${port} accept`, iptables: `-p tcp --dport ${port} -j ACCEPT` },
   ]);
 }
@@ -89,30 +89,35 @@ function tunnelFindings(input: ConflictInput): Finding[] {
     { nft: `iifname "${VXLAN_PREFIX}*" accept`, iptables: `-i ${VXLAN_PREFIX}+ -j ACCEPT` },
     { nft: `oifname "${VXLAN_PREFIX}*" accept`, iptables: `-o ${VXLAN_PREFIX}+ -j ACCEPT` },
   ];
-  const what = "what goes into and comes out of the tunnels";
+  const what = "packets into and out of the tunnels";
   return [
-    ...found(input, "input", "tunnel", { protocol: "udp", mark: 0, port }, `the tunnel's packets on UDP port ${port}`, [
-      { nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` },
-    ]),
-    ...found(
+    ...dropFindings(
+      input,
+      "input",
+      "tunnel",
+      { protocol: "udp", mark: 0, port },
+      `the tunnel's packets on UDP port ${port}`,
+      [{ nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` }],
+    ),
+    ...dropFindings(
       input,
       "input",
       "tunnel",
       { protocol: "udp", mark: 0, port: VXLAN_PORT, inLink: input.tunnelInterface },
-      `what comes out of WireGuard by ${input.tunnelInterface}`,
+      `packets from WireGuard on ${input.tunnelInterface}`,
       [{ nft: `iifname "${input.tunnelInterface}" accept`, iptables: `-i ${input.tunnelInterface} -j ACCEPT` }],
     ),
     ...(input.hasEntry
-      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
+      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
       : []),
     ...(input.hasExit && !input.hasEntry
-      ? found(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
+      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
       : []),
   ];
 }
 
 /** A rule that accepts something, in the syntax of both tools. */
-interface LetRule {
+interface AcceptRule {
   readonly nft: string;
   readonly iptables: string;
 }
@@ -120,24 +125,19 @@ interface LetRule {
 type Pattern = Omit<Probe, "family" | "inLink"> & { readonly inLink?: string };
 
 /** Reports a chain that drops the probe on every link of the host, in either family. */
-function found(
+function dropFindings(
   input: ConflictInput,
   hook: "input" | "forward",
   part: Finding["part"],
   pattern: Pattern,
   what: string,
-  rules: readonly LetRule[],
+  rules: readonly AcceptRule[],
 ): Finding[] {
   const droppers = ([4, 6] as const).flatMap((family): ForeignChain[] => {
     const dropped = input.links.map((link) => {
       const inLink = pattern.inLink ?? link;
       const outLink = pattern.outLink ?? (hook === "forward" ? link : undefined);
-      return dropperOf(input.chains, hook, {
-        ...pattern,
-        family,
-        inLink,
-        ...(outLink === undefined ? {} : { outLink }),
-      });
+      return droppingChain(input.chains, hook, { ...pattern, family, inLink, outLink });
     });
     const first = dropped[0];
     return first === undefined || dropped.includes(undefined) ? [] : [first];
@@ -150,7 +150,7 @@ function dropText(
   chain: ForeignChain,
   chains: readonly ForeignChain[],
   what: string,
-  rules: readonly LetRule[],
+  rules: readonly AcceptRule[],
 ): string {
   const { tool, family, table, name } = chain;
   // Docker reserves this chain for the host's owner and evaluates it first.
@@ -176,7 +176,7 @@ function reversePathFindings(input: ConflictInput): Finding[] {
   return [
     {
       part: "tunnel",
-      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops what comes out of a tunnel from networks that it knows no way to; ${changeText(input, name, "0")}`,
+      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops packets from a tunnel if it has no route to their source; ${changeText(input, name, "0")}`,
     },
   ];
 }
@@ -188,9 +188,9 @@ function changeText(input: ConflictInput, name: string, value: string): string {
     : `it is set in ${place}: write "${name} = ${value}" there and run: sysctl -w ${name}=${value}`;
 }
 
-function wayFindings({ tunnelledWays }: ConflictInput): Finding[] {
-  return tunnelledWays.map(({ peer, address, link }) => ({
+function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
+  return peersBehindVpn.map(({ peer, address, link }) => ({
     part: "nothing",
-    text: `the way to ${peer} (${address}) leads through ${link}, another's tunnel, and stands and falls with it; a route of its own goes around: ip route add ${address} via GATEWAY`,
+    text: `the way to ${peer} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   }));
 }

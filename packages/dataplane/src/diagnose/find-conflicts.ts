@@ -1,21 +1,23 @@
 import { readdir, readFile } from "node:fs/promises";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { hasBbr } from "../linux/bbr.ts";
+import type { Log } from "../linux/log.ts";
+import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
 import type { DesiredKernel } from "../planning/desired.ts";
 import type { HostConfig } from "../planning/host-info.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { type HostLink, isForeignLink, isTunnelLink } from "../planning/host-links.ts";
 import { BRIDGE_FILTERS, NFT_TABLE } from "../planning/names.ts";
 import { type Finding, findingsFrom } from "./conflict-findings.ts";
 import { chainsFrom, type ForeignChain, tablesFrom } from "./foreign-ruleset.ts";
 import { chainsFromSave } from "./legacy-ruleset.ts";
 
-/** The means to read this host. */
+/** Access to this host, and its settings. */
 export interface ConflictSearchOptions {
   readonly runner: Runner;
   readonly sysctls: Sysctls;
-  readonly config: HostConfig;
+  readonly host: HostConfig;
   readonly pegasusPort: number;
 }
 
@@ -26,15 +28,49 @@ export interface HostState {
   readonly links: readonly HostLink[];
 }
 
+export interface ConflictMonitorOptions extends ConflictSearchOptions {
+  readonly generation: NftGeneration;
+  readonly log: Log;
+}
+
+const SEARCH_EVERY_MS = 15_000;
+
+/** Stores and logs the current conflicts with other programs' rules and settings. */
+export class ConflictMonitor {
+  readonly #options: ConflictMonitorOptions;
+  #conflicts: readonly Finding[] = [];
+  #lastSearch: { readonly at: number; readonly nft: number | undefined } | undefined;
+
+  constructor(options: ConflictMonitorOptions) {
+    this.#options = options;
+  }
+
+  get conflicts(): readonly Finding[] {
+    return this.#conflicts;
+  }
+
+  /** Searches again if nftables has changed or the last search is old, because a search runs several programs. */
+  async update(host: HostState): Promise<void> {
+    const { generation, log } = this.#options;
+    const [at, nft, last] = [performance.now(), generation.read(), this.#lastSearch];
+    if (last !== undefined && last.nft === nft && at - last.at < SEARCH_EVERY_MS) return;
+    this.#lastSearch = { at, nft };
+    const known = new Set(this.#conflicts.map(({ text }) => text));
+    this.#conflicts = await findConflicts(this.#options, host);
+    for (const { part, text } of this.#conflicts)
+      if (!known.has(text)) log.warn({ stops: part, reason: text }, "conflict_found");
+  }
+}
+
 /** Searches this host for other programs' conflicting rules and settings. Never throws: unreadable rules count as harmless. */
 export async function findConflicts(
   options: ConflictSearchOptions,
   { plan, desired, links }: HostState,
 ): Promise<Finding[]> {
-  const { runner, sysctls, config, pegasusPort } = options;
+  const { runner, sysctls, host, pegasusPort } = options;
   const live = plan.services.filter((service) => service.refuse === undefined);
   if (live.length === 0) return [];
-  const foreign = links.filter((link) => link.isUp && !link.isOurs && !link.isLoopback);
+  const foreign = links.filter((link) => link.isUp && isForeignLink(link));
   const outward = foreign.filter(mayLeadOutward);
   const settings = await settingsFiles();
   return findingsFrom({
@@ -42,10 +78,10 @@ export async function findConflicts(
     links: outward.map(({ name }) => name),
     bridges: outward.filter(({ kind }) => kind === "bridge").map(({ name }) => name),
     // With the packet log, the connections of clients behind a bridge are captured in another way.
-    bridgeFilters: config.packetLogGroup === undefined ? await activeBridgeFilters(sysctls) : [],
+    bridgeFilters: host.packetLogGroup === undefined ? await activeBridgeFilters(sysctls) : [],
     pegasusPort,
-    tunnelPort: config.tunnelPort,
-    tunnelInterface: config.tunnelInterface,
+    tunnelPort: host.tunnelPort,
+    tunnelInterface: host.tunnelInterface,
     tunnels: desired.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name),
     hasExit: live.some(({ role }) => role === "exit"),
     hasEntry: live.some(({ role }) => role === "entry"),
@@ -53,7 +89,7 @@ export async function findConflicts(
     hasDefaultRoute: (await runner.run(["ip", "-4", "route", "show", "default"])).stdout.trim() !== "",
     settingIn: (name) => placeOf(name, settings),
     hasBbr: hasBbr(),
-    tunnelledWays: await tunnelledWays(runner, plan, foreign),
+    peersBehindVpn: await peersBehindVpn(runner, plan, foreign),
   });
 }
 
@@ -61,8 +97,8 @@ export async function findConflicts(
 const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
 
 /** Rules for containers' own links say nothing about other hosts. A port of a bridge forwards nothing itself. */
-function mayLeadOutward({ kind, name, master }: HostLink): boolean {
-  return kind !== "tun" && kind !== "wireguard" && master === undefined && !CONTAINER_LINKS.test(name);
+function mayLeadOutward(link: HostLink): boolean {
+  return !isTunnelLink(link) && link.master === undefined && !CONTAINER_LINKS.test(link.name);
 }
 
 async function activeBridgeFilters(sysctls: Sysctls): Promise<string[]> {
@@ -97,20 +133,20 @@ async function legacyChains(runner: Runner): Promise<ForeignChain[]> {
 
 const TUNNEL_KINDS: ReadonlySet<string> = new Set(["tun", "wireguard", "ppp", "ipip", "gre", "sit", "ip6tnl", "vti"]);
 
-async function tunnelledWays(
+async function peersBehindVpn(
   runner: Runner,
   plan: NetworkPlan,
   links: readonly HostLink[],
 ): Promise<{ peer: string; address: string; link: string }[]> {
   const tunnels = new Map(links.filter(({ kind }) => TUNNEL_KINDS.has(kind)).map((link) => [link.name, link]));
   if (tunnels.size === 0) return [];
-  const ways = plan.peers.map(async ({ name, addresses: [address] }) => {
+  const routes = plan.peers.map(async ({ name, addresses: [address] }) => {
     if (address === undefined) return [];
     const { stdout } = await runner.run(["ip", "route", "get", address]);
     const link = / dev (\S+)/.exec(stdout)?.[1] ?? "";
     return tunnels.has(link) ? [{ peer: name, address, link }] : [];
   });
-  return (await Promise.all(ways)).flat();
+  return (await Promise.all(routes)).flat();
 }
 
 interface SettingsFile {

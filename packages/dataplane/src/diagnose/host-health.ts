@@ -1,15 +1,20 @@
+import { statfs } from "node:fs/promises";
+import koffi from "koffi";
+import { missingCapabilities } from "../linux/prerequisites.ts";
+import type { Runner } from "../linux/runner.ts";
+import type { Sysctls } from "../linux/sysctl.ts";
 import type { Finding } from "./conflict-findings.ts";
 
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
 export interface HostHealth {
   /** Entries of the connection tracking table, and its size. */
-  readonly trackedConnections?: { readonly count: number; readonly most: number };
+  readonly trackedConnections?: { readonly count: number; readonly most: number } | undefined;
   /** Entries of the neighbour table (ARP), and its size. */
-  readonly neighbours?: { readonly count: number; readonly most: number };
+  readonly neighbours?: { readonly count: number; readonly most: number } | undefined;
   /** Whether a time service keeps the clock. */
-  readonly isClockKept?: boolean;
+  readonly isClockKept?: boolean | undefined;
   /** Free space where the data plane keeps its state. */
-  readonly freeBytes?: number;
+  readonly freeBytes?: number | undefined;
   /** Capabilities that the data plane lacks, and the consequence of each. */
   readonly missingCapabilities: readonly { readonly name: string; readonly without: string }[];
 }
@@ -53,4 +58,39 @@ function tableFinding(what: string, { count, most }: { count: number; most: numb
     part: "tcp",
     text: `this host's ${what} is nearly full (${count} of ${most}), and new connections fail when it is: sysctl -w ${setting}=${most * 4}`,
   };
+}
+
+/** Reads the host's resources. `folder` contains the data plane's state. Never throws: unreadable values are undefined. */
+export async function readHostHealth(runner: Runner, sysctls: Sysctls, folder: string): Promise<HostHealth> {
+  const countTracked = () => sysctls.read("net/netfilter/nf_conntrack_count");
+  const countNeighbours = () => countLines(runner, ["ip", "-4", "neigh", "show"]);
+  const disk = await statfs(folder).catch(() => undefined);
+  return {
+    trackedConnections: await fillOf(sysctls, "net/netfilter/nf_conntrack_max", countTracked),
+    neighbours: await fillOf(sysctls, "net/ipv4/neigh/default/gc_thresh3", countNeighbours),
+    freeBytes: disk && disk.bavail * disk.bsize,
+    isClockKept: isClockSynchronized(),
+    missingCapabilities: await missingCapabilities().catch(() => []),
+  };
+}
+
+async function fillOf(sysctls: Sysctls, limit: string, read: () => Promise<string | undefined>) {
+  const [most, count] = await Promise.all([sysctls.read(limit), read()]).catch(() => []);
+  return most === undefined || count === undefined ? undefined : { count: Number(count), most: Number(most) };
+}
+
+async function countLines(runner: Runner, argv: readonly string[]): Promise<string | undefined> {
+  const { code, stdout } = await runner.run(argv);
+  return code === 0 ? String(stdout.split("\n").length - 1) : undefined;
+}
+
+/** More than `struct timex` of any Linux. */
+const TIMEX_BYTES = 256;
+const TIME_ERROR = 5;
+
+/** Whether a time service keeps the kernel's clock (adjtimex(2)). Undefined if the kernel does not say. */
+function isClockSynchronized(): boolean | undefined {
+  // With no mode set, the call only reads.
+  const state = koffi.load(null).func("int adjtimex(void *buffer)")(Buffer.alloc(TIMEX_BYTES)) as number;
+  return state < 0 ? undefined : state !== TIME_ERROR;
 }

@@ -2,9 +2,9 @@ import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import type { Chain } from "./chain.ts";
 import { chains } from "./nft-chains.ts";
 import {
+  type Chain,
   exitMapsWithPrefix,
   FAMILIES,
   FAMILY,
@@ -14,19 +14,18 @@ import {
   type NftSet,
   outermostOf,
   setText,
-} from "./nft-maps.ts";
-import { ANSWERED_FOR } from "./pegasus-chains.ts";
+} from "./nft-objects.ts";
+import { ANSWERED_EXPIRY } from "./pegasus-chains.ts";
 import { ANSWER_MAPS } from "./udp-answers.ts";
 
 /** For maps whose elements the kernel adds and removes while it processes packets. */
-const WAITING = "size 4096; flags dynamic,timeout; timeout 100ms";
+const REFUSED_EXPIRY = "size 4096; flags dynamic,timeout; timeout 100ms";
 
 /** The set whose elements are counters. nft processes it twice as fast as a thousand named counters. */
 export const COUNTED = "counted";
 
 /** The names of the table's objects, as read back from the kernel. */
 export interface ObservedTable {
-  readonly exists: boolean;
   readonly chains: readonly string[];
   readonly sets: readonly string[];
   readonly maps: readonly string[];
@@ -50,7 +49,7 @@ export const countKey = (direction: CountedDirection, mark: number): string => `
  * Builds one transaction for `nft -f -` that replaces the table's contents by the ruleset. Counters continue from `counts` for
  * marks that remain.
  */
-export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts: Counts = new Map()): string {
+export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts?: Counts): string {
   return [
     `add table inet ${NFT_TABLE}`,
     `flush table inet ${NFT_TABLE}`,
@@ -72,47 +71,36 @@ export interface TableParts {
   readonly chains: readonly Chain[];
 }
 
-export function tableParts(ruleset: Ruleset): TableParts {
-  return { sets: sets(ruleset), chains: chains(ruleset) };
+/** The counters start with `counts`, or at zero. */
+export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
+  return { sets: sets(ruleset, counts), chains: chains(ruleset) };
 }
 
-/** The table as text. Its counters start with `counts`. */
-export function nftTable(ruleset: Ruleset, counts: Counts = new Map()): string {
-  const parts = tableParts(ruleset);
+/** The table as text. */
+export function nftTable(ruleset: Ruleset, counts?: Counts): string {
+  const parts = tableParts(ruleset, counts);
   return [
     `table inet ${NFT_TABLE} {`,
-    ...parts.sets.map((one) => `  ${setText(one.name === COUNTED ? continued(one, ruleset, counts) : one)}`),
+    ...parts.sets.map((set) => `  ${setText(set)}`),
     ...parts.chains.flatMap(({ name, rules }) => [`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), "  }"]),
     "}",
   ].join("\n");
 }
 
-/** Adds the previous counts to the elements of {@link COUNTED}. */
-function continued(counted: NftSet, ruleset: Ruleset, counts: Counts): NftSet {
-  const valueByElement = new Map(
-    countedElements(ruleset).map(({ direction, mark, key }) => [key, counts.get(countKey(direction, mark))]),
-  );
-  const elements = counted.elements.map(({ key }) => {
-    const value = valueByElement.get(key);
-    return { key: value === undefined ? key : `${key} counter packets ${value.packets} bytes ${value.bytes}` };
-  });
-  return { ...counted, elements };
-}
-
-function countedElements(ruleset: Ruleset) {
-  return ruleset.countedMarks.flatMap((mark) =>
-    (["original", "reply"] as const).map((direction) => ({
-      direction,
-      mark,
-      key: `${direction} . ${markText(mark)}`,
-    })),
+function countedElements({ countedMarks }: Ruleset, counts: Counts | undefined): string[] {
+  return countedMarks.flatMap((mark) =>
+    (["original", "reply"] as const).map((direction) => {
+      const key = `${direction} . ${markText(mark)}`;
+      const value = counts?.get(countKey(direction, mark));
+      return value === undefined ? key : `${key} counter packets ${value.packets} bytes ${value.bytes}`;
+    }),
   );
 }
 
 const openedLinks = ({ openedLinks: opened }: Ruleset, family: 4 | 6): readonly string[] =>
   opened[family] === "all" ? [] : opened[family];
 
-function sets(ruleset: Ruleset): NftSet[] {
+function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
   const set = (name: string, type: string, keys: readonly string[]): NftSet => ({
     kind: "set",
     name,
@@ -126,17 +114,13 @@ function sets(ruleset: Ruleset): NftSet[] {
     elements,
   });
   return [
-    set(
-      COUNTED,
-      "ct_dir . mark; counter",
-      countedElements(ruleset).map(({ key }) => key),
-    ),
+    set(COUNTED, "ct_dir . mark; counter", countedElements(ruleset, counts)),
     set(
       "tunnel_flows",
       "ifname . mark",
       ruleset.tunnelFlows.map((flow) => `"${flow.link}" . ${markText(flow.mark)}`),
     ),
-    set("stranded_flows", "mark", ruleset.strandedFlows.map(markText)),
+    set("without_tunnel", "mark", ruleset.marksWithoutTunnel.map(markText)),
     set("exit_flows", "mark", ruleset.exitFlows.map(markText)),
     set("masqueraded", "mark", ruleset.masqueraded.map(markText)),
     map(
@@ -160,13 +144,13 @@ function sets(ruleset: Ruleset): NftSet[] {
       ),
       ...(ruleset.packetLogGroup === undefined
         ? []
-        : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_FOR}`, [])]),
+        : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_EXPIRY}`, [])]),
       set(
         `peers${family}`,
         FAMILY[family].type,
         ruleset.peerAddresses.filter((address) => familyOf(address) === family),
       ),
-      map(`refused${family}`, `${FAMILY[family].type} : mark; ${WAITING}`, []),
+      map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
       set(
         `opened${family}`,
         "ifname",

@@ -1,14 +1,14 @@
-import { formatCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { formatCidr, parseAddress } from "../addresses/cidr.ts";
 import { exitStateOf } from "../contract/exit-report.ts";
-import type { NetworkPlan, PlanService } from "../contract/plan.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
+import { lostExits, routeFaults, tcpFaults } from "./faults.ts";
 import { forwardBlocksFrom } from "./forward-blocks.ts";
 import { forwardingFrom } from "./forwarding.ts";
-import type { HostConfig, HostInfo, NumberedService } from "./host-info.ts";
-import { capturedFamiliesOf, familiesOf } from "./ipv6.ts";
-import { lostExits } from "./lost-exits.ts";
-import { asksDhcp, interfacesFrom, type ServiceInterface } from "./macvlan.ts";
+import { capturedFamiliesOf, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
+import { connectedNetworksOf } from "./host-links.ts";
+import { interfacesFrom, type ServiceInterface, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
 import {
@@ -16,7 +16,7 @@ import {
   RULE_PRIORITY,
   TCP_MIGRATION,
   TCP_MTU_PROBING,
-  tproxyTable,
+  TPROXY_TABLE,
   tunnelTable,
   UDP_TIMEOUT,
   vxlanName,
@@ -39,7 +39,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   const tproxy = services.length > 0 ? tproxyParts(capturedFamiliesOf(hostInfo)) : { routes: [], rules: [] };
   const refusing = refusingParts(plan, hostInfo);
   return {
-    ...(tunnel.tunnel === undefined ? {} : { tunnel: tunnel.tunnel }),
+    tunnel: tunnel.tunnel,
     links: [...tunnel.links, ...interfaces.links],
     addresses: [...tunnel.addresses, ...interfaces.addresses],
     neighbours: tunnel.neighbours,
@@ -54,10 +54,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
       ...tcpSysctls(plan, hostInfo),
       ...udpSysctls(plan, hostInfo),
     ],
-    ruleset: {
-      ...rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
-      connectedNetworks: connectedNetworksOf(hostInfo.links),
-    },
+    ruleset: rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
       ...numbered.faults,
@@ -89,66 +86,21 @@ function numberServices(
       });
       return [];
     }
-    return [numberedService(service, serviceIndex, peerIndex, capturePort)];
+    const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;
+    const mark = serviceMark(serviceIndex, peerIndex, service.refuse === undefined ? role : role | REFUSE_ROLE);
+    return [{ service, serviceIndex, peerIndex, mark, capturePort }];
   });
   return { services, faults };
 }
 
-function numberedService(
-  service: PlanService,
-  serviceIndex: number,
-  peerIndex: number,
-  capturePort: number | undefined,
-): NumberedService {
-  const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;
-  const mark = serviceMark(serviceIndex, peerIndex, service.refuse === undefined ? role : role | REFUSE_ROLE);
-  return { service, serviceIndex, peerIndex, mark, ...(capturePort === undefined ? {} : { capturePort }) };
-}
-
-function tcpFaults(plan: NetworkPlan): ServiceFault[] {
-  const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
-  return plan.services.flatMap((service): ServiceFault[] => {
-    const peer = peersById.get(service.peer_id);
-    const fault = (reason: string): ServiceFault[] => [{ serviceId: service.service_id, part: "tcp", reason }];
-    if (peer === undefined) return fault(`nothing is known about its other end, ${service.peer_id}`);
-    if (peer.pegasus === undefined)
-      return fault(`${peer.name} has not announced its Pegasus port: is its data plane running?`);
-    return [];
-  });
-}
-
-/** Routes to networks that this host is connected to itself. Packets to them are not captured. */
-function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
-  const linkByNetwork = new Map(
-    links
-      .filter((link) => !link.isOurs && !link.isLoopback)
-      .flatMap(({ name, addresses }) => addresses.map(({ cidr }) => [connectedNetwork(cidr), name])),
-  );
-  return plan.services
-    .filter(({ role }) => role === "entry")
-    .flatMap((service) =>
-      service.routes.flatMap(({ dest_cidr: destination }): ServiceFault[] => {
-        const link = destination === undefined ? undefined : linkByNetwork.get(connectedNetwork(destination));
-        if (link === undefined) return [];
-        const reason = `its route to ${destination} has no effect, because this host is in that network itself, by ${link}`;
-        return [{ serviceId: service.service_id, part: "route", reason }];
-      }),
-    );
-}
-
-function connectedNetwork(cidr: string): string | undefined {
-  const network = networkOf(cidr);
-  return network === undefined ? undefined : formatCidr(network);
-}
-
-/** A server may be silent for two minutes before it speaks to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
+/** A server may be silent for two minutes before it sends to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
 function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
   if (services.length === 0 || Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) >= UDP_TIMEOUT_S) return [];
   return [{ path: UDP_TIMEOUT, value: String(UDP_TIMEOUT_S), isForeign: true, owner: "host" }];
 }
 
 /**
- * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would tell it. Lets
+ * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it. Lets
  * the workers of a new data plane accept the connections that came to the former one.
  */
 function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
@@ -162,7 +114,7 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
   return {
     routes: families.map((family) => ({
       family,
-      table: tproxyTable(),
+      table: TPROXY_TABLE,
       type: "local",
       destination: "default",
       link: "lo",
@@ -171,8 +123,9 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
     rules: families.map((family) => ({
       family,
       priority: RULE_PRIORITY.tproxy,
-      table: tproxyTable(),
-      selector: { type: "mark", mark: TPROXY_MARK, mask: 0xf },
+      table: TPROXY_TABLE,
+      mark: TPROXY_MARK,
+      mask: 0xf,
       owner: "host",
     })),
   };
@@ -193,7 +146,8 @@ function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: Desired
         family,
         priority: RULE_PRIORITY.tunnel,
         table,
-        selector: { type: "mark", mark: peerMark(index), mask: PEER_MASK },
+        mark: peerMark(index),
+        mask: PEER_MASK,
         owner: peerId,
       });
     }
@@ -209,7 +163,7 @@ function rulesetFrom(
   openedLinks: Ruleset["openedLinks"],
   hostInfo: HostInfo,
   config: HostConfig,
-): Omit<Ruleset, "connectedNetworks"> {
+): Ruleset {
   const linksByPeer = new Map(tunnelled.map((peer) => [peer.peerId, peer.link]));
   const entries = services.filter(({ service }) => service.role === "entry");
   const exits = services.filter(({ service }) => service.role === "exit" && service.refuse === undefined);
@@ -232,7 +186,7 @@ function rulesetFrom(
       const link = linksByPeer.get(service.peer_id);
       return link === undefined ? [] : [{ link, mark }];
     }),
-    strandedFlows: liveEntries.filter(({ service }) => !linksByPeer.has(service.peer_id)).map(({ mark }) => mark),
+    marksWithoutTunnel: liveEntries.filter(({ service }) => !linksByPeer.has(service.peer_id)).map(({ mark }) => mark),
     limited: limitsFrom(services, tunnelled).map(({ mark, serviceIndex }) => ({ mark, serviceIndex })),
     exitFlows: carriedExits.map(({ mark }) => mark),
     masqueraded: carriedExits.filter(({ service }) => !service.fully_transparent).map(({ mark }) => mark),
@@ -241,7 +195,8 @@ function rulesetFrom(
       return parsed === undefined ? [] : [{ family: parsed.family, address, port }];
     }),
     openedLinks,
-    takesOwnTraffic: config.takesOwnTraffic,
+    connectedNetworks: networksByFamily(hostInfo),
+    capturesOwnTraffic: config.capturesOwnTraffic,
     peerAddresses: [
       ...new Set([
         ...plan.peers.flatMap(({ addresses }) => addresses),
@@ -254,14 +209,12 @@ function rulesetFrom(
     filtersBridges: BRIDGE_FILTERS.some((path) => hostInfo.baseSysctl(path) === "1"),
     tunnelInterface: config.tunnelInterface,
     tunnelPort: config.tunnelPort,
-    keepsPorts: config.keepsPorts === true,
+    cannotRewritePorts: config.cannotRewritePorts === true,
   };
 }
 
-function connectedNetworksOf(links: HostInfo["links"]): Ruleset["connectedNetworks"] {
-  const networks = links
-    .filter((link) => !link.isOurs && !link.isLoopback)
-    .flatMap((link) => link.addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []));
+function networksByFamily({ links }: HostInfo): Ruleset["connectedNetworks"] {
+  const networks = connectedNetworksOf(links).map(({ network }) => network);
   const of = (family: 4 | 6) => [...new Set(networks.filter((one) => one.family === family).map(formatCidr))];
   return { 4: of(4), 6: of(6) };
 }
@@ -283,7 +236,7 @@ function markedEntry({ service, mark }: NumberedService, { exitReports }: HostIn
 
 function markedExit({ service, mark }: NumberedService): MarkedService {
   // Only the entry knows the address from DHCP.
-  const networks = asksDhcp(service)
+  const networks = usesDhcp(service)
     ? ["0.0.0.0/0"]
     : [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr].filter((cidr) => cidr !== undefined);
   return {
@@ -291,6 +244,6 @@ function markedExit({ service, mark }: NumberedService): MarkedService {
     routes: service.routes,
     mark,
     link: vxlanName(service.peer_id),
-    interfaceNetworks: networks.filter((cidr) => networkOf(cidr) !== undefined),
+    interfaceNetworks: networks,
   };
 }

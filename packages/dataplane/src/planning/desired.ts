@@ -8,7 +8,7 @@ import type { Ruleset } from "./ruleset.ts";
  */
 export interface DesiredKernel {
   /** The WireGuard interface. Absent if no peer has a tunnel. */
-  readonly tunnel?: DesiredTunnel;
+  readonly tunnel?: DesiredTunnel | undefined;
   readonly links: readonly DesiredLink[];
   readonly addresses: readonly DesiredAddress[];
   readonly neighbours: readonly DesiredNeighbour[];
@@ -105,7 +105,6 @@ export interface DesiredRoute {
   readonly destination: string;
   readonly link?: string;
   readonly gateway?: string;
-  readonly source?: string;
   readonly metric?: number;
   readonly owner: string;
 }
@@ -114,9 +113,10 @@ export interface DesiredRule {
   readonly family: 4 | 6;
   readonly priority: number;
   readonly table: number;
-  readonly selector:
-    | { readonly type: "mark"; readonly mark: number; readonly mask: number }
-    | { readonly type: "source"; readonly address: string };
+  /** A rule selects packets by their source address, or by their mark under a mask. */
+  readonly source?: string;
+  readonly mark?: number;
+  readonly mask?: number;
   readonly owner: string;
 }
 

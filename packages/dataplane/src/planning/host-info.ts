@@ -1,6 +1,5 @@
-import type { ExitPolicy } from "../contract/exit-policy.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
-import type { PlanService } from "../contract/plan.ts";
+import type { ExitPolicy, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { HostLink } from "./host-links.ts";
 
@@ -11,11 +10,11 @@ export interface HostConfig {
   readonly capturePort: number;
   readonly exitPolicy: ExitPolicy;
   /** Whether programs on this host use its services. */
-  readonly takesOwnTraffic: boolean;
+  readonly capturesOwnTraffic: boolean;
   /** The group to which nftables logs the first packets of connections. Undefined if the kernel has no such log. */
   readonly packetLogGroup?: number;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
-  readonly keepsPorts?: boolean;
+  readonly cannotRewritePorts?: boolean;
 }
 
 /** The state of the host. */
@@ -44,5 +43,17 @@ export interface NumberedService {
   readonly serviceIndex: number;
   readonly peerIndex: number;
   readonly mark: number;
-  readonly capturePort?: number;
+  readonly capturePort?: number | undefined;
+}
+
+export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/disable_ipv6`;
+
+/** The address families of the kernel. A kernel that was booted with `ipv6.disable=1` has no IPv6 settings. */
+export function familiesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
+  return baseSysctl(disableIpv6Path("all")) === undefined ? [4] : [4, 6];
+}
+
+/** The families whose connections Pegasus can take. TPROXY delivers them through the loopback link. */
+export function capturedFamiliesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
+  return baseSysctl(disableIpv6Path("lo")) === "0" ? [4, 6] : [4];
 }

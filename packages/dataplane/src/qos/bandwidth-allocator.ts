@@ -1,8 +1,7 @@
 import type { NetworkPlan } from "../contract/plan.ts";
-import type { ClassUse } from "../linux/netlink/class-use.ts";
+import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { LimitedUse } from "../pegasus/contract.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
-import { type RateSplit, splitRate } from "./rate-split.ts";
 
 /** The bandwidth limit of a service on this host. */
 export interface BandwidthLimit extends DesiredLimit {
@@ -10,12 +9,27 @@ export interface BandwidthLimit extends DesiredLimit {
 }
 
 export interface BandwidthAllocatorOptions {
-  readonly classUse: ClassUse;
+  readonly htbCounters: HtbCounters;
   takeTcpUse(): readonly LimitedUse[];
   setTcpRate(service: { readonly serviceId: string; readonly role: "entry" | "exit" }, bitsPerSecond: number): void;
   /** Sets the rate of the HTB class. Resolves when the kernel has accepted it. */
   setTunnelRate(limit: DesiredLimit, bitsPerSecond: number): Promise<void>;
   nowMs(): number;
+}
+
+/** The rates of a service's TCP (Pegasus) and of its tunnel, in bits per second. */
+export interface RateSplit {
+  readonly tcp: number;
+  readonly tunnel: number;
+}
+
+/** Each side may use what the other leaves, and at least half. */
+export function splitRate(limit: number, used: RateSplit): RateSplit {
+  const half = limit / 2;
+  return {
+    tcp: Math.min(limit, Math.max(half, limit - used.tunnel)),
+    tunnel: Math.min(limit, Math.max(half, limit - used.tcp)),
+  };
 }
 
 interface Allocation {
@@ -24,7 +38,8 @@ interface Allocation {
   classBytes: number | undefined;
   /** Moving average. */
   used: RateSplit;
-  granted: RateSplit;
+  /** The present rate of the HTB class. */
+  tunnelRate: number;
 }
 
 const EVERY_MS = 100;
@@ -52,8 +67,10 @@ export class BandwidthAllocator {
       limits.map((limit) => {
         const allocation = before.get(limit.owner);
         if (allocation !== undefined && isSame(allocation.limit, limit)) return [limit.owner, allocation];
-        const full = { tcp: limit.bitsPerSecond, tunnel: limit.bitsPerSecond };
-        return [limit.owner, { limit, classBytes: undefined, used: { tcp: 0, tunnel: 0 }, granted: full }];
+        return [
+          limit.owner,
+          { limit, classBytes: undefined, used: { tcp: 0, tunnel: 0 }, tunnelRate: limit.bitsPerSecond },
+        ];
       }),
     );
     this.#tickedAt = this.#options.nowMs();
@@ -73,7 +90,7 @@ export class BandwidthAllocator {
     this.#tickedAt = now;
     const tcpBytes = new Map(this.#options.takeTcpUse().map(({ serviceId, bytes }) => [serviceId, bytes]));
     const links = new Set([...this.#allocationByService.values()].map(({ limit }) => limit.link));
-    const classesByLink = new Map([...links].map((link) => [link, this.#options.classUse.read(link)]));
+    const classesByLink = new Map([...links].map((link) => [link, this.#options.htbCounters.read(link)]));
     for (const [serviceId, allocation] of this.#allocationByService) {
       const classBytes = classesByLink.get(allocation.limit.link)?.get(allocation.limit.serviceIndex)?.bytes;
       const before = allocation.classBytes;
@@ -88,13 +105,12 @@ export class BandwidthAllocator {
   }
 
   #grant(serviceId: string, allocation: Allocation, wanted: RateSplit): void {
-    const { limit, granted } = allocation;
-    const isFar = Math.abs(wanted.tunnel - granted.tunnel) > limit.bitsPerSecond * SLACK;
-    const isBack = wanted.tunnel === limit.bitsPerSecond && granted.tunnel !== wanted.tunnel;
-    const sets = (isFar || isBack) && !this.#isSetting;
+    const { limit, tunnelRate } = allocation;
+    const isFar = Math.abs(wanted.tunnel - tunnelRate) > limit.bitsPerSecond * SLACK;
+    const isBack = wanted.tunnel === limit.bitsPerSecond && tunnelRate !== wanted.tunnel;
     this.#options.setTcpRate({ serviceId, role: limit.role }, wanted.tcp);
-    allocation.granted = { tcp: wanted.tcp, tunnel: sets ? wanted.tunnel : granted.tunnel };
-    if (!sets) return;
+    if (!(isFar || isBack) || this.#isSetting) return;
+    allocation.tunnelRate = wanted.tunnel;
     this.#isSetting = true;
     void this.#options.setTunnelRate(limit, wanted.tunnel).finally(() => {
       this.#isSetting = false;

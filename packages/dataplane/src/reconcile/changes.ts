@@ -1,10 +1,21 @@
-import type { DesiredKernel, DesiredLink, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import type {
+  DesiredKernel,
+  DesiredLimit,
+  DesiredLink,
+  DesiredNeighbour,
+  DesiredRoute,
+  DesiredRule,
+} from "../planning/desired.ts";
 import { addBlock, blockKey, type ForwardBlock } from "../planning/forward-blocks.ts";
-import type { HostLink } from "../planning/host-links.ts";
-import { ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
-import type { Change } from "./change.ts";
-import { limitChanges } from "./limits.ts";
-import type { ObservedKernel, ObservedRoute, ObservedRule } from "./observed.ts";
+import { type HostLink, isTunnelLink } from "../planning/host-links.ts";
+import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
+import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
+
+/** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
+export interface Change {
+  readonly line: string;
+  readonly owner: string;
+}
 
 export interface Changes {
   /** Links to delete or to create again. First, so that no link remains without its rules. */
@@ -26,58 +37,61 @@ export interface Changes {
 /** Returns the changes that lead from the observed to the desired state. The lists are empty if both agree. */
 export function changesBetween(desired: DesiredKernel, observed: ObservedKernel): Changes {
   const linksByName = new Map(observed.links.map((link) => [link.name, link]));
-  const remade = new Set(desired.links.filter((link) => mustRemake(link, linksByName.get(link.name))).map(nameOf));
+  const recreated = new Set(desired.links.filter((link) => mustRecreate(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
-  const gone = observed.links.filter(
-    (link) => link.isOurs && link.kind !== "tun" && link.kind !== "wireguard" && !wantedNames.has(link.name),
-  );
-  const lost = new Set([...remade, ...gone.map((link) => link.name)]);
+  const gone = observed.links.filter((link) => link.isOurs && !isTunnelLink(link) && !wantedNames.has(link.name));
+  const lost = new Set([...recreated, ...gone.map((link) => link.name)]);
   // When a link loses its last address, the kernel deletes all routes through it.
   const readdressed = desired.links.filter(
     (link) => surplusAddresses(link, linksByName.get(link.name), desired.addresses).length > 0,
   );
   const unrouted = new Set([...lost, ...readdressed.map(nameOf)]);
-  const held = {
-    routes: observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link)),
-    neighbours: observed.neighbours.filter((neighbour) => !lost.has(neighbour.link)),
-  };
+  const routes = observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link));
+  const neighbours = observed.neighbours.filter((neighbour) => !lost.has(neighbour.link));
+  // On a kernel without XFRM, no policy is added or deleted.
+  const blocks = observed.forwardBlocks ?? desired.forwardBlocks;
+  const missingRoutes = without(desired.routes, routes, routeKey);
   return {
     linkRemovals: [
-      ...gone.map((link) => ({ line: `link delete dev ${link.name}`, owner: "host" })),
+      ...gone.map((link) => ofHost(`link delete dev ${link.name}`)),
       ...desired.links
-        .filter((link) => remade.has(link.name) && linksByName.has(link.name))
+        .filter((link) => recreated.has(link.name) && linksByName.has(link.name))
         .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
     ],
     foundations: [
-      ...missingBlocks(desired, observed),
-      ...missing(desired.routes.filter(isFoundation), held.routes, routeKey, observedRouteKey, addRoute),
-      ...missing(desired.rules, observed.rules, ruleKey, observedRuleKey, addRule),
+      ...without(desired.forwardBlocks, blocks, blockKey).map(addBlock).map(ofHost),
+      ...missingRoutes.filter(isFoundation).map(addRoute),
+      ...without(desired.rules, observed.rules, ruleKey).map(addRule),
     ],
     additions: [
-      ...desired.links.flatMap((link) => linkChanges(link, remade.has(link.name), linksByName.get(link.name), desired)),
-      ...missingNeighbours(desired, held.neighbours),
-      ...missing(
-        desired.routes.filter((route) => !isFoundation(route)),
-        held.routes,
-        routeKey,
-        observedRouteKey,
-        addRoute,
+      ...desired.links.flatMap((link) =>
+        linkChanges(link, recreated.has(link.name), linksByName.get(link.name), desired),
       ),
+      ...without(desired.neighbours, neighbours, neighbourKey).map(addNeighbour),
+      ...missingRoutes.filter((route) => !isFoundation(route)).map(addRoute),
     ],
     limits: limitChanges(desired, observed, lost),
     removals: [
-      ...surplus(desired.rules, observed.rules, ruleKey, observedRuleKey, deleteRule),
-      ...surplus(desired.routes, held.routes, routeKey, observedRouteKey, deleteRoute),
-    ],
-    surplusBlocks: surplusBlocks(desired, observed),
+      ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleLine("delete", rule)),
+      ...without(routes, desired.routes, routeKey).map(deleteRoute),
+    ].map(ofHost),
+    surplusBlocks: without(blocks, desired.forwardBlocks, blockKey),
   };
 }
+
+/** Returns the items whose key none of the others has. */
+function without<A, B>(items: readonly A[], others: readonly B[], keyOf: (item: NoInfer<A | B>) => string): A[] {
+  const keys = new Set(others.map(keyOf));
+  return items.filter((item) => !keys.has(keyOf(item)));
+}
+
+const ofHost = (line: string): Change => ({ line, owner: "host" });
 
 const isFoundation = (route: DesiredRoute): boolean => route.link === undefined || route.link === "lo";
 
 const nameOf = (link: { readonly name: string }): string => link.name;
 
-function mustRemake(desired: DesiredLink, found: HostLink | undefined): boolean {
+function mustRecreate(desired: DesiredLink, found: HostLink | undefined): boolean {
   if (desired.kind === "wireguard") return false;
   if (found === undefined || found.kind !== desired.kind || found.mac !== desired.mac || found.lower !== desired.lower)
     return true;
@@ -154,79 +168,25 @@ function surplusAddresses(
     .map((own) => `address delete ${own.cidr} dev ${link.name}`);
 }
 
-function missingNeighbours(desired: DesiredKernel, held: ObservedKernel["neighbours"]): Change[] {
-  const known = new Set(held.map(({ link, address, mac }) => `${link} ${address} ${mac}`));
-  return desired.neighbours
-    .filter(({ link, address, mac }) => !known.has(`${link} ${address} ${mac}`))
-    .map(({ link, address, mac, owner }) => ({
-      line: `neighbour replace ${address} lladdr ${mac} dev ${link} nud permanent`,
-      owner,
-    }));
-}
+const neighbourKey = ({ link, address, mac }: ObservedNeighbour): string => `${link} ${address} ${mac}`;
 
-function missing<D extends { readonly owner: string }, O>(
-  desired: readonly D[],
-  observed: readonly O[],
-  keyOf: (item: D) => string,
-  observedKeyOf: (item: O) => string,
-  line: (item: D) => string,
-): Change[] {
-  const known = new Set(observed.map(observedKeyOf));
-  return desired.filter((item) => !known.has(keyOf(item))).map((item) => ({ line: line(item), owner: item.owner }));
-}
-
-function surplus<D, O>(
-  desired: readonly D[],
-  observed: readonly O[],
-  keyOf: (item: D) => string,
-  observedKeyOf: (item: O) => string,
-  line: (item: O) => string,
-): Change[] {
-  const wanted = new Set(desired.map(keyOf));
-  return observed
-    .filter((item) => !wanted.has(observedKeyOf(item)))
-    .map((item) => ({ line: line(item), owner: "host" }));
-}
-
-/** Empty if the kernel has no XFRM. */
-function missingBlocks({ forwardBlocks }: DesiredKernel, observed: ObservedKernel): Change[] {
-  const held = new Set((observed.forwardBlocks ?? forwardBlocks).map(blockKey));
-  return forwardBlocks
-    .filter((block) => !held.has(blockKey(block)))
-    .map((block) => ({ line: addBlock(block), owner: "host" }));
-}
-
-function surplusBlocks({ forwardBlocks }: DesiredKernel, observed: ObservedKernel): ForwardBlock[] {
-  const wanted = new Set(forwardBlocks.map(blockKey));
-  return (observed.forwardBlocks ?? []).filter((block) => !wanted.has(blockKey(block)));
+function addNeighbour({ link, address, mac, owner }: DesiredNeighbour): Change {
+  return { line: `neighbour replace ${address} lladdr ${mac} dev ${link} nud permanent`, owner };
 }
 
 /** The kernel's default metrics. */
 const DEFAULT_METRIC = { 4: 0, 6: 1024 } as const;
 
-function routeKey(route: DesiredRoute): string {
-  return keyOfRoute({
-    family: route.family,
-    table: route.table === undefined ? "main" : String(route.table),
-    type: route.type,
-    destination: route.destination,
-    link: route.link,
-    gateway: route.gateway,
-    metric: route.metric ?? DEFAULT_METRIC[route.family],
-  });
-}
-
-const observedRouteKey = (route: ObservedRoute): string => keyOfRoute(route);
-
-function keyOfRoute(route: ObservedRoute): string {
+function routeKey(route: DesiredRoute | ObservedRoute): string {
+  const { family, table = "main", type, destination, gateway, metric = DEFAULT_METRIC[family] } = route;
   // The kernel reports `lo` for unreachable IPv6 routes.
-  const link = route.type === "unreachable" || route.type === "throw" ? undefined : route.link;
-  return [route.family, route.table, route.type, route.destination, link, route.gateway, route.metric].join(" ");
+  const link = type === "unreachable" || type === "throw" ? undefined : route.link;
+  return [family, table, type, destination, link, gateway, metric].join(" ");
 }
 
-function addRoute(route: DesiredRoute): string {
-  const { type, destination, gateway, link, metric, table } = route;
-  return [
+function addRoute(route: DesiredRoute): Change {
+  const { type, destination, gateway, link, metric, table, owner } = route;
+  const line = [
     `-${route.family} route replace`,
     ...(type === "unicast" ? [] : [type]),
     destination,
@@ -237,6 +197,7 @@ function addRoute(route: DesiredRoute): string {
     ...(table === undefined ? [] : [`table ${table}`]),
     `proto ${ROUTE_PROTOCOL}`,
   ].join(" ");
+  return { line, owner };
 }
 
 function deleteRoute(route: ObservedRoute): string {
@@ -254,26 +215,57 @@ function deleteRoute(route: ObservedRoute): string {
   ].join(" ");
 }
 
-function ruleKey({ family, priority, table, selector }: DesiredRule): string {
-  return selector.type === "mark"
-    ? keyOfRule({ family, priority, table: String(table), source: "all", mark: selector.mark, mask: selector.mask })
-    : keyOfRule({ family, priority, table: String(table), source: selector.address, mark: undefined, mask: undefined });
+function ruleKey({ family, priority, table, source = "all", mark, mask }: DesiredRule | ObservedRule): string {
+  return [family, priority, table, source, mark, mask].join(" ");
 }
 
-const observedRuleKey = (rule: ObservedRule): string => keyOfRule(rule);
+const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
 
-function keyOfRule(rule: ObservedRule): string {
-  return [rule.family, rule.priority, rule.table, rule.source, rule.mark, rule.mask].join(" ");
-}
-
-function addRule({ family, priority, table, selector }: DesiredRule): string {
-  const match = selector.type === "mark" ? markMatch(selector.mark, selector.mask) : `from ${selector.address}`;
-  return `-${family} rule add ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
-}
-
-function deleteRule({ family, priority, table, source, mark, mask }: ObservedRule): string {
+function ruleLine(verb: "add" | "delete", rule: DesiredRule | ObservedRule): string {
+  const { family, priority, table, source, mark, mask } = rule;
   const match = mark === undefined || mask === undefined ? `from ${source}` : markMatch(mark, mask);
-  return `-${family} rule delete ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
+  return `-${family} rule ${verb} ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
 }
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
+
+/** Twenty milliseconds at the full rate, but at least some full packets. */
+const BURST_S = 0.02;
+const MIN_BURST_BYTES = 15_000;
+/** `tc` prints rounded rates. */
+const ROUNDING = 0.002;
+
+/**
+ * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by `meta priority`.
+ * Links in `lost` are created again and have no queues yet.
+ */
+function limitChanges(desired: DesiredKernel, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
+  return desired.links
+    .filter((link) => link.kind === "vxlan")
+    .flatMap(({ name, owner }) => {
+      const wanted = desired.limits.filter((limit) => limit.link === name);
+      const isKept = !lost.has(name) && observed.links.some((link) => link.name === name && link.qdisc === "htb");
+      const existing = isKept ? observed.limits.filter((limit) => limit.link === name) : [];
+      if (wanted.length === 0) return isKept ? [{ line: `qdisc delete dev ${name} root`, owner }] : [];
+      return [
+        ...(isKept ? [] : [{ line: `qdisc replace dev ${name} root handle 1: htb default 0`, owner }]),
+        ...wanted.filter((limit) => !existing.some((found) => isSameLimit(limit, found))).map(classChange),
+        ...existing
+          .filter((found) => !wanted.some((limit) => limit.serviceIndex === found.serviceIndex))
+          .map((found) => ({ line: `class delete dev ${name} classid ${classId(found.serviceIndex)}`, owner })),
+      ];
+    });
+}
+
+export function classChange({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change {
+  const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * BURST_S));
+  return {
+    line: `class replace dev ${link} parent 1: classid ${classId(serviceIndex)} htb rate ${bitsPerSecond}bit burst ${burst}b cburst ${burst}b quantum 15140`,
+    owner,
+  };
+}
+
+function isSameLimit(limit: DesiredLimit, found: ObservedLimit): boolean {
+  const isRateSame = Math.abs(limit.bitsPerSecond - found.bitsPerSecond) <= limit.bitsPerSecond * ROUNDING;
+  return limit.serviceIndex === found.serviceIndex && isRateSame;
+}

@@ -1,60 +1,60 @@
 import type { ExitReports } from "../contract/exit-report.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
+import { type Log, logCommand } from "../linux/log.ts";
 import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
-import type { ClassUse } from "../linux/netlink/class-use.ts";
+import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
-import type { Runner } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
 import type { StateDir } from "../linux/state-dir.ts";
-import {
-  applySysctls,
-  type SysctlFailure,
-  type SysctlJournal,
-  type Sysctls,
-  sysctlJournalSchema,
-} from "../linux/sysctl.ts";
+import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { type Counts, nftTransaction } from "../nftables/nft.ts";
-import { type Allocations, allocate, allocationsSchema, NO_ALLOCATIONS } from "../planning/allocation.ts";
+import { type Allocations, allocate } from "../planning/allocation.ts";
 import type { DesiredKernel, DesiredLimit } from "../planning/desired.ts";
 import { desiredFromPlan } from "../planning/desired-from-plan.ts";
 import { keepOnly } from "../planning/forward-blocks.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
-import { asksDhcp } from "../planning/macvlan.ts";
+import { usesDhcp } from "../planning/macvlan.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import { TunnelController } from "../tempest/tunnel-controller.ts";
-import type { TunnelKey } from "../tempest/tunnel-key.ts";
-import type { Wireguard, WireguardPeerStatus } from "../tempest/wireguard.ts";
+import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
+import type { WireguardPeerStatus } from "../tempest/wireguard.ts";
 import { findAddressOwners } from "./address-owners.ts";
-import type { Change } from "./change.ts";
-import { type Changes, changesBetween } from "./changes.ts";
-import { classChange } from "./limits.ts";
-import { NO_READING, type ObservedKernel, observeKernel, readDefaultLink } from "./observed.ts";
-import { readBaseSysctls } from "./sysctl-base.ts";
+import { type Change, type Changes, changesBetween, classChange } from "./changes.ts";
+import { NO_READING, type ObservedKernel, observeKernel, readBaseSysctls, readDefaultLink } from "./observed.ts";
+import {
+  ALLOCATIONS_FILE,
+  EMPTY_PLAN,
+  PLAN_FILE,
+  readAllocations,
+  readSysctlJournal,
+  SYSCTLS_FILE,
+} from "./state-files.ts";
 import { TableWriter } from "./table-writer.ts";
 
-export interface ReconcilerOptions {
+/** Access to the kernel, the disk and the log, and the settings of this host. Tests replace these. */
+export interface HostAccess {
   readonly runner: Runner;
   readonly generation: NftGeneration;
   readonly changeWatch: ChangeWatch;
-  readonly classUse: ClassUse;
+  readonly htbCounters: HtbCounters;
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
   readonly state: StateDir;
-  readonly config: HostConfig;
-  /** Undefined when the host has no WireGuard. */
-  readonly wireguard: Wireguard | undefined;
-  /** Installation advice for that case. */
+  readonly log: Log;
+  readonly host: HostConfig;
+}
+
+export interface ReconcilerOptions extends HostAccess {
+  readonly tunnel: TunnelController;
+  /** Installation advice if the host has no WireGuard. */
   readonly missingWireguard: string | undefined;
-  /** The tunnel's current key. */
-  readonly tunnelKey: () => TunnelKey;
   /** The addresses that services' interfaces got by DHCP, by service id. */
   readonly leasedCidrs: () => ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
-  /** Called for each command that was run, for the log. */
-  readonly onCommand: (kind: string, text: string, error: string | undefined) => void;
 }
 
 /** `arctic-boot-table.service` loads this file at boot. */
@@ -95,61 +95,61 @@ export class Reconciler {
   readonly #tunnel: TunnelController;
   readonly #errorsByLine = new Map<string, string>();
   /** The plan's rate and the current rate, by link and class. */
-  readonly #classRates = new Map<string, { readonly whole: number; readonly now: number }>();
+  readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
     this.#table = new TableWriter(options);
-    this.#tunnel = new TunnelController(options);
+    this.#tunnel = options.tunnel;
   }
 
   /** Returns the numbers of the plan's ids. They are stored before they are used. */
-  async numbersFor(plan: NetworkPlan): Promise<Allocations> {
+  async allocationsFor(plan: NetworkPlan): Promise<Allocations> {
     const { state } = this.#options;
-    this.#allocations ??= (await state.read("numbers.json", allocationsSchema)) ?? NO_ALLOCATIONS;
+    this.#allocations ??= await readAllocations(state);
     const next = allocate(this.#allocations, plan);
-    if (next !== this.#allocations) await state.write("numbers.json", next);
+    if (next !== this.#allocations) await state.write(ALLOCATIONS_FILE, next);
     this.#allocations = next;
     return next;
   }
 
   /** Makes the kernel match the plan. The report's counters are those of the last {@link report}. */
   async apply(plan: NetworkPlan): Promise<KernelReport> {
-    const { runner, config } = this.#options;
+    const { runner, state, host: config } = this.#options;
     this.#errorsByLine.clear();
     const isSamePlan = plan === this.#appliedPlan;
-    const allocations = await this.numbersFor(plan);
-    this.#journal ??= (await this.#options.state.read("sysctls.json", sysctlJournalSchema)) ?? {};
+    const allocations = await this.allocationsFor(plan);
+    this.#journal ??= await readSysctlJournal(state);
     const found = await this.#observe();
-    const usesDhcp = plan.services.some(asksDhcp);
+    const needsDhcp = plan.services.some(usesDhcp);
     const hostInfo: HostInfo = {
       links: found.links,
       allocations,
       missingWireguard: this.#options.missingWireguard,
-      missingDhcpClient: usesDhcp ? await findMissingDhcpClient(runner) : undefined,
+      missingDhcpClient: needsDhcp ? await findMissingDhcpClient(runner) : undefined,
       leasedCidrs: this.#options.leasedCidrs(),
       exitReports: this.#options.exitReports(),
       addressOwners: new Map(),
-      defaultLink: usesDhcp ? await readDefaultLink(runner) : undefined,
+      defaultLink: needsDhcp ? await readDefaultLink(runner) : undefined,
       baseSysctl: await readBaseSysctls(this.#options.sysctls, this.#journal, found.links),
     };
-    const free = desiredFromPlan(plan, hostInfo, config);
-    const addressOwners = await findAddressOwners(runner, free, hostInfo);
-    const wanted = addressOwners.size === 0 ? free : desiredFromPlan(plan, { ...hostInfo, addressOwners }, config);
+    const tentative = desiredFromPlan(plan, hostInfo, config);
+    const addressOwners = await findAddressOwners(runner, tentative, hostInfo);
+    const wanted = addressOwners.size === 0 ? tentative : desiredFromPlan(plan, { ...hostInfo, addressOwners }, config);
     this.#desired = wanted;
     const desired = this.#withClassRates(wanted);
     // Starting the tunnel takes a while, and the refusing rules do not need it.
-    const raised = this.#tunnel.raise(desired.tunnel);
+    const tunnelStarted = this.#tunnel.start(desired.tunnel);
     const first = changesBetween(desired, found);
     await this.#runBatch([...first.linkRemovals, ...first.foundations]);
     // Settings are restored while the old table still protects them. New settings are written when the new table protects them.
-    const held = new Set(Object.keys(this.#journal));
-    await this.#setSysctls(desired.sysctls.filter(({ path }) => held.has(path)));
+    const journalled = new Set(Object.keys(this.#journal));
+    await this.#setSysctls(desired.sysctls.filter(({ path }) => journalled.has(path)));
     const needsTable = plan.services.length > 0 || plan.is_relay === true;
     const isTableLost = needsTable && (await this.#table.write(desired.ruleset));
     if (!needsTable) await this.#table.remove();
     await this.#saveTable(needsTable ? nftTransaction(desired.ruleset, NO_READING.table) : undefined);
-    await raised;
+    await tunnelStarted;
     const isTunnelNew =
       desired.tunnel !== undefined &&
       this.#tunnel.error === undefined &&
@@ -168,7 +168,7 @@ export class Reconciler {
     if (changes.surplusBlocks.length > 0)
       for (const lines of keepOnly(desired.forwardBlocks)) await this.#runLines(["ip"], lines);
     this.#appliedPlan = plan;
-    const isTunnelGone = await this.#tunnel.lower(desired.tunnel);
+    const isTunnelGone = await this.#tunnel.stopIfUnwanted(desired.tunnel);
     const isUnchanged = !isTunnelGone && [first, changes].every(isNothing);
     // The kernel does not report all changes, for example of aliases and neighbours.
     if (!isUnchanged) this.forgetObserved();
@@ -257,7 +257,7 @@ export class Reconciler {
 
   #limitDrops(limits: readonly DesiredLimit[]): ReadonlyMap<string, number> {
     const links = new Set(limits.map(({ link }) => link));
-    const classesByLink = new Map([...links].map((link) => [link, this.#options.classUse.read(link)]));
+    const classesByLink = new Map([...links].map((link) => [link, this.#options.htbCounters.read(link)]));
     return new Map(
       limits.map(({ link, serviceIndex, owner }) => [owner, classesByLink.get(link)?.get(serviceIndex)?.drops ?? 0]),
     );
@@ -265,8 +265,8 @@ export class Reconciler {
 
   /** Gives a limit's class another rate until the plan changes. */
   async setClassRate(limit: DesiredLimit, bitsPerSecond: number): Promise<void> {
-    if (this.#desired === undefined || !this.#desired.limits.some((held) => keyOf(held) === keyOf(limit))) return;
-    this.#classRates.set(keyOf(limit), { whole: limit.bitsPerSecond, now: bitsPerSecond });
+    if (this.#desired === undefined || !this.#desired.limits.some((known) => keyOf(known) === keyOf(limit))) return;
+    this.#classRates.set(keyOf(limit), { planned: limit.bitsPerSecond, current: bitsPerSecond });
     await this.#runTc([classChange({ ...limit, bitsPerSecond })]);
   }
 
@@ -274,49 +274,31 @@ export class Reconciler {
   #withClassRates(desired: DesiredKernel): DesiredKernel {
     const limits = desired.limits.map((limit) => {
       const rate = this.#classRates.get(keyOf(limit));
-      return rate?.whole === limit.bitsPerSecond ? { ...limit, bitsPerSecond: rate.now } : limit;
+      return rate?.planned === limit.bitsPerSecond ? { ...limit, bitsPerSecond: rate.current } : limit;
     });
     return { ...desired, limits };
   }
 
-  /** Stops the tunnel. All refusing rules stay. */
-  async stopTunnel(): Promise<void> {
-    await this.#tunnel.stop();
-  }
-
-  /** How soon to call `followTunnel`. Undefined if nothing about the tunnel is about to change. */
-  get tunnelFollowDelayMs(): number | undefined {
-    return this.#tunnel.followDelayMs;
-  }
-
-  followTunnel(): Promise<void> {
-    return this.#tunnel.follow();
-  }
-
   async #runBatch(changes: readonly Change[]): Promise<void> {
-    const batches = batchesFrom(changes.map((change) => change.line));
-    const run = async (of: typeof batches) => {
-      await Promise.all(of.map(({ options, lines }) => this.#runLines(["ip", ...options], lines)));
-    };
-    // Routes need the links, but the families are independent.
-    await run(batches.filter(({ options }) => options.length === 0));
-    await run(batches.filter(({ options }) => options.length > 0));
+    const lines = changes.map(({ line }) => line);
+    const byFamily = Map.groupBy(lines, (line) => FAMILY_FLAG.exec(line)?.[0].trim());
+    // Links and addresses have no family. Routes need them, but the families are independent.
+    await this.#runLines(["ip"], byFamily.get(undefined) ?? []);
+    await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
   }
 
-  async #runTc(changes: readonly Change[]): Promise<void> {
-    if (changes.length === 0) return;
-    await this.#runLines(
-      ["tc"],
-      changes.map((change) => change.line),
-    );
+  #runTc(changes: readonly Change[]): Promise<void> {
+    const lines = changes.map(({ line }) => line);
+    return this.#runLines(["tc"], lines);
   }
 
   async #runLines(command: readonly string[], lines: readonly string[]): Promise<void> {
+    if (lines.length === 0) return;
     const texts = lines.map((line) => line.replace(FAMILY_FLAG, ""));
     const { stderr } = await this.#options.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
     const errors = batchErrors(stderr, lines);
     for (const [line, error] of errors) this.#errorsByLine.set(line, error);
-    for (const line of lines) this.#options.onCommand(command[0] ?? "", line, errors.get(line));
+    for (const line of lines) logCommand(this.#options.log, command[0] ?? "", line, errors.get(line));
   }
 
   async #setSysctls(wanted: DesiredKernel["sysctls"]): Promise<void> {
@@ -324,12 +306,31 @@ export class Reconciler {
     let stored = JSON.stringify(this.#journal ?? {});
     const { journal, failures } = await applySysctls(sysctls, wanted, this.#journal ?? {}, async (next) => {
       if (JSON.stringify(next) === stored) return;
-      await state.write("sysctls.json", next);
+      await state.write(SYSCTLS_FILE, next);
       stored = JSON.stringify(next);
     });
     this.#journal = journal;
     this.#sysctlFailures = failures;
   }
+}
+
+/** Removes everything that the data plane created on the host: kernel state, the stored plan, the allocations. Keys stay. */
+export async function removeEverything(access: HostAccess): Promise<void> {
+  const { state, runner, host } = access;
+  const wireguard = new UserspaceWireguard({ name: host.tunnelInterface, runner, onLost: () => {} });
+  const tunnelKey = () => ({ privateKey: new Uint8Array(32), publicKey: "" });
+  const reconciler = new Reconciler({
+    ...access,
+    tunnel: new TunnelController({ wireguard, tunnelKey, state }),
+    missingWireguard: undefined,
+    leasedCidrs: () => new Map(),
+    exitReports: () => new Map(),
+  });
+  const { observed } = await reconciler.apply(EMPTY_PLAN);
+  const left = observed.links.find((link) => link.name === host.tunnelInterface && link.isOurs);
+  if (left !== undefined) await runOrThrow(runner, ["ip", "link", "delete", "dev", left.name]);
+  for (const name of [PLAN_FILE, ALLOCATIONS_FILE, SYSCTLS_FILE, "dhcp-event", "peer-keys.json"])
+    await state.remove(name);
 }
 
 /** The tunnel's interface directly after its creation. */
@@ -348,28 +349,19 @@ const keyOf = ({ link, serviceIndex }: DesiredLimit): string => `${link} ${servi
 
 const FAMILY_FLAG = /^-[46] /;
 
-/** Groups lines by family. Links and addresses have none and come first. */
-function batchesFrom(lines: readonly string[]): { options: string[]; lines: string[] }[] {
-  const familyOf = (line: string): string => FAMILY_FLAG.exec(line)?.[0].trim() ?? "";
-  return ["", "-4", "-6"].flatMap((family) => {
-    const own = lines.filter((line) => familyOf(line) === family);
-    return own.length === 0 ? [] : [{ options: family === "" ? [] : [family], lines: own }];
-  });
-}
-
 /** Parses the errors of `ip -force -batch`. Each ends with `Command failed -:LINE`. */
 export function batchErrors(stderr: string, lines: readonly string[]): Map<string, string> {
   const errors = new Map<string, string>();
-  let said: string[] = [];
+  let messages: string[] = [];
   for (const text of stderr.split("\n")) {
     const failed = /^Command failed -:(\d+)/.exec(text);
     if (failed === null) {
-      if (text.trim() !== "") said.push(text.trim());
+      if (text.trim() !== "") messages.push(text.trim());
       continue;
     }
     const line = lines[Number(failed[1]) - 1];
-    if (line !== undefined) errors.set(line, said.join("; ") || "failed");
-    said = [];
+    if (line !== undefined) errors.set(line, messages.join("; ") || "failed");
+    messages = [];
   }
   return errors;
 }

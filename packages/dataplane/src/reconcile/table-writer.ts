@@ -1,3 +1,4 @@
+import { type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
 import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts, tableParts } from "../nftables/nft.ts";
@@ -9,7 +10,7 @@ import { NO_READING, observeCounts, observeTable } from "./observed.ts";
 export interface TableWriterOptions {
   readonly runner: Runner;
   readonly generation: NftGeneration;
-  readonly onCommand: (kind: string, text: string, error: string | undefined) => void;
+  readonly log: Log;
 }
 
 /** The table that was written last, and how to recognise it. */
@@ -40,7 +41,7 @@ export class TableWriter {
   async write(ruleset: Ruleset): Promise<boolean> {
     const parts = tableParts(ruleset);
     const hasWritten = this.#written !== undefined;
-    const before = await this.#standing();
+    const before = await this.#verifiedTable();
     if (before === undefined) {
       await this.#replace(ruleset, parts);
       return hasWritten;
@@ -59,7 +60,7 @@ export class TableWriter {
     return this.mayHaveChanged() && this.#options.generation.hasTable(NFT_TABLE) === false;
   }
 
-  /** Whether any nftables table may have changed since the last check. False if the kernel does not tell. */
+  /** Whether any nftables table may have changed since the last check. False if the kernel has no generation counter. */
   mayHaveChanged(): boolean {
     const generation = this.#written === undefined ? undefined : this.#options.generation.read();
     return generation !== undefined && generation !== this.#written?.generation;
@@ -74,7 +75,7 @@ export class TableWriter {
 
   /** Whether the table is unchanged since it was written. Lists it only if the kernel's counter has changed. */
   async isCurrent(): Promise<boolean> {
-    return (await this.#standing()) !== undefined;
+    return (await this.#verifiedTable()) !== undefined;
   }
 
   /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
@@ -96,7 +97,7 @@ export class TableWriter {
   }
 
   /** Returns the written table if the kernel still has it. */
-  async #standing(): Promise<Written | undefined> {
+  async #verifiedTable(): Promise<Written | undefined> {
     const written = this.#written;
     if (written === undefined) return undefined;
     const generation = this.#options.generation.read();
@@ -129,9 +130,9 @@ export class TableWriter {
   }
 
   async #run(text: string): Promise<void> {
-    const { runner, onCommand } = this.#options;
+    const { runner, log } = this.#options;
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
-    onCommand("nft", text, code === 0 ? undefined : stderr.trim());
+    logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
     if (code !== 0) throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${stderr.trim()}`);
   }
 }

@@ -4,7 +4,7 @@ import { PATH_PROBE_PORT } from "../planning/names.ts";
 import { TUNNEL_MTU } from "../planning/tunnel.ts";
 
 /**
- * Finds the paths that drop the tunnel's largest packets, also where ICMP is filtered (RFC 8899). Each peer returns a small
+ * Finds the paths that drop the tunnel's largest packets, even if ICMP is filtered (RFC 8899). Each peer returns a small
  * packet and one of full size through the tunnel. If only the small one comes back several times, the path is too narrow.
  */
 
@@ -12,7 +12,7 @@ interface Path {
   /** When to evaluate the last packets or to send the next ones. */
   dueAt: number;
   /** Whether packets have been sent that were not evaluated yet. */
-  isAsked: boolean;
+  isProbing: boolean;
   isSmallBack: boolean;
   isFullBack: boolean;
   /** How many times in a row only the small packet has come back. */
@@ -21,11 +21,11 @@ interface Path {
 
 const ANSWER_MS = 1_000;
 const PROBE_EVERY_MS = 15_000;
-const LOSSES_MOST = 3;
+const MAX_LOSSES = 3;
 const SMALL_BYTES = 1;
 /** Without the headers of IPv6 and UDP. */
 const FULL_BYTES = TUNNEL_MTU - 48;
-const QUESTION = 1;
+const PROBE = 1;
 const ANSWER = 2;
 
 export class PathMtu {
@@ -51,13 +51,13 @@ export class PathMtu {
       this.#pathByAddress.set(address, path);
       if (now < path.dueAt) return [];
       evaluate(path, now);
-      if (path.losses >= LOSSES_MOST) {
+      if (path.losses >= MAX_LOSSES) {
         this.#pathByAddress.set(address, newPath(now + PROBE_EVERY_MS));
         return [peerId];
       }
       if (now < path.dueAt) return [];
-      Object.assign(path, { isAsked: true, isSmallBack: false, isFullBack: false, dueAt: now + ANSWER_MS });
-      for (const bytes of [SMALL_BYTES, FULL_BYTES]) this.#send(Buffer.alloc(bytes, QUESTION), address);
+      Object.assign(path, { isProbing: true, isSmallBack: false, isFullBack: false, dueAt: now + ANSWER_MS });
+      for (const bytes of [SMALL_BYTES, FULL_BYTES]) this.#send(Buffer.alloc(bytes, PROBE), address);
       return [];
     });
   }
@@ -72,7 +72,7 @@ export class PathMtu {
   #open(ownAddress: string): Socket {
     const socket = createSocket("udp6", (packet, { address }) => {
       const path = this.#pathByAddress.get(address);
-      if (packet[0] === QUESTION) this.#send(Buffer.alloc(packet.length, ANSWER), address);
+      if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
       else if (path !== undefined) path[packet.length > SMALL_BYTES ? "isFullBack" : "isSmallBack"] = true;
     });
     socket.on("error", () => {
@@ -88,10 +88,10 @@ export class PathMtu {
   }
 }
 
-/** Counts a loss, or lets the path rest because nothing speaks against it. */
+/** Counts a loss, or schedules the next regular probe if there is none. */
 function evaluate(path: Path, now: number): void {
-  if (!path.isAsked) return;
-  path.isAsked = false;
+  if (!path.isProbing) return;
+  path.isProbing = false;
   if (path.isFullBack) path.losses = 0;
   else if (path.isSmallBack) path.losses += 1;
   if (path.losses === 0) path.dueAt = now + PROBE_EVERY_MS;
@@ -99,5 +99,5 @@ function evaluate(path: Path, now: number): void {
 
 const newPath = (dueAt: number): Path => ({
   ...{ dueAt, losses: 0 },
-  ...{ isAsked: false, isSmallBack: false, isFullBack: false },
+  ...{ isProbing: false, isSmallBack: false, isFullBack: false },
 });

@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
-import { chmod, lstat, open, readFile } from "node:fs/promises";
+import { chmod, lstat, readFile, writeFile } from "node:fs/promises";
 
 export interface TunnelKey {
   /** 32 bytes, clamped as for X25519. WireGuard reports keys in this form. */
@@ -13,9 +13,7 @@ export async function loadTunnelKey(path: string): Promise<TunnelKey> {
   const text = (await readKeyFile(path)) ?? (await createKeyFile(path));
   const privateKey = Buffer.from(text, "base64url");
   if (privateKey.length !== 32) {
-    throw new Error(
-      `${path} holds no tunnel key: remove it, and a new one is made (peers learn the new one from the cluster)`,
-    );
+    throw new Error(`${path} contains no tunnel key: remove it, and the data plane creates and announces a new one`);
   }
   return { privateKey: clamped(privateKey), publicKey: publicKeyOf(privateKey) };
 }
@@ -36,7 +34,7 @@ function clamped(key: Buffer): Buffer {
 async function readKeyFile(path: string): Promise<string | undefined> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return undefined;
-  if (!found.isFile()) throw new Error(`${path} is no plain file: the tunnel key must not be a link`);
+  if (!found.isFile()) throw new Error(`${path} is not a regular file: the tunnel key must not be a link`);
   if ((found.mode & 0o077) !== 0) throw new Error(`${path} can be read by others: chmod 600 ${path}`);
   return (await readFile(path, "utf8")).trim();
 }
@@ -44,13 +42,7 @@ async function readKeyFile(path: string): Promise<string | undefined> {
 async function createKeyFile(path: string): Promise<string> {
   const { d } = generateKeyPairSync("x25519").privateKey.export({ format: "jwk" });
   if (d === undefined) throw new Error("X25519 gave no private key");
-  const file = await open(path, "wx", 0o600);
-  try {
-    await file.writeFile(`${d}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await writeFile(path, `${d}\n`, { flag: "wx", mode: 0o600, flush: true });
   await chmod(path, 0o600);
   return d;
 }

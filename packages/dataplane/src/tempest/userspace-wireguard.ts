@@ -1,10 +1,15 @@
 import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Runner, startProcess } from "../linux/runner.ts";
+import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
-import { plannedEndpoints, type Wireguard, type WireguardConfig, type WireguardPeerStatus } from "./wireguard.ts";
+import {
+  linkExists,
+  plannedEndpoints,
+  type Wireguard,
+  type WireguardConfig,
+  type WireguardPeerStatus,
+} from "./wireguard.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
@@ -18,17 +23,12 @@ export interface UserspaceOptions {
 }
 
 /** Runs `wireguard-go` in the foreground. It ends with this process, even if that is killed. */
-export function userspaceWireguard(options: UserspaceOptions): Wireguard {
-  return new UserspaceWireguard(options);
-}
-
-class UserspaceWireguard implements Wireguard {
-  readonly backend = "userspace";
+export class UserspaceWireguard implements Wireguard {
   readonly #options: UserspaceOptions;
   readonly #socketPath: string;
   #child: ChildProcess | undefined;
   /** Whether processes of a predecessor were searched for. Later processes are our own. */
-  #hasLooked = false;
+  #hasSearched = false;
   /** Each peer's endpoint in the last plan, by public key. */
   #plannedEndpoints = new Map<string, string>();
 
@@ -49,21 +49,21 @@ class UserspaceWireguard implements Wireguard {
       },
       stdio: ["ignore", "ignore", "pipe"],
     });
-    let complaint = "";
+    let errorOutput = "";
     child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
-      complaint = (complaint + chunk).slice(-2_000);
+      errorOutput = (errorOutput + chunk).slice(-2_000);
     });
     child.on("error", (error) => {
-      complaint += error.message;
+      errorOutput += error.message;
     });
     child.on("exit", () => {
       if (this.#child !== child) return;
       this.#child = undefined;
-      this.#options.onLost(complaint.trim());
+      this.#options.onLost(errorOutput.trim());
     });
     if (!(await this.#answers(child))) {
       child.kill("SIGKILL");
-      throw new Error(`wireguard-go did not start ${name}: ${complaint.trim() || "no message"}`);
+      throw new Error(`wireguard-go did not start ${name}: ${errorOutput.trim() || "no message"}`);
     }
     this.#plannedEndpoints = new Map();
     this.#child = child;
@@ -86,7 +86,7 @@ class UserspaceWireguard implements Wireguard {
     const child = this.#child;
     this.#child = undefined;
     this.#plannedEndpoints = new Map();
-    if (child !== undefined) await endChild(child);
+    if (child !== undefined) await endProcess(child, STOP_LIMIT_MS);
     await this.#removeLeftover();
   }
 
@@ -110,8 +110,8 @@ class UserspaceWireguard implements Wireguard {
   /** A predecessor's process keeps the interface. When the process is gone, only the socket file remains. */
   async #removeLeftover(): Promise<void> {
     const { name, runner } = this.#options;
-    const pid = this.#hasLooked ? undefined : await pidOfWireguard(name);
-    this.#hasLooked = true;
+    const pid = this.#hasSearched ? undefined : await pidOfWireguard(name);
+    this.#hasSearched = true;
     if (pid !== undefined) {
       process.kill(pid, "SIGKILL");
       const endsAt = performance.now() + STOP_LIMIT_MS;
@@ -136,17 +136,4 @@ async function pidOfWireguard(name: string): Promise<number | undefined> {
 
 function networkNamespaceOf(pid: string): Promise<string> {
   return readlink(`/proc/${pid}/ns/net`).catch(() => "");
-}
-
-async function linkExists(runner: Runner, name: string): Promise<boolean> {
-  return (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
-}
-
-async function endChild(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const ended = once(child, "exit");
-  child.kill("SIGTERM");
-  const timer = setTimeout(() => child.kill("SIGKILL"), STOP_LIMIT_MS);
-  await ended;
-  clearTimeout(timer);
 }

@@ -1,3 +1,5 @@
+import type { Runner } from "../linux/runner.ts";
+
 /** The address and UDP port of a WireGuard peer. */
 export interface WireguardEndpoint {
   readonly address: string;
@@ -6,7 +8,6 @@ export interface WireguardEndpoint {
 
 /** A WireGuard interface, of the kernel or of `wireguard-go`. The reconciler sets its address, MTU, alias and state. */
 export interface Wireguard {
-  readonly backend: "kernel" | "userspace";
   /** Creates the interface, or uses the existing one. Idempotent. */
   up(): Promise<void>;
   /** Sets the key, port and peers. Sessions of unchanged peers continue. Needs `up`. */
@@ -58,11 +59,15 @@ export function endpointText({ address, port }: WireguardEndpoint): string {
 }
 
 /** Whether the links carry the packets for this endpoint, because UDP does not pass. */
-export const isCarried = (endpoint: string | undefined): boolean => endpoint?.startsWith("127.0.0.1:") === true;
+export const isOverLinks = (endpoint: string | undefined): boolean => endpoint?.startsWith("127.0.0.1:") === true;
 
 /** Each peer's endpoint in a configuration, by public key. */
 export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {
   return new Map(
     peers.flatMap((peer) => (peer.type === "carrying" ? [[peer.publicKey, endpointText(peer.endpoint)] as const] : [])),
   );
+}
+
+export async function linkExists(runner: Runner, name: string): Promise<boolean> {
+  return (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
 }

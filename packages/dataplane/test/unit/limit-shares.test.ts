@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { sharesOf } from "../../src/pegasus/workers/worker-rates.ts";
-import { BandwidthAllocator, type BandwidthLimit } from "../../src/qos/bandwidth-allocator.ts";
-import { splitRate } from "../../src/qos/rate-split.ts";
+import { BandwidthAllocator, type BandwidthLimit, splitRate } from "../../src/qos/bandwidth-allocator.ts";
 
 const LIMIT = 20_000_000;
 
@@ -39,8 +38,8 @@ describe("a limit over several workers", () => {
 describe("a limit over TCP and the tunnel", () => {
   test.each([
     ["both idle: either may have all", { tcp: 0, tunnel: 0 }, { tcp: LIMIT, tunnel: LIMIT }],
-    ["the tunnel alone at it", { tcp: 0, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT }],
-    ["both at it", { tcp: LIMIT, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT / 2 }],
+    ["only the tunnel is busy", { tcp: 0, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT }],
+    ["both are busy", { tcp: LIMIT, tunnel: LIMIT }, { tcp: LIMIT / 2, tunnel: LIMIT / 2 }],
     ["the tunnel using a fifth", { tcp: 16e6, tunnel: 4e6 }, { tcp: 16e6, tunnel: LIMIT / 2 }],
   ])("%s", (_, used, wanted) => {
     expect(splitRate(LIMIT, used)).toEqual(wanted);
@@ -53,7 +52,7 @@ describe("a limit over TCP and the tunnel", () => {
     const tcpRates: number[] = [];
     const tunnelRates: number[] = [];
     const limits = new BandwidthAllocator({
-      classUse: { read: () => new Map([[7, { bytes: classBytes, drops: 0 }]]) },
+      htbCounters: { read: () => new Map([[7, { bytes: classBytes, drops: 0 }]]) },
       takeTcpUse: () => [{ serviceId: "svc", role: "entry", bytes: tcpBytes }],
       setTcpRate: (_, rate) => void tcpRates.push(rate),
       setTunnelRate: async (_, rate) => void tunnelRates.push(rate),

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
-import { classCountsFrom } from "../../src/linux/netlink/class-use.ts";
+import { createLog } from "../../src/linux/log.ts";
+import { classCountsFrom } from "../../src/linux/netlink/htb-counters.ts";
 import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
-import { generationFrom, NO_GENERATION } from "../../src/linux/netlink/nft-generation.ts";
+import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
 import { tableParts } from "../../src/nftables/nft.ts";
 import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
@@ -33,7 +34,9 @@ test("a changed service changes only its own elements", () => {
 });
 
 test("references are deleted before their targets and created after them", () => {
-  const [bare, full] = [rulesetFor(to("10.71.3.0/24")), rulesetFor(to("10.71.3.0/25"), onLan("entry"))].map(tableParts);
+  const [bare, full] = [rulesetFor(to("10.71.3.0/24")), rulesetFor(to("10.71.3.0/25"), onLan("entry"))].map((ruleset) =>
+    tableParts(ruleset),
+  );
   if (bare === undefined || full === undefined) throw new Error("two were made");
   const place = (text: string, line: RegExp): number => text.split("\n").findIndex((one) => line.test(one));
   const added = nftDifference(bare, full);
@@ -56,8 +59,8 @@ function kernel() {
   });
   const keeper = new TableWriter({
     runner,
-    generation: { ...NO_GENERATION, read: () => generation },
-    onCommand: () => {},
+    generation: { hasTable: () => undefined, read: () => generation },
+    log: createLog({ format: "json", level: "error" }),
   });
   const others = (touches: boolean): void => {
     generation += 1;

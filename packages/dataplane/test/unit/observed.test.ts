@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import { linkHolding, linksFromIp } from "../../src/planning/host-links.ts";
-import { observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
-import { limitsFromTc } from "../../src/reconcile/observed-limits.ts";
+import { linkInNetworkOf, linksFromIp } from "../../src/planning/host-links.ts";
+import { limitsFromTc, observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
 import { batchErrors } from "../../src/reconcile/reconciler.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { link } from "./support/example.ts";
@@ -46,9 +45,9 @@ test("the parent of an address is the foreign link with the narrowest network th
     link("narrow", ["10.71.1.1/24"]),
     link("ours", ["10.71.1.50/32"], { isOurs: true }),
   ];
-  expect(linkHolding(links, "10.71.1.50")?.name).toBe("narrow");
-  expect(linkHolding(links, "10.9.9.9")?.name).toBe("wide");
-  expect(linkHolding(links, "192.0.2.1")).toBeUndefined();
+  expect(linkInNetworkOf(links, "10.71.1.50")?.name).toBe("narrow");
+  expect(linkInNetworkOf(links, "10.9.9.9")?.name).toBe("wide");
+  expect(linkInNetworkOf(links, "192.0.2.1")).toBeUndefined();
 });
 
 test("only the data plane's own rules and routes are observed", async () => {
@@ -86,7 +85,7 @@ test("only the data plane's own rules and routes are observed", async () => {
     },
   ]);
   expect(observed.limits).toEqual([{ link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000 }]);
-  expect((await observeTable(runner)).table.exists).toBe(false);
+  expect((await observeTable(runner)).tableDigest).toBeUndefined();
 });
 
 test("a tool that fails is an error, not an empty kernel", async () => {
@@ -129,7 +128,7 @@ test("the table's digest depends on its rules, not on handles or counters", () =
   expect(table(1, 1, "drop").tableDigest).toBe(table(2, 2, "drop").tableDigest);
   expect(table(1, 1, "drop").tableDigest).not.toBe(table(1, 1, "accept").tableDigest);
   expect(table(7, 1, "drop").counts.get("reply 65554")).toEqual({ packets: 7, bytes: 700 });
-  expect(table(1, 1, "drop").table).toMatchObject({ exists: true, chains: ["capture"], sets: ["counted", "empty"] });
+  expect(table(1, 1, "drop").table).toMatchObject({ chains: ["capture"], sets: ["counted", "empty"] });
 });
 
 test("errors of a batch are assigned to their lines", () => {

@@ -60,7 +60,7 @@ const service = sampleService("lan");
 
 /** Faults to inject into a healthy cluster, each with the expected diagnosis. */
 const FAULTS: readonly (readonly [fault: string, answers: readonly MemberReply<Report>[], told: RegExp])[] = [
-  ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* what TPROXY captured/],
+  ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* captured TCP connections/],
   ["a firewall drops the links of Pegasus", onHost(dropping("input")), /failing beta: .* on TCP port 61000/],
   ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
   ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* comes out of the tunnels/],

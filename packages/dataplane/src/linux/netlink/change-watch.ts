@@ -1,8 +1,7 @@
-import { NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
-import { drainNetlink, listenNetlink } from "./netlink-listener.ts";
+import { drainNetlink, listenNetlink, NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
 
 /**
- * Tells whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have
+ * Detects whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have
  * changed. The kernel reports such changes by netlink, so that they need not be read again and again. It reports neither
  * aliases nor neighbours.
  */
@@ -10,9 +9,6 @@ export interface ChangeWatch {
   /** Returns true the first time, and if anything may have changed since the last call. */
   hasChanged(): boolean;
 }
-
-/** For tests, and for kernels without such reports. */
-export const ALWAYS_CHANGED: ChangeWatch = { hasChanged: () => true };
 
 export function kernelChangeWatch(): ChangeWatch {
   let route: number | undefined;
@@ -44,9 +40,9 @@ const GROUPS =
 const XFRM_POLICIES = 0x8;
 
 function hasChanged(fd: number): boolean {
-  let isTold = false;
+  let hasMessage = false;
   const isWhole = drainNetlink(fd, () => {
-    isTold = true;
+    hasMessage = true;
   });
-  return isTold || !isWhole;
+  return hasMessage || !isWhole;
 }

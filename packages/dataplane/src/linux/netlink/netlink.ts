@@ -1,6 +1,6 @@
-import { libc, SOCK_CLOEXEC, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
+import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
 
-/** Requests to the kernel by netlink. They take microseconds, while starting a program takes milliseconds. */
+/** Requests to the kernel and its notifications, by netlink(7). A request takes microseconds, while starting a program takes milliseconds. */
 
 export const NETLINK_ROUTE = 0;
 export const NETLINK_XFRM = 6;
@@ -30,15 +30,20 @@ const NLA_F_NESTED = 0x8000;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
-/** Limits a dump, in case the kernel never sends DONE. */
-const MOST_DATAGRAMS = 1000;
+/** Limits a dump, in case the kernel never sends DONE. Notifications beyond it count as lost. */
+const MAX_DATAGRAMS = 1000;
 
 /** Sends one request on a new socket. Returns undefined if the kernel refuses or does not answer within a second. */
-export function askNetlink(family: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
+export function requestNetlink(
+  family: number,
+  type: number,
+  flags: number,
+  body: Buffer,
+): NetlinkMessage[] | undefined {
   const fd = openNetlink(family);
   if (fd === undefined) return undefined;
   try {
-    return askOn(fd, type, flags, body);
+    return requestOn(fd, type, flags, body);
   } finally {
     closeNetlink(fd);
   }
@@ -56,30 +61,34 @@ export function closeNetlink(fd: number): void {
   libc().close(fd);
 }
 
-/** Like {@link askNetlink}, on an open socket. */
-export function askOn(fd: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
-  const question = Buffer.alloc(HEADER_BYTES + body.length);
-  question.writeUInt32LE(question.length, 0);
-  question.writeUInt16LE(type, 4);
-  question.writeUInt16LE(flags, 6);
-  question.set(body, HEADER_BYTES);
-  if (Number(libc().send(fd, question, question.length, 0)) !== question.length) return undefined;
-  return receiveAll(fd, (flags & NLM_F_DUMP) === NLM_F_DUMP);
+/** Like {@link requestNetlink}, on an open socket. */
+export function requestOn(fd: number, type: number, flags: number, body: Buffer): NetlinkMessage[] | undefined {
+  return sendRequest(fd, type, flags, body) ? receiveAll(fd, (flags & NLM_F_DUMP) === NLM_F_DUMP) : undefined;
+}
+
+/** Returns whether the request was sent. Does not wait for an answer. */
+export function sendRequest(fd: number, type: number, flags: number, body: Buffer): boolean {
+  const request = Buffer.alloc(HEADER_BYTES + body.length);
+  request.writeUInt32LE(request.length, 0);
+  request.writeUInt16LE(type, 4);
+  request.writeUInt16LE(flags, 6);
+  request.set(body, HEADER_BYTES);
+  return Number(libc().send(fd, request, request.length, 0)) === request.length;
 }
 
 /**
  * Sends a request to a generic netlink family by its name. The body consists of attributes. Returns undefined if the kernel
  * has no such family, or refuses.
  */
-export function askGeneric(family: string, command: number, body: Buffer): NetlinkMessage[] | undefined {
+export function requestGeneric(family: string, command: number, body: Buffer): NetlinkMessage[] | undefined {
   const name = attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from(`${family}\0`, "latin1"));
   const controller = [genericHeader(CTRL_CMD_GETFAMILY), name];
-  const found = askNetlink(NETLINK_GENERIC, GENL_ID_CTRL, NLM_F_REQUEST, Buffer.concat(controller));
+  const found = requestNetlink(NETLINK_GENERIC, GENL_ID_CTRL, NLM_F_REQUEST, Buffer.concat(controller));
   const attributes = attributesFrom(found?.[0]?.body.subarray(GENERIC_HEADER_BYTES) ?? Buffer.alloc(0));
   const id = attributes.find(({ type, value }) => type === CTRL_ATTR_FAMILY_ID && value.length === 2)?.value;
   if (id === undefined) return undefined;
-  const question = Buffer.concat([genericHeader(command), body]);
-  return askNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, question);
+  const request = Buffer.concat([genericHeader(command), body]);
+  return requestNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, request);
 }
 
 /** Encodes an attribute that contains others. */
@@ -127,7 +136,7 @@ const aligned = (length: number): number => (length + 3) & ~3;
 
 function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   const all: NetlinkMessage[] = [];
-  for (let datagrams = 0; datagrams < MOST_DATAGRAMS; datagrams += 1) {
+  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
     const buffer = Buffer.alloc(RECEIVE_BYTES);
     const length = Number(libc().recv(fd, buffer, buffer.length, 0));
     if (length <= 0) return undefined;
@@ -141,7 +150,40 @@ function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   return undefined;
 }
 
-export const AF_NETLINK = 16;
+const AF_NETLINK = 16;
 const SO_RCVTIMEO = 20;
 /** struct timeval. */
 const ONE_SECOND = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+
+const SOCKADDR_BYTES = 12;
+
+/** Subscribes to notifications: `groups` is a mask of the first 32. The caller polls the socket. Returns undefined if the kernel refuses. */
+export function listenNetlink(family: number, groups = 0): number | undefined {
+  const fd = libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, family);
+  if (fd < 0) return undefined;
+  const address = Buffer.alloc(SOCKADDR_BYTES);
+  address.writeUInt16LE(AF_NETLINK, 0);
+  address.writeUInt32LE(groups, 8);
+  if (libc().bind(fd, address, address.length) === 0) return fd;
+  libc().close(fd);
+  return undefined;
+}
+
+/** Shared by all sockets, because each datagram is processed before the next is read. */
+let drainBuffer: Buffer | undefined;
+
+/** Reads all waiting datagrams. A datagram is valid only during the call. Returns false if some were lost. */
+export function drainNetlink(fd: number, take: (datagram: Buffer) => void): boolean {
+  drainBuffer ??= Buffer.allocUnsafeSlow(RECEIVE_BYTES);
+  let isWhole = true;
+  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
+    const length = Number(libc().recv(fd, drainBuffer, drainBuffer.length, 0));
+    if (length >= 0) take(drainBuffer.subarray(0, length));
+    else if (WOULD_BLOCK.has(lastError("recv", "a netlink socket").code)) return isWhole;
+    else isWhole = false;
+  }
+  return false;
+}
+
+/** Two names for the same number. */
+const WOULD_BLOCK: ReadonlySet<string> = new Set(["EAGAIN", "EWOULDBLOCK"]);

@@ -1,7 +1,15 @@
 import { PACKET_LOG_GROUPS } from "../../planning/names.ts";
 import { lastError, libc } from "../libc.ts";
-import { attribute, attributesFrom, messagesFrom, NETLINK_NETFILTER, NLM_F_REQUEST } from "./netlink.ts";
-import { drainNetlink, listenNetlink } from "./netlink-listener.ts";
+import {
+  attribute,
+  attributesFrom,
+  drainNetlink,
+  listenNetlink,
+  messagesFrom,
+  NETLINK_NETFILTER,
+  NLM_F_REQUEST,
+  sendRequest,
+} from "./netlink.ts";
 
 /**
  * Receives packets that nftables logs to a group (NFLOG). The first packets of TCP connections arrive here, before the kernel
@@ -31,7 +39,6 @@ const NFULA_MARK = 2;
 const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
 const NFGENMSG_BYTES = 4;
-const NETLINK_HEADER_BYTES = 16;
 
 /** Undefined if the kernel has no NFLOG, or all groups are taken. */
 export function openPacketLog(): PacketLog | undefined {
@@ -81,12 +88,7 @@ function readPackets(fd: number, take: (packet: LoggedPacket) => void): void {
 function bindGroup(fd: number, group: number): boolean {
   const header = Buffer.from([0, 0, group >> 8, group & 0xff]);
   const body = Buffer.concat([header, attribute(NFULA_CFG_CMD, Buffer.from([NFULNL_CFG_CMD_BIND]))]);
-  const request = Buffer.alloc(NETLINK_HEADER_BYTES + body.length);
-  request.writeUInt32LE(request.length, 0);
-  request.writeUInt16LE(NFULNL_MSG_CONFIG, 4);
-  request.writeUInt16LE(NLM_F_REQUEST, 6);
-  request.set(body, NETLINK_HEADER_BYTES);
-  if (Number(libc().send(fd, request, request.length, 0)) !== request.length) return false;
+  if (!sendRequest(fd, NFULNL_MSG_CONFIG, NLM_F_REQUEST, body)) return false;
   let isRefused = false;
   drainNetlink(fd, () => {
     isRefused = true;

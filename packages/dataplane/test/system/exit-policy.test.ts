@@ -32,7 +32,22 @@ const DIAL = `
   setTimeout(() => say("connected"), 500);
 `;
 
-describeWhere(missing, "a compromised source, at an exit that decides for itself", () => {
+/** Like a TFTP server: it answers from a new port, and continues there. */
+const MOVING_SERVER = `
+  const { createSocket } = require("dgram");
+  const second = createSocket("udp4", (_, from) => second.send("second", from.port, from.address));
+  createSocket("udp4", (_, from) => second.send("first", from.port, from.address)).bind(6969, () => console.log("listening"));
+`;
+const FOLLOWING_CLIENT = `
+  const socket = require("dgram").createSocket("udp4", (text, from) => {
+    if (String(text) === "first") socket.send("more", from.port, from.address);
+    else process.stdout.write(text, () => process.exit(0));
+  });
+  socket.send("hello", 6969, "10.71.3.2");
+  setTimeout(() => process.exit(0), 10_000);
+`;
+
+describeWhere(missing, "an exit whose source peer is compromised", () => {
   let pair: Pair;
   let forger: Child;
   let onHost: Child;
@@ -107,7 +122,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["loopback", { destination: "127.0.0.1" }],
     ["all of loopback", { destination: "127.8.9.1" }],
     ["IPv6 loopback", { destination: "::1" }],
-    ["loopback in an IPv6 dress", { destination: "::ffff:127.0.0.1" }],
+    ["IPv4-mapped loopback", { destination: "::ffff:127.0.0.1" }],
     ["loopback behind NAT64", { destination: "64:ff9b::7f00:1" }],
     ["the unspecified address, which means this host", { destination: "0.0.0.0" }],
     ["the metadata address", { destination: METADATA, port: PORT }],
@@ -124,7 +139,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["the host's own address as source", { source: "10.71.3.1" }],
     ["loopback as source", { source: "127.0.0.1" }],
     ["another transparency than the plan's", { transparent: true }],
-    ["an interface that the service has not", { byInterface: true }],
+    ["an interface that the service does not have", { byInterface: true }],
     ["a service that does not end here", { service: "svc_01CX5ZZKBKACTAV9WEVGEMMVR9" }],
   ] satisfies [string, Partial<Forgery>][])("by TCP is refused at once: %s", async (_, forgery) => {
     const before = reached();
@@ -133,9 +148,18 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
   });
 
   /** The frame enters the tunnel's device directly, without the rules of host a. */
-  const datagram = async (source: string, destination: string, port: number, text: string): Promise<void> => {
+  const datagram = async (source: string, destination: string, port: number, text: string, sourcePort = 40_000) => {
     const link = vxlanName(PEER_B);
-    const argv = [FORGE_DATAGRAM, link, overlayMac(PEER_B), source, destination, String(port), text];
+    const argv = [
+      FORGE_DATAGRAM,
+      link,
+      overlayMac(PEER_B),
+      source,
+      destination,
+      String(port),
+      text,
+      String(sourcePort),
+    ];
     await pair.world.inside("a", "python3", ...argv);
   };
   const arrives = async (text: string): Promise<boolean> => {
@@ -184,6 +208,11 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     expect(reached()).not.toContain("udp forged");
   });
 
+  test("a server may answer from another port", async () => {
+    await pair.world.start("server", process.execPath, "-e", MOVING_SERVER).waitFor(/listening/);
+    expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
+  });
+
   /** Answers that host b sends, into the tunnel and by any other way. */
   const answers = async (): Promise<{ inside: number; outside: number }> => {
     const counted = async (name: string) =>
@@ -193,7 +222,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     return { inside: await counted("inside"), outside: await counted("outside") };
   };
 
-  test("a packet that is not admitted is answered at once, and only through the tunnel", async () => {
+  test("a denied packet is answered at once, and only through the tunnel", async () => {
     const { world } = pair;
     const told = ["icmp type destination-unreachable", "icmpv6 type destination-unreachable"];
     const rules = told.flatMap((one) => [
@@ -247,6 +276,17 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     ["fd71:3::77", "fd71:3::2"],
   ] as const;
 
+  test("a datagram that poses as a server's answer does not bypass the exit's checks", async () => {
+    await applyTransparent();
+    await datagram("10.71.1.2", "10.71.3.2", AGENT_PORT, "the-request", PORT);
+    expect(await arrives("the-request")).toBe(true);
+    for (const destination of [METADATA, "10.71.3.1"])
+      await datagram("10.71.3.2", destination, PORT, `posing-${destination}`);
+    await datagram("10.71.1.2", "10.71.3.2", PORT, "after-the-poses");
+    expect(await arrives("after-the-poses")).toBe(true);
+    expect(reached()).not.toContain("udp posing");
+  });
+
   test("a transparent service cannot use addresses from the exit's own networks", async () => {
     await applyTransparent();
     for (const [source, destination] of NEIGHBOURS) {
@@ -258,7 +298,7 @@ describeWhere(missing, "a compromised source, at an exit that decides for itself
     expect(reached()).not.toContain("as-neighbour");
   });
 
-  test("unless the host's owner names them", async () => {
+  test("a transparent service may use the addresses in --exit-sources", async () => {
     await pair.process("b").end("SIGTERM");
     await pair.restart("b", ["--exit-sources", "10.71.3.0/24,fd71:3::/64"]);
     await applyTransparent();

@@ -1,17 +1,20 @@
 import { formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../addresses/cidr.ts";
 import { markText } from "../planning/mark.ts";
-import type { MatchElement, MatchMap } from "../planning/ruleset.ts";
+import type { MatchElement, MatchMap, Ruleset } from "../planning/ruleset.ts";
 
-/**
- * Writes match maps for nft. All elements of a map have the same prefix lengths, so a rule masks the packet's address and looks
- * it up directly. Maps of intervals become slower to change as they grow.
- */
+/** The chains, sets and maps that the table consists of, and their text for nft. */
 
 export const FAMILY = {
   4: { nf: "ipv4", ip: "ip", type: "ipv4_addr", bits: 32, icmp: "icmp" },
   6: { nf: "ipv6", ip: "ip6", type: "ipv6_addr", bits: 128, icmp: "icmpv6" },
 } as const;
 export const FAMILIES = [4, 6] as const;
+
+/** A chain of the table, with its rules in nft's language. */
+export interface Chain {
+  readonly name: string;
+  readonly rules: readonly string[];
+}
 
 /** A named set or map. */
 export interface NftSet {
@@ -28,7 +31,10 @@ export interface NftElement {
   readonly value?: string;
 }
 
-/** Converts a match map to an nft map. */
+/**
+ * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
+ * looks it up directly. Maps of intervals become slower to change as they grow.
+ */
 export function matchMap(prefix: string, map: MatchMap): NftSet {
   const types = [
     ...(prefix.startsWith("exit") ? ["ifname"] : []),
@@ -54,15 +60,26 @@ function element({ link, source, destination, mark }: MatchElement): NftElement 
 
 const networkAddress = (cidr: string): string => cidr.slice(0, cidr.indexOf("/"));
 
+/**
+ * The part of a rule that gives a packet the mark of its entry service. As in a routing table, a network that the host is
+ * connected to wins against a service's route, unless the route is more specific.
+ */
+export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): string {
+  const { family, destinationLength = 0 } = map;
+  const winning = connectedNetworks[family].filter((network) => Number(network.split("/")[1]) >= destinationLength);
+  const except = winning.length === 0 ? "" : `${FAMILY[family].ip} daddr != { ${outermostOf(winning).join(", ")} } `;
+  return `${except}meta mark set ${keyExpression(map)} map @${mapName("entry", map)}`;
+}
+
 /** The expression that a rule looks up in the map. */
 export function keyExpression(map: MatchMap): string {
   return [
-    ...(map.sourceLength === undefined ? [] : [cutAddress(map.family, "saddr", map.sourceLength)]),
-    ...(map.destinationLength === undefined ? [] : [cutAddress(map.family, "daddr", map.destinationLength)]),
+    ...(map.sourceLength === undefined ? [] : [maskedAddress(map.family, "saddr", map.sourceLength)]),
+    ...(map.destinationLength === undefined ? [] : [maskedAddress(map.family, "daddr", map.destinationLength)]),
   ].join(" . ");
 }
 
-function cutAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): string {
+function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): string {
   const { ip, bits } = FAMILY[family];
   if (length === bits) return `${ip} ${side}`;
   const mask = maskAddress({ family, value: (1n << BigInt(bits)) - 1n }, length);
