@@ -1,11 +1,10 @@
-import { randomBytes } from "node:crypto";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { createTlsIdentity } from "../../packages/agent/src/transport/tls.ts";
+import { createTlsIdentity } from "@arctic/dataplane";
 
 /** Node's HTTPS server alone. It answers every request with the same text. */
 const [body = ""] = process.argv.slice(2);
-const { certificate, key } = createTlsIdentity(randomBytes(16));
+const { certificate, privateKey: key } = createTlsIdentity();
 const server = createServer({ cert: certificate, key, minVersion: "TLSv1.3" }, (_, response) => {
   response.writeHead(200, { "content-type": "application/json", "content-length": Buffer.byteLength(body) });
   response.end(body);

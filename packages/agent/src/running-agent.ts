@@ -37,7 +37,6 @@ import { Tickets } from "./state/tickets.ts";
 import { createJournalingStore } from "./store/idempotency-journal.ts";
 import type { LocalMetadata } from "./store/store.ts";
 import { parseHostPort, resolvePermitted } from "./transport/address.ts";
-import { fingerprintOf } from "./transport/tls.ts";
 import { WebSocketTransport } from "./transport/websocket-transport.ts";
 
 export interface Dependencies {
@@ -80,7 +79,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const dependencies = { clock, log, crypto };
   const store = createJournalingStore(state.store);
   const tickets = new Tickets(ticketsPath(fixed.stateDir));
-  const tlsFingerprint = fingerprintOf(state.tls.certificate);
+  const { tlsFingerprint } = state.tls;
   const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
   let server: ApiServer | undefined;
   let peer: LocalPeer | undefined;

@@ -15,3 +15,4 @@ export {
 export { connectDataplane, type DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
 export { RecentLines } from "./linux/log.ts";
+export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";

@@ -1,4 +1,5 @@
 import type { Crypto, Identity } from "@arctic/core";
+import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { prepareStateDir, replaceSecretFile } from "../host/secret-file.ts";
@@ -6,7 +7,6 @@ import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";
 import { createFileReserve } from "../store/reserve.ts";
 import { openSqliteStore } from "../store/sqlite-store.ts";
 import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
-import type { TlsIdentity } from "../transport/tls.ts";
 import { databasePath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
 import { loadTlsIdentity } from "./tls-files.ts";
@@ -34,7 +34,7 @@ export function openState(
   // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
   reserve.release();
-  const tls = loadTlsIdentity(stateDir, crypto.randomBytes(16), names);
+  const tls = loadTlsIdentity(stateDir, names);
   const store = openSqliteStore(databasePath(stateDir));
   try {
     const stored = store.load();

@@ -15,7 +15,6 @@ import type { DialRequest, Transport as NodeTransport, TransportEvent } from "@a
 import { type ClientOptions, WebSocket, WebSocketServer } from "ws";
 import type { Clock } from "../host/clock.ts";
 import { type HostPort, hostPortText, isLoopback, parseHostPort, plainAddress, resolvePermitted } from "./address.ts";
-import { channelBinding } from "./tls.ts";
 import { Traffic } from "./traffic.ts";
 
 /** If more bytes than this wait for a slow receiver, its link is dropped. Anti-entropy repairs the loss. */
@@ -234,6 +233,13 @@ export class WebSocketTransport implements Transport {
   #emit(event: TransportEvent): void {
     this.#listener?.(event);
   }
+}
+
+const EXPORTER_LABEL = "EXPORTER-arctic-gossip-v1";
+
+/** 32 bytes that only the two ends of this TLS connection can compute (RFC 8446 section 7.5). */
+function channelBinding(socket: TLSSocket): Uint8Array {
+  return new Uint8Array(socket.exportKeyingMaterial(32, EXPORTER_LABEL, Buffer.alloc(0)));
 }
 
 /** Shared by all dials, because creating one is expensive. */

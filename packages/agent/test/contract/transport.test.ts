@@ -2,10 +2,10 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { issueVoucher } from "@arctic/core";
 import type { TransportEvent } from "@arctic/core/host";
+import { createTlsIdentity } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
 import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { createTlsIdentity } from "../../src/transport/tls.ts";
 import { WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "../helpers/agents.ts";
 import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
@@ -31,8 +31,8 @@ async function webSocketStation(): Promise<Station> {
       return `link-${links}`;
     },
   });
-  const tls = createTlsIdentity(crypto.randomBytes(16));
-  const server = createServer({ key: tls.key, cert: tls.certificate, minVersion: "TLSv1.3" });
+  const tls = createTlsIdentity();
+  const server = createServer({ key: tls.privateKey, cert: tls.certificate, minVersion: "TLSv1.3" });
   server.on("upgrade", (request, socket, head) => transport.acceptUpgrade(request, socket, head));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return {

@@ -4,9 +4,9 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createTlsIdentity } from "@arctic/dataplane";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
-import { createTlsIdentity } from "../../src/transport/tls.ts";
 import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "../helpers/agent-process.ts";
 import { type Authority, createAuthority } from "../helpers/authority.ts";
 import {
@@ -240,7 +240,7 @@ describe("adding a peer at the address of another service", () => {
         response.end(CANARY);
       }),
     );
-    const { certificate, key } = createTlsIdentity(Buffer.alloc(16, 1));
+    const { certificate, privateKey: key } = createTlsIdentity();
     const outer = await listening(
       createTlsServer({ cert: certificate, key }, (_, response) => {
         response.writeHead(302, { location: `http://127.0.0.1:${inner}/${CANARY}`, "x-secret": CANARY });

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { formatAddress } from "../../src/addresses/cidr.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
-import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { LINK_PROTOCOL } from "../../src/pegasus/link/link.ts";
 import { LinkServer } from "../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
@@ -15,9 +15,9 @@ import { freePort } from "./pegasus/splice-world.ts";
 
 const PEER_ID = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
 const identities = {
-  dialler: createLinkIdentity(new Date()),
-  dialled: createLinkIdentity(new Date()),
-  stranger: createLinkIdentity(new Date()),
+  dialler: createTlsIdentity(),
+  dialled: createTlsIdentity(),
+  stranger: createTlsIdentity(),
 };
 const cleanUps: (() => void)[] = [];
 afterEach(() => {
@@ -49,7 +49,7 @@ async function serve(
 
 function dial(
   port: number,
-  identity: LinkIdentity,
+  identity: TlsIdentity,
   tlsFingerprint: string,
   addresses = ["127.0.0.1"],
   worker = 0,
@@ -66,7 +66,7 @@ const isUpWithin = (links: PeerLinks, waitMs: number) =>
   new Promise<boolean>((resolve) => links.whenUp(waitMs, (link) => resolve(link !== undefined)));
 
 /** Sends a preface with a plain TLS client, and returns the reply and the open socket. */
-async function sendPreface(port: number, { privateKey: key, certificate: cert }: LinkIdentity, preface: Preface) {
+async function sendPreface(port: number, { privateKey: key, certificate: cert }: TlsIdentity, preface: Preface) {
   const options = { key, cert, ALPNProtocols: [LINK_PROTOCOL], rejectUnauthorized: false };
   const socket = tls.connect({ port, host: "127.0.0.1", ...options });
   cleanUps.push(() => socket.destroy());

@@ -7,7 +7,7 @@ import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
-import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { dialPeer } from "../../src/pegasus/link/dial.ts";
 import { Session } from "../../src/pegasus/link/session.ts";
 import { PeerPaths } from "../../src/pegasus/paths/peer-paths.ts";
@@ -30,7 +30,7 @@ const REQUEST: OpenRequest = {
 
 interface Host {
   readonly peer: PegasusPeer;
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly workers: readonly PeerPaths[];
   readonly refusals: string[];
   apply(plan: PegasusPlan): void;
@@ -42,7 +42,7 @@ interface Host {
  * and port as that one.
  */
 async function startHost(letter: string, count = 1, predecessor?: Host): Promise<Host> {
-  const identity = predecessor?.identity ?? createLinkIdentity(new Date());
+  const identity = predecessor?.identity ?? createTlsIdentity();
   const linkPort = predecessor?.peer.port ?? (await freePort());
   const refusals: string[] = [];
   const workers: PeerPaths[] = [];

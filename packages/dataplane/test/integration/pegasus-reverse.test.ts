@@ -2,7 +2,7 @@ import type { TLSSocket } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { PegasusPeer } from "../../src/pegasus/contract.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
-import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
 import { ReverseDialer } from "../../src/pegasus/link/reverse-dialer.ts";
@@ -13,9 +13,9 @@ afterEach(() => {
   for (const cleanUp of cleanUps.splice(0).reverse()) cleanUp();
 });
 
-const [entry, exit] = [createLinkIdentity(new Date()), createLinkIdentity(new Date())];
+const [entry, exit] = [createTlsIdentity(), createTlsIdentity()];
 
-function peerOf({ tlsFingerprint }: LinkIdentity, port: number, addresses: readonly string[]): PegasusPeer {
+function peerOf({ tlsFingerprint }: TlsIdentity, port: number, addresses: readonly string[]): PegasusPeer {
   return { peerId: "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA", addresses, port, tlsFingerprint };
 }
 
@@ -24,7 +24,7 @@ interface Events {
   readonly onLost?: () => void;
 }
 
-async function serve(identity: LinkIdentity, { onReverse = (socket) => socket.destroy(), onLost = () => {} }: Events) {
+async function serve(identity: TlsIdentity, { onReverse = (socket) => socket.destroy(), onLost = () => {} }: Events) {
   const port = await freePort();
   const server = await LinkServer.listen({
     ...{ identity, port, worker: 0, workers: 1, memory: new MemoryBudget() },

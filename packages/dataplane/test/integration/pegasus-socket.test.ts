@@ -8,7 +8,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { describeWhere } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { SocketError } from "../../src/linux/libc.ts";
-import { createLinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import {
   adoptAccepted,
   fdOf,
@@ -269,7 +269,7 @@ test("a socket whose write fails still delivers the data that arrived before the
 });
 
 test("an open TLS socket reads into one buffer from then on, and receives the end", async () => {
-  const { privateKey: key, certificate: cert } = createLinkIdentity(new Date());
+  const { privateKey: key, certificate: cert } = createTlsIdentity();
   const server = createTlsServer({ key, cert });
   cleanUps.push(() => server.close());
   const accepted = once(server, "secureConnection") as Promise<[TLSSocket]>;

@@ -7,9 +7,9 @@ import {
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
-import type { TlsIdentity } from "../../transport/tls.ts";
 import { type Connection, connectionToEvict, sourceOf } from "./connection-limit.ts";
 
 export interface ServerOptions {
@@ -41,7 +41,7 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
   const secure = createHttpsServer(
     {
       ...HTTP_LIMITS,
-      key: options.tls.key,
+      key: options.tls.privateKey,
       cert: options.tls.certificate,
       minVersion: "TLSv1.3",
       handshakeTimeout: HEADERS_TIMEOUT_MS,

@@ -1,7 +1,7 @@
+import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { type ApiServer, markProven, startApiServer } from "../../../src/api/http/server.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { createTlsIdentity } from "../../../src/transport/tls.ts";
 import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
 import { openLink, openPlain, type RawSocket } from "../../helpers/network/raw-socket.ts";
 
@@ -19,7 +19,7 @@ beforeEach(async () => {
     clock: systemClock,
     port: 0,
     host: "127.0.0.1",
-    tls: createTlsIdentity(Buffer.alloc(16, 1)),
+    tls: createTlsIdentity(),
     allowPlain: true,
     onRequest: (request, response) => {
       if (request.headers.authorization !== undefined) markProven(request.socket);

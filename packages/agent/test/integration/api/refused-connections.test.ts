@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, expect, it } from "vitest";
 import { startApiServer } from "../../../src/api/http/server.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { createTlsIdentity } from "../../../src/transport/tls.ts";
 import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
 import { until } from "../../helpers/agents.ts";
 import { upgradeRequest } from "../../helpers/network/raw-socket.ts";
@@ -21,7 +21,7 @@ async function openPort() {
     clock: systemClock,
     port: 0,
     host: "127.0.0.1",
-    tls: createTlsIdentity(Buffer.alloc(16, 1)),
+    tls: createTlsIdentity(),
     allowPlain: true,
     onRequest: (_, response) => void response.end("served"),
     onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),

@@ -1,9 +1,9 @@
 import { createServer, type Server } from "node:https";
 import { admitPeer, createClient, type Identity, revoke, rfc3339FromMs, rotateKey } from "@arctic/core";
+import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, describe, expect, it } from "vitest";
 import { WebSocketServer } from "ws";
 import { createSecret } from "../../../src/api/access/secret.ts";
-import { createTlsIdentity } from "../../../src/transport/tls.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../../helpers/agents.ts";
 import { type Authority, createAuthority } from "../../helpers/authority.ts";
 import { push, startBareMember, stealMember } from "../../helpers/bare-member.ts";
@@ -264,8 +264,8 @@ describe("a cluster whose first host is gone", () => {
 
 /** A server that impersonates a peer. It records the first message of each link and disconnects. */
 async function listenOn(port: number, heard: Record<string, unknown>[]): Promise<Server> {
-  const tls = createTlsIdentity(crypto.randomBytes(16));
-  const server = createServer({ key: tls.key, cert: tls.certificate, minVersion: "TLSv1.3" });
+  const tls = createTlsIdentity();
+  const server = createServer({ key: tls.privateKey, cert: tls.certificate, minVersion: "TLSv1.3" });
   const sockets = new WebSocketServer({ server, path: "/v1/gossip", handleProtocols: () => "arctic.gossip.v1" });
   sockets.on("connection", (socket) =>
     socket.on("message", (data) => {

@@ -1,6 +1,6 @@
 import { connect, type TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
-import type { LinkIdentity } from "./certificate.ts";
+import type { TlsIdentity } from "./certificate.ts";
 import { LINK_PROTOCOL, LINK_TLS, provenFingerprint, type REVERSE_PROTOCOL } from "./link.ts";
 
 /** Opens a TLS connection to a peer, at one of its addresses or over a relay. */
@@ -21,7 +21,7 @@ export interface Dialled {
 }
 
 export interface DialOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
   /** One attempt for each relay, in case no address answers soon. */
   readonly viaRelays?: readonly Attempt[];
@@ -54,7 +54,7 @@ export function dialPeer(
   return () => clearTimeout(timer);
 }
 
-export function tlsOptions({ privateKey: key, certificate: cert }: LinkIdentity, protocol: string = LINK_PROTOCOL) {
+export function tlsOptions({ privateKey: key, certificate: cert }: TlsIdentity, protocol: string = LINK_PROTOCOL) {
   return { ...LINK_TLS, ALPNProtocols: [protocol], key, cert };
 }
 

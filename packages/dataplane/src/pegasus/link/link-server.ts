@@ -5,7 +5,7 @@ import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
-import type { LinkIdentity } from "./certificate.ts";
+import type { TlsIdentity } from "./certificate.ts";
 import { HandshakeLimit } from "./handshake-limit.ts";
 import { LINK_PROTOCOL, LINK_TLS, PegasusLink, provenFingerprint, REVERSE_PROTOCOL, type Receiver } from "./link.ts";
 import { decodePreface, encodeReply, MAX_CHANNELS, PREFACE_BYTES, type Preface } from "./preface.ts";
@@ -17,7 +17,7 @@ import { Session } from "./session.ts";
  */
 
 export interface LinkServerOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly port: number;
   /**
    * The number of this worker. With `workers`, it decides which workers of other hosts it serves; see {@link Preface}.

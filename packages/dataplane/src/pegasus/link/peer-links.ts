@@ -3,7 +3,7 @@ import type { PegasusPeer } from "../contract.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { LinkIdentity } from "./certificate.ts";
+import type { TlsIdentity } from "./certificate.ts";
 import { type Attempt, type Dialled, dialPeer, isDialError } from "./dial.ts";
 import { PegasusLink, type Receiver } from "./link.ts";
 import { decodeReply, encodePreface, MAX_CHANNELS, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
@@ -16,7 +16,7 @@ import { Session } from "./session.ts";
  */
 
 export interface PeerLinksOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   /** The number of this worker. */
   readonly worker: number;
   readonly memory: MemoryBudget;

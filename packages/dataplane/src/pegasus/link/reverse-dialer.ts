@@ -1,6 +1,6 @@
 import type { TLSSocket } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
-import type { LinkIdentity } from "./certificate.ts";
+import type { TlsIdentity } from "./certificate.ts";
 import { dialPeer, isDialError } from "./dial.ts";
 import { REVERSE_PROTOCOL } from "./link.ts";
 
@@ -10,7 +10,7 @@ import { REVERSE_PROTOCOL } from "./link.ts";
  */
 
 export interface ReverseDialerOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   /** Whether the peer has a direct link that it dialled itself. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */

@@ -3,7 +3,7 @@ import { NO_PLAN, type PegasusCounters, type PegasusPeer, type PegasusPlan, type
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
-import type { LinkIdentity } from "../link/certificate.ts";
+import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { LinksByPeer } from "../link/links-by-peer.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
@@ -16,7 +16,7 @@ import { RelayClient } from "./relay-client.ts";
 /** The links of one worker to other hosts, whichever side dials them, and the relays between hosts. */
 
 export interface PeerPathsOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly linkPort: number;
   /** The number of this worker, from 0, and the number of all workers. */
   readonly worker: number;

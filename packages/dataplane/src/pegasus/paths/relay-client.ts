@@ -3,7 +3,7 @@ import { connect } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { LinkIdentity } from "../link/certificate.ts";
+import type { TlsIdentity } from "../link/certificate.ts";
 import { type Attempt, awaitHandshake, tlsOptions } from "../link/dial.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
 import { FlowStream } from "./flow-stream.ts";
@@ -14,7 +14,7 @@ import { FlowStream } from "./flow-stream.ts";
  */
 
 export interface RelayClientOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly relay: PegasusPeer;
   /** The links to the relay. */
   readonly links: () => PeerLinks | undefined;

@@ -9,7 +9,7 @@ import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { MemoryBudget } from "../flows/memory-budget.ts";
-import type { LinkIdentity } from "../link/certificate.ts";
+import type { TlsIdentity } from "../link/certificate.ts";
 import { ExitWatch } from "../link/exit-watch.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
@@ -21,7 +21,7 @@ import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 /** The data path of one worker: the entry, the exit, the links to peers, and the counters. */
 
 export interface DataPathOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly linkPort: number;
   readonly capturePort: number;
   readonly flowLog: boolean;

@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, randomBytes, X509Certificate } from "
 import { constants } from "node:fs";
 import { type FileHandle, link, mkdir, open, rename, rm, stat } from "node:fs/promises";
 import path from "node:path";
-import { createLinkIdentity, fingerprintOf, type LinkIdentity } from "../link/certificate.ts";
+import { createTlsIdentity, fingerprintOf, type TlsIdentity } from "../link/certificate.ts";
 
 /**
  * Reads the identity from `stateDir`. The first start creates the folder (0700) and the identity. An existing identity
@@ -10,7 +10,7 @@ import { createLinkIdentity, fingerprintOf, type LinkIdentity } from "../link/ce
  * @throws Error that names the file and the remedy if a file is missing, has the wrong mode or owner, is not a regular
  * file, or does not match the other one.
  */
-export async function openLinkIdentity(stateDir: string, now: Date): Promise<LinkIdentity> {
+export async function openLinkIdentity(stateDir: string): Promise<TlsIdentity> {
   await mkdir(stateDir, { recursive: true, mode: 0o700 });
   await checkFolder(stateDir);
   const keyPath = path.join(stateDir, "pegasus.key");
@@ -20,7 +20,7 @@ export async function openLinkIdentity(stateDir: string, now: Date): Promise<Lin
   if (privateKey === undefined) {
     // The certificate is written first. One without a key comes from an interrupted first start, and no peer has seen
     // it.
-    const fresh = createLinkIdentity(now);
+    const fresh = createTlsIdentity();
     await writeDurably(certificatePath, fresh.certificate, 0o644, "replace");
     await writeDurably(keyPath, fresh.privateKey, 0o600, "create");
     return fresh;
@@ -34,7 +34,7 @@ function pairedIdentity(
   certificate: string,
   keyPath: string,
   certificatePath: string,
-): LinkIdentity {
+): TlsIdentity {
   const parsed = parseCertificate(certificate, certificatePath);
   const belongs = parsed.checkPrivateKey(parsePrivateKey(privateKey, keyPath));
   if (!belongs) throw new Error(`${keyPath} is not the key of ${certificatePath}; restore the pair, or remove both`);

@@ -16,7 +16,7 @@ const FEW_FLOWS = 4_000;
  */
 export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   const { log } = options;
-  const identity = await openLinkIdentity(options.stateDir, new Date());
+  const identity = await openLinkIdentity(options.stateDir);
   const former = await FormerWorkers.find(options.stateDir, log);
   if (!former.isServing) {
     await checkPortFree(options.linkPort, undefined);

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
-import type { LinkIdentity } from "../link/certificate.ts";
+import type { TlsIdentity } from "../link/certificate.ts";
 import { loggedFlowSchema } from "../metrics/flow-log.ts";
 import { count, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 
@@ -16,7 +16,7 @@ export const PACKET_LOG_FD = 5;
 export type ToWorker =
   | {
       readonly type: "start";
-      readonly identity: LinkIdentity;
+      readonly identity: TlsIdentity;
       readonly linkPort: number;
       readonly capturePort: number;
       readonly flowLog: boolean;

@@ -4,7 +4,7 @@ import { parseSocketAddress } from "../../../src/addresses/cidr.ts";
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
-import { createLinkIdentity } from "../../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
 import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
@@ -40,7 +40,7 @@ export interface SpliceWorld {
 }
 
 export async function createSpliceWorld(): Promise<SpliceWorld> {
-  const identities = { entry: createLinkIdentity(new Date()), exit: createLinkIdentity(new Date()) };
+  const identities = { entry: createTlsIdentity(), exit: createTlsIdentity() };
   const linkPort = await freePort();
   const entry: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
   const exit: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };

@@ -20,7 +20,7 @@ export interface Forgery {
 }
 
 const [folder = "", address = "", fingerprint = ""] = process.argv.slice(2);
-const identity = await openLinkIdentity(folder, new Date());
+const identity = await openLinkIdentity(folder);
 const peer = {
   peerId: "peer_01BX5ZZKBKACTAV9WEVGEMMVRZ",
   addresses: [address],

@@ -3,10 +3,9 @@ import { chmodSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, syml
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createLinkIdentity, fingerprintOf } from "../../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity, fingerprintOf } from "../../../src/pegasus/link/certificate.ts";
 import { openLinkIdentity } from "../../../src/pegasus/workers/identity-store.ts";
 
-const NOW = new Date("2026-11-21T00:00:00Z");
 let folder = "";
 beforeEach(() => {
   folder = mkdtempSync(path.join(tmpdir(), "pegasus-identity-"));
@@ -15,7 +14,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("a link certificate", () => {
   test("is self-signed with a P-256 key, does not expire, and has the SHA-256 of its DER as fingerprint", () => {
-    const { privateKey, certificate, tlsFingerprint } = createLinkIdentity(NOW);
+    const { privateKey, certificate, tlsFingerprint } = createTlsIdentity();
     const parsed = new X509Certificate(certificate);
     expect(parsed.verify(parsed.publicKey)).toBe(true);
     expect(parsed.checkPrivateKey(createPrivateKey(privateKey))).toBe(true);
@@ -25,16 +24,15 @@ describe("a link certificate", () => {
     expect(fingerprintOf(parsed.raw)).toBe(tlsFingerprint);
   });
 
-  test("is new each time, also after 2050", () => {
-    const late = createLinkIdentity(new Date("2060-01-01T00:00:00Z"));
-    expect(new X509Certificate(late.certificate).validFrom).toContain("2059");
-    expect(createLinkIdentity(NOW).tlsFingerprint).not.toBe(createLinkIdentity(NOW).tlsFingerprint);
+  test("is new each time, and valid for hosts whose clocks are slow", () => {
+    expect(new X509Certificate(createTlsIdentity().certificate).validFrom).toContain("2020");
+    expect(createTlsIdentity().tlsFingerprint).not.toBe(createTlsIdentity().tlsFingerprint);
   });
 });
 
 describe("the link identity of a host", () => {
   const inFolder = (name: string) => path.join(folder, "state", name);
-  const open = () => openLinkIdentity(path.join(folder, "state"), NOW);
+  const open = () => openLinkIdentity(path.join(folder, "state"));
 
   test("is created once, readable only by its owner, and used again at the next start", async () => {
     const first = await open();
@@ -63,7 +61,7 @@ describe("the link identity of a host", () => {
     [
       "the certificate belongs to another key",
       /is not the key of/,
-      () => writeFileSync(inFolder("pegasus.crt"), createLinkIdentity(NOW).certificate),
+      () => writeFileSync(inFolder("pegasus.crt"), createTlsIdentity().certificate),
     ],
     [
       "the key is a symbolic link",
