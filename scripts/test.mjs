@@ -3,19 +3,19 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testPackages } from "./support/debian.mjs";
-import { pinned } from "./support/run.mjs";
-import { main, note } from "./support/say.mjs";
+import { main, note } from "./support/progress.mjs";
+import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
 /** `npm test [-- VITEST ARGUMENTS]`: every test; the last line is `N passed, N failed`. */
 await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
   const folder = mkdtempSync(join(tmpdir(), "arctic-test-"));
-  // Whatever the tests write besides, they write below one folder, which goes away with them.
+  // The tests write their temporary files below one folder, which is removed afterwards.
   process.env.TMPDIR = folder;
   // Programs are tested as they were just built.
   process.env.ARCTIC_TEST_BUILT = "1";
-  // Some run as another user, who has to get at a folder in here.
+  // Some programs run as another user, who must be able to reach a folder in here.
   chmodSync(folder, 0o711);
   // The tests start the same programs hundreds of times, as several users.
   process.env.NODE_COMPILE_CACHE = join(folder, "code");
@@ -24,7 +24,7 @@ await main(async () => {
   try {
     const report = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-    const code = await pinned(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...process.argv.slice(2)]);
+    const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...process.argv.slice(2)]);
     return conclude(code, read(report));
   } finally {
     await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch((cause) =>
@@ -36,7 +36,7 @@ await main(async () => {
 function conclude(code, report) {
   const { passed, failed, skipped } = report;
   const errored = code !== 0 && failed === 0;
-  if (errored) note(`vitest ended with ${code} although no test failed: its own words are above`);
+  if (errored) note(`vitest ended with ${code} although no test failed: see its output above`);
   if (passed + failed === 0) note("no test ran");
   const counted = errored ? 1 : failed;
   process.stdout.write(`${passed} passed, ${counted} failed${skipped > 0 ? `, ${skipped} skipped` : ""}\n`);

@@ -1,24 +1,7 @@
 import { stringify } from "yaml";
-import { METRICS } from "../../packages/agent/src/metrics/table.ts";
+import { METRICS, type Metric } from "../../packages/agent/src/metrics/table.ts";
 
-type Row = (typeof METRICS)[keyof typeof METRICS] & {
-  readonly panel?: {
-    readonly group: string;
-    readonly title: string;
-    readonly unit: string;
-    readonly expression?: string;
-    readonly legend: string;
-  };
-  readonly alert?: {
-    readonly name: string;
-    readonly when: string;
-    readonly pendingFor: string;
-    readonly severity: string;
-    readonly text: string;
-  };
-};
-
-const rows = Object.entries(METRICS) as readonly (readonly [string, Row])[];
+const rows = Object.entries<Metric>(METRICS);
 
 /** The text of a table's expression, with the metric's name for `METRIC`. */
 function expressionOf(text: string, name: string): string {
@@ -82,7 +65,7 @@ export function grafanaDashboard(): object {
   };
 }
 
-/** Adds the label `name` where the legend shows it: the other metrics have only ids. */
+/** Adds the label `name` if the legend shows it: the other metrics have only ids. */
 function named(expression: string, legend: string): string {
   if (!legend.includes("{{name}}")) return expression;
   const [id, names] = expression.includes("service") ? ["service_id", "service_info"] : ["peer_id", "peer_info"];

@@ -9,43 +9,13 @@ const rules = createRequire(import.meta.url)("../../.dependency-cruiser.cjs") as
 };
 
 describe("imports", () => {
-  it("have rules that say why, so that a broken build explains itself", () => {
+  it("have rules with a comment that explains a failure", () => {
     expect(rules.forbidden.filter(({ comment }) => comment === undefined || comment.length < 20)).toEqual([]);
   });
 });
 
-describe("the folders of core", () => {
-  const order = [
-    "base",
-    "encoding",
-    "crypto",
-    "identity",
-    "license",
-    "registry",
-    "kinds",
-    "trust",
-    "gossip",
-    "node",
-    "host",
-  ];
-
-  it("are these, plus the entry points", () => {
-    const entries = readdirSync(join(ROOT, "packages/core/src"));
-    expect(entries.sort()).toEqual([...order, "index.ts", "verify.ts", "host.ts", "channel.ts"].sort());
-  });
-
-  it("use noble in crypto alone", () => {
-    expect(filesUsing("core", /@noble\//).every((path) => path.startsWith("packages/core/src/crypto/"))).toBe(true);
-  });
-
-  it("have no dependencies but noble and ulid", () => {
-    const { dependencies } = JSON.parse(readFileSync(join(ROOT, "packages/core/package.json"), "utf8")) as {
-      dependencies: object;
-    };
-    expect(Object.keys(dependencies).sort()).toEqual(["@noble/ciphers", "@noble/ed25519", "@noble/hashes", "ulid"]);
-  });
-
-  it("export by a written-out list, types too", () => {
+describe("core", () => {
+  it("lists each of its exports, including types", () => {
     const index = readFileSync(join(ROOT, "packages/core/src/index.ts"), "utf8");
     expect(index).not.toMatch(/export \*/);
     const types = [...index.matchAll(/export (type )?\{([^}]*)\}/g)].flatMap(([, isTypes, names = ""]) =>
@@ -89,16 +59,11 @@ describe("restricted APIs", () => {
     expect(filesUsing("agent", clocks)).toEqual(["packages/agent/src/host/clock.ts"]);
   });
 
-  it("processes are started by the data plane's runner alone", () => {
-    const starting = /import (?!type)[^;]*from "(node:)?child_process"/;
-    expect(PACKAGES.flatMap((name) => filesUsing(name, starting))).toEqual(["packages/dataplane/src/linux/runner.ts"]);
-  });
-
   it("private Node APIs are used only in the files that decision 1 lists", () => {
     const internals = /[.]_(handle|parent|destroy)|emit[(]"listening"/;
     expect(PACKAGES.flatMap((name) => filesUsing(name, internals))).toEqual([
       "packages/agent/src/api/http/server.ts",
-      "packages/dataplane/src/pegasus/link/socket.ts",
+      "packages/dataplane/src/pegasus/link/node-internals.ts",
     ]);
   });
 

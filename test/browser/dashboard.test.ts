@@ -5,13 +5,13 @@ import { until } from "../../packages/agent/test/helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
-describeInBrowser("the dashboard, in a real browser at real agents", () => {
+describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let cluster: TestCluster;
   let browser: Browser;
   let context: BrowserContext;
   let page: Page;
   /** Errors of the page, and of its content security policy. */
-  const mistakes: string[] = [];
+  const pageErrors: string[] = [];
   const hosts = new Set<string>();
 
   const openContext = async () => {
@@ -28,8 +28,8 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
     context = await openContext();
     page = await context.newPage();
-    page.on("console", (message) => message.type() === "error" && mistakes.push(message.text()));
-    page.on("pageerror", (error) => mistakes.push(error.message));
+    page.on("console", (message) => message.type() === "error" && pageErrors.push(message.text()));
+    page.on("pageerror", (error) => pageErrors.push(error.message));
     page.on("request", (request) => hosts.add(new URL(request.url()).host));
   });
   afterAll(async () => {
@@ -52,7 +52,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     await other.close();
   });
 
-  it("keeps nothing that a script could read", async () => {
+  it("stores nothing that a script could read", async () => {
     const stored = await page.evaluate(() => [document.cookie, { ...localStorage }, { ...sessionStorage }]);
     expect(stored).toEqual(["", {}, {}]);
     const [cookie] = await context.cookies(`https://${cluster.at(0).agent.address()}/v1`);
@@ -85,6 +85,17 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
     const [made] = await cluster.at(1).client.allServices();
     expect(made).toMatchObject({ name: "office", source_peer_id: cluster.at(1).made.peer_id });
     expect(made?.routes).toMatchObject([{ dest_cidr: "192.168.2.0/24" }]);
+  });
+
+  it("keeps the weight of a route, for which the form has no field", async () => {
+    const { client } = cluster.at(1);
+    const routes = [{ priority: 0, weight: 30, dest_cidr: "192.168.3.0/24" }];
+    for (const { id } of await client.allServices()) await client.updateService(id, { routes });
+    await page.getByText("192.168.3.0/24").waitFor();
+    await follow("Edit");
+    await press("Save");
+    await page.getByRole("heading", { name: "office", exact: true }).waitFor();
+    expect(await client.allServices()).toMatchObject([{ routes }]);
   });
 
   it("changes and deletes it with the keyboard alone", async () => {
@@ -130,7 +141,7 @@ describeInBrowser("the dashboard, in a real browser at real agents", () => {
 
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(mistakes.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

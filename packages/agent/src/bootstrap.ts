@@ -22,9 +22,11 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createSecret } from "./api/access/secret.ts";
-import { Problem, problemFromRejection } from "./api/http/problem.ts";
-import type { Bootstrap, Bootstrapped, Join } from "./api/schema/index.ts";
-import { discardPreparedKey, preparePeerKey, settlePeerKey } from "./state/peer-key.ts";
+import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
+import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
+import type { Join } from "./api/schema/ticket.ts";
+import { AGENT_VERSION } from "./host/version.ts";
+import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 
 export interface BootstrapParts {
@@ -36,7 +38,6 @@ export interface BootstrapParts {
   readonly hostName: string;
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
 }
 
 /** The result of a bootstrap. Only `reply` contains the client's secret. */
@@ -121,7 +122,7 @@ function commitPeer({ store, stateDir }: BootstrapParts, { secretKey }: Identity
     discardPreparedKey(stateDir);
     throw error;
   }
-  settlePeerKey(stateDir);
+  commitPeerKey(stateDir);
 }
 
 function metadataOf(identity: Identity, license: License, clusterId: ClusterId, now: Millis): LocalMetadata {
@@ -160,18 +161,18 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     startedAt: present,
   });
   const moved = node.handle({ type: "move", cluster: metadata.cluster_id, records: decisions }, present);
-  if (moved.rejection !== undefined) throw problemFromRejection(moved.rejection);
+  throwIfRejected(moved.rejection);
   const body: JsonObject = {
     name: request.name ?? parts.hostName.slice(0, 128),
     description: request.description ?? "",
     addresses: [...(request.addresses ?? parts.addresses)],
     api_access: "full",
     tls_fingerprint: parts.tlsFingerprint,
-    agent_version: parts.agentVersion,
+    agent_version: AGENT_VERSION,
     created_at: rfc3339FromMs(now),
   };
   const { rejection } = node.handle({ type: "write", kind: "peer", id: identity.peerId, body }, present);
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(rejection);
   return [...node.registry.all()];
 }
 

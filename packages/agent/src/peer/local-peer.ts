@@ -5,6 +5,7 @@ import {
   type ClusterId,
   type ClusterNode,
   type Crypto,
+  createClusterNode,
   type Identity,
   type Input,
   isTombstone,
@@ -16,24 +17,25 @@ import {
   type Millis,
   msFromRfc3339,
   type Notice,
+  type Now,
   type PeerBody,
   type PeerId,
+  type PeerView,
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
 import { Driver, type StoreError } from "@arctic/core/host";
-import type { NetworkPlan, ServiceObservation } from "@arctic/dataplane";
+import type { NetworkPlan } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
-import { type DataplaneLink, type DataplaneStatus, DataplaneSync } from "../network/dataplane-sync.ts";
+import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
 import { PeerAddresses } from "../network/peer-addresses.ts";
 import { planFromRegistry } from "../network/plan-from-registry.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
-import type { Transport } from "../transport/transport.ts";
-import { createNode } from "./create-node.ts";
+import type { Transport } from "../transport/websocket-transport.ts";
 import { logNotice } from "./log-notice.ts";
+import { OwnRecordUpdater } from "./own-record.ts";
 import { Pending } from "./pending.ts";
-import { RecordUpkeep } from "./record-upkeep.ts";
 
 export interface LocalPeerOptions {
   readonly identity: Identity;
@@ -46,15 +48,14 @@ export interface LocalPeerOptions {
   readonly log: Log;
   readonly heartbeatEveryMs: number;
   readonly tlsFingerprint: string;
-  readonly agentVersion: string;
   readonly apiPort: number;
   /** The addresses to announce unless an operator has set others. */
   readonly defaultAddresses: () => readonly string[];
   /** Resolves a host name to the addresses that this host may dial. Rejects if there are none. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly connectDataplane: () => Promise<DataplaneLink>;
-  /** Counts core's notices. */
-  readonly meterNotice?: (notice: Notice) => void;
+  /** Answers a call from another member. */
+  readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
 
 /** How a call to another peer ended. */
@@ -75,31 +76,21 @@ export interface FoundPeer {
   readonly publicKey: string;
 }
 
-/** Empty if no service of this host leads to the peer, or if there is no path now. */
-export interface TrafficPath {
-  readonly path?: "direct" | "relayed";
-  /** The peer that relays the path. */
-  readonly relay_id?: PeerId;
-  /** Present if UDP does not pass, so that the TCP links carry everything. */
-  readonly udp_over_tcp?: true;
-}
-
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
   readonly identity: Identity;
+  readonly dataplane: DataplaneSync;
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
-  readonly #dataplaneSync: DataplaneSync;
   readonly #addresses: PeerAddresses;
-  readonly #upkeep: RecordUpkeep;
+  readonly #ownRecord: OwnRecordUpdater;
   readonly #joins: Pending<JoinOutcome>;
   readonly #calls: Pending<CallOutcome>;
   readonly #listeners = new Set<(notice: PeerNotice) => void>();
   #metadata: LocalMetadata;
-  #answerCall: ((from: PeerId, body: string) => Promise<string>) | undefined;
   /** When another running host last used this peer's key. */
   duplicateSeenAt: Millis | undefined;
 
@@ -119,15 +110,15 @@ export class LocalPeer {
       createNode: (stored, startedAt) => createNode(options, stored, startedAt),
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
-    this.#dataplaneSync = new DataplaneSync({
+    this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
       plan: () => this.#plan(),
       clock: options.clock,
       log: options.log,
-      onObserved: () => this.#tell({ type: "services_observed" }),
-      onIdentity: (identity) => this.#upkeep.setDataplane(identity),
+      onObserved: () => this.#notify({ type: "services_observed" }),
+      onIdentity: (identity) => this.#ownRecord.setDataplane(identity),
     });
-    this.#upkeep = new RecordUpkeep(this, options);
+    this.#ownRecord = new OwnRecordUpdater(this, options);
   }
 
   get node(): ClusterNode {
@@ -142,10 +133,6 @@ export class LocalPeer {
     return this.#driver.storageError;
   }
 
-  get dataplane(): DataplaneStatus {
-    return this.#dataplaneSync.status;
-  }
-
   /** The roots that may sign licenses on this host. */
   get roots(): readonly LicenseRoot[] {
     return this.#options.roots;
@@ -155,51 +142,23 @@ export class LocalPeer {
     return this.node.cluster.licenseState;
   }
 
-  get flowsAtMost(): number | undefined {
-    return this.#dataplaneSync.flowsAtMost;
-  }
-
-  observationOf(serviceId: string): ServiceObservation | undefined {
-    return this.#dataplaneSync.observationOf(serviceId);
-  }
-
-  /** The data plane's last report on the path to a peer. */
-  linkTo(peerId: string): ReturnType<DataplaneSync["linkTo"]> {
-    return this.#dataplaneSync.linkTo(peerId);
-  }
-
-  /** How this host's services reach a peer. */
-  pathTo(peer: PeerId): TrafficPath {
-    const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
-    const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
-    if (links_open === 0) return udp;
-    return relay_id === undefined
-      ? { path: "direct", ...udp }
-      : { path: "relayed", relay_id: relay_id as PeerId, ...udp };
-  }
-
   start(): void {
     this.#driver.start();
     // After an upgrade from 0.1, the data plane keeps its plan until an operator has founded the cluster again.
-    if (this.#metadata.old_secrets === undefined) this.#dataplaneSync.start();
-    this.#upkeep.start();
+    if (this.#metadata.old_secrets === undefined) this.dataplane.start();
+    this.#ownRecord.start();
   }
 
   stop(): void {
-    this.#tell({ type: "stopped" });
-    this.#upkeep.stop();
-    this.#dataplaneSync.stop();
+    this.#notify({ type: "stopped" });
+    this.#ownRecord.stop();
+    this.dataplane.stop();
     this.#driver.stop();
   }
 
   /** Resolves once this peer may write, at most twenty seconds after its start. */
-  merged(): Promise<void> {
-    return this.#upkeep.merged();
-  }
-
-  /** Sets the function that answers calls from other members. */
-  answerCalls(answer: (from: PeerId, body: string) => Promise<string>): void {
-    this.#answerCall = answer;
+  initialSync(): Promise<void> {
+    return this.#ownRecord.initialSync();
   }
 
   /** Feeds core an operator's input. Returns the rejection, if any. Throws StoreError. */
@@ -244,7 +203,17 @@ export class LocalPeer {
 
   /** The body of this peer's own record. */
   ownBody(): PeerBody | undefined {
-    return this.peerRecord(this.identity.peerId)?.body as unknown as PeerBody | undefined;
+    return this.bodyOf(this.identity.peerId);
+  }
+
+  /** The body of a peer's live record. */
+  bodyOf(peer: PeerId): PeerBody | undefined {
+    return this.peerRecord(peer)?.body as unknown as PeerBody | undefined;
+  }
+
+  /** All members except this peer. */
+  otherMembers(): PeerView[] {
+    return this.node.peers.list().filter(({ standing }) => standing === "member");
   }
 
   peerRecord(peer: PeerId): LiveRecord | undefined {
@@ -254,7 +223,7 @@ export class LocalPeer {
 
   /** The name in the peer's record, or an empty text. */
   nameOf(peer: PeerId): string {
-    return (this.peerRecord(peer)?.body as unknown as PeerBody | undefined)?.name ?? "";
+    return this.bodyOf(peer)?.name ?? "";
   }
 
   /** Sends all notices to the listener until the returned function is called. */
@@ -267,7 +236,7 @@ export class LocalPeer {
   open(until: Millis, acceptKey: string | undefined): void {
     const key = acceptKey === undefined ? undefined : bytesFromBase64url(acceptKey);
     const { accept_key: _, ...rest } = this.#metadata;
-    this.#keepMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
+    this.#storeMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
     this.feed({ type: "open", until, ...(key === undefined ? {} : { acceptKey: key }) });
   }
 
@@ -276,20 +245,20 @@ export class LocalPeer {
     const rejection = this.feed({ type: "move", cluster, records });
     if (rejection !== undefined) return rejection;
     const { old_secrets: _, ...metadata } = this.#metadata;
-    this.#keepMetadata(metadata);
-    this.#dataplaneSync.start();
+    this.#storeMetadata(metadata);
+    this.dataplane.start();
     return undefined;
   }
 
   /** Sets the addresses to announce. `undefined` goes back to the configured or detected ones. Throws StoreError. */
   announce(addresses: readonly string[] | undefined): void {
     const { announced_addresses: _, ...rest } = this.#metadata;
-    this.#keepMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
+    this.#storeMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
   }
 
   /** The addresses that this peer's record should contain. */
   announcedAddresses(): readonly string[] {
-    return this.#upkeep.addresses();
+    return this.#ownRecord.addresses();
   }
 
   /** The addresses to announce unless an operator has set others. */
@@ -297,14 +266,14 @@ export class LocalPeer {
     return this.#options.defaultAddresses();
   }
 
-  #keepMetadata(metadata: LocalMetadata): void {
+  #storeMetadata(metadata: LocalMetadata): void {
     this.#options.store.commit({ metadata });
     this.#metadata = metadata;
   }
 
   /** Updates this peer's record after a change of the host's configuration. */
   hostChanged(): void {
-    this.#upkeep.update();
+    this.#ownRecord.update();
   }
 
   /** A host without a battery for its clock starts in the past. Until the clock is set, others' records seem invalid. */
@@ -319,21 +288,20 @@ export class LocalPeer {
       peerView: (peer) => node.peers.get(peer),
       linkEndOf: (peer) => this.#addresses.linkEndOf(peer),
       resolved: (name) => this.#addresses.resolved(name),
-      members: node.peers.list().filter((peer) => peer.standing === "member"),
+      members: this.otherMembers(),
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
     });
   }
 
-  #tell(notice: PeerNotice): void {
+  #notify(notice: PeerNotice): void {
     for (const listener of [...this.#listeners]) listener(notice);
   }
 
   #onNotice(notice: Notice): void {
     logNotice(this.#options.log, notice);
-    this.#options.meterNotice?.(notice);
-    this.#tell(notice);
+    this.#notify(notice);
     switch (notice.type) {
       case "joined":
         this.#joins.settle(notice.address, { type: "joined", peer: notice.peer });
@@ -352,14 +320,14 @@ export class LocalPeer {
         return;
       case "peer_linked":
         this.#addresses.linked(notice);
-        this.#upkeep.linked();
-        this.#dataplaneSync.changed();
+        this.#ownRecord.linked();
+        this.dataplane.changed();
         return;
       case "applied":
       case "peer_unlinked":
       case "peer_ended":
       case "license_changed":
-        this.#dataplaneSync.changed();
+        this.dataplane.changed();
         return;
       case "peer_unreachable":
       case "refused":
@@ -373,12 +341,33 @@ export class LocalPeer {
   }
 
   async #answer(peer: PeerId, call: string, body: string): Promise<void> {
-    const { log } = this.#options;
+    const { log, answerCall } = this.#options;
     try {
-      const answer = await this.#answerCall?.(peer, body);
-      if (answer !== undefined) this.feed({ type: "answer", peer, call, body: answer });
+      this.feed({ type: "answer", peer, call, body: await answerCall(peer, body) });
     } catch (error) {
       log.error("relay.answer_failed", { peer_id: peer, reason: String(error) });
     }
   }
+}
+
+/** Creates core's node for this host from the stored state. */
+function createNode(options: LocalPeerOptions, stored: Snapshot, startedAt: Now): ClusterNode {
+  const { crypto, identity, roots, heartbeatEveryMs } = options;
+  const { metadata, license } = stored;
+  if (metadata === undefined || license === undefined) throw new Error("the store contains no peer");
+  const acceptKey = metadata.accept_key === undefined ? undefined : bytesFromBase64url(metadata.accept_key);
+  return createClusterNode({
+    crypto,
+    identity,
+    roots,
+    license,
+    bootId: base64urlFromBytes(crypto.randomBytes(16)),
+    stored,
+    heartbeatEveryMs,
+    cluster: metadata.cluster_id,
+    ...(metadata.open_until === undefined
+      ? {}
+      : { open: { until: metadata.open_until, ...(acceptKey === undefined ? {} : { acceptKey }) } }),
+    startedAt,
+  });
 }

@@ -1,7 +1,9 @@
-import { chmodSync, closeSync, openSync } from "node:fs";
+import { chmodSync, closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { type Migration, migrate } from "./schema.ts";
+import { StoreError } from "@arctic/core/host";
+import { syncDirectory } from "../host/secret-file.ts";
+import { type Migration, migrate } from "./migrations.ts";
 
 /**
  * Opens or creates (0600) the database at the path, and migrates it to the newest schema version. Throws an Error that says
@@ -14,7 +16,7 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
   const database = new DatabaseSync(path);
   try {
     database.exec("PRAGMA busy_timeout = 2000");
-    checkSound(database, path);
+    checkIntegrity(database, path);
     database.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL");
     migrate(database, path, migrations);
     return database;
@@ -25,7 +27,7 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
 }
 
 /** Throws an Error that says what to do if SQLite finds the file damaged. */
-export function checkSound(database: DatabaseSync, path: string): void {
+export function checkIntegrity(database: DatabaseSync, path: string): void {
   const verdict = verdictOn(database);
   if (verdict === "ok") return;
   throw new Error(
@@ -71,6 +73,46 @@ export function isSqliteError(error: unknown): error is SqliteError {
   return error instanceof Error && "errcode" in error && typeof error.errcode === "number";
 }
 
-export function isSpaceError({ errcode }: SqliteError): boolean {
+function isSpaceError({ errcode }: SqliteError): boolean {
   return (errcode & 0xff) === SQLITE_FULL || errcode === SQLITE_IOERR_SHMSIZE;
+}
+
+/**
+ * The log file of a database in WAL mode with `synchronous = NORMAL`. After COMMIT, a transaction is in the file. It survives
+ * a power cut once the file is synced. The store chooses whether to wait for that. With `synchronous = FULL`, SQLite would
+ * sync after each COMMIT (https://www.sqlite.org/pragma.html#pragma_synchronous).
+ */
+export interface WriteAheadLog {
+  /** Throws StoreError. */
+  sync(): void;
+  /** As `sync`, but on another thread. Rejects with StoreError. */
+  synced(): Promise<void>;
+  close(): void;
+}
+
+/** `path` is that of an open database. SQLite keeps the same log file while the database is open, and does not lock it. */
+export function openWriteAheadLog(path: string): WriteAheadLog {
+  const descriptor = openSync(`${path}-wal`, "r");
+  // A new log file must still exist after a power cut.
+  syncDirectory(dirname(path));
+  return {
+    sync() {
+      try {
+        fdatasyncSync(descriptor);
+      } catch (error) {
+        throw storeErrorFrom(error as NodeJS.ErrnoException);
+      }
+    },
+    synced: () =>
+      new Promise((resolve, reject) =>
+        fdatasync(descriptor, (error) => (error === null ? resolve() : reject(storeErrorFrom(error)))),
+      ),
+    close: () => closeSync(descriptor),
+  };
+}
+
+/** Translates an error of SQLite or of a system call. */
+export function storeErrorFrom(error: SqliteError | NodeJS.ErrnoException): StoreError {
+  const isFull = isSqliteError(error) ? isSpaceError(error) : error.code === "ENOSPC" || error.code === "EDQUOT";
+  return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);
 }

@@ -2,13 +2,13 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { issueVoucher } from "@arctic/core";
 import type { TransportEvent } from "@arctic/core/host";
+import { createTlsIdentity } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
 import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { createMemoryNetwork } from "../../src/transport/memory-transport.ts";
-import { createTlsIdentity } from "../../src/transport/tls.ts";
-import { createWebSocketTransport } from "../../src/transport/websocket-transport.ts";
+import { WebSocketTransport } from "../../src/transport/websocket-transport.ts";
 import { until } from "../helpers/agents.ts";
+import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
 import { crypto, customerId, newIdentity } from "../helpers/records.ts";
 
 let links = 0;
@@ -23,7 +23,7 @@ async function memoryStations(): Promise<readonly [Station, Station]> {
 }
 
 async function webSocketStation(): Promise<Station> {
-  const transport = createWebSocketTransport({
+  const transport = new WebSocketTransport({
     clock: systemClock,
     allowLoopback: true,
     createLinkId: () => {
@@ -31,8 +31,8 @@ async function webSocketStation(): Promise<Station> {
       return `link-${links}`;
     },
   });
-  const tls = createTlsIdentity(crypto.randomBytes(16));
-  const server = createServer({ key: tls.key, cert: tls.certificate, minVersion: "TLSv1.3" });
+  const tls = createTlsIdentity();
+  const server = createServer({ key: tls.privateKey, cert: tls.certificate, minVersion: "TLSv1.3" });
   server.on("upgrade", (request, socket, head) => transport.acceptUpgrade(request, socket, head));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return {
@@ -69,7 +69,7 @@ describe.each([
 });
 
 describe("the websocket transport", () => {
-  it("does not dial loopback unless that is allowed, nor link-local or metadata addresses ever", async () => {
+  it("dials loopback only if that is allowed, and never link-local or metadata addresses", async () => {
     for (const [allowLoopback, address] of [
       [false, "127.0.0.1:9"],
       [false, "[::1]:9"],
@@ -78,7 +78,7 @@ describe("the websocket transport", () => {
       [true, "0.0.0.0:80"],
       [true, "[fd00:ec2::254]:80"],
     ] as const) {
-      const transport = createWebSocketTransport({ clock: systemClock, allowLoopback, createLinkId: () => "x" });
+      const transport = new WebSocketTransport({ clock: systemClock, allowLoopback, createLinkId: () => "x" });
       const events: TransportEvent[] = [];
       transport.start((event) => events.push(event));
       transport.dial({ dial: "d", address });

@@ -1,6 +1,7 @@
 import { isLoopbackHost, parseEndpoint } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
 import { fingerprintsOf } from "../config/config.ts";
+import { configFailure } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 
 export default class Dashboard extends ClusterCommand {
@@ -9,21 +10,23 @@ export default class Dashboard extends ClusterCommand {
     "Every agent serves the dashboard. The link works once, within 5 minutes, and signs one browser in for 12 hours. The agent gets " +
     "your client's secret and keeps it in memory, so choose one that you trust with --url. The browser warns about the agent's " +
     "certificate, which no public authority has signed.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --read-only --url https://10.0.0.1:8080",
-  ];
+  static override examples = ["arctic dashboard", "arctic dashboard --read-only --url https://10.0.0.1:8080"];
   static override flags = {
     "read-only": Flags.boolean({ summary: "The browser may look at everything and change nothing." }),
   };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Dashboard);
-    await this.withSession(flags, async ({ client, cluster }) => {
-      const link = await client.createDashboardLink(flags["read-only"]);
-      const fingerprints = cluster === undefined ? [] : fingerprintsOf(cluster);
-      this.print(flags, link, () => [link.url, ...hintsFor(link.url, fingerprints)].join("\n"));
-    });
+    const { client, auth, cluster } = await this.connect(flags);
+    if (auth.type !== "credentials") {
+      throw configFailure(
+        "signing in to the dashboard needs a client's secret.",
+        "Run this without a token where the client is configured, usually on the host where arctic init ran.",
+      );
+    }
+    const link = await client.createDashboardLink(flags["read-only"]);
+    const fingerprints = cluster === undefined ? [] : fingerprintsOf(cluster);
+    this.print(flags, link, () => [link.url, ...hintsFor(link.url, fingerprints)].join("\n"));
   }
 }
 

@@ -10,18 +10,17 @@ export default class Doctor extends ClusterCommand {
   static override description =
     "Every peer checks itself and its host: links, clock, license, disk, firewalls, routing and the path to other peers. Exit codes: " +
     "0 nothing has to be done, 1 something is wrong, 6 some peers did not answer.";
-  static override examples = ["<%= config.bin %> <%= command.id %>", "<%= config.bin %> <%= command.id %> --json"];
+  static override examples = ["arctic doctor", "arctic doctor --json"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Doctor);
-    await this.withSession(flags, async ({ client }) => {
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      const answers = await askMembers(client, peers, (member) => member.getReport("host"));
-      const diagnoses = diagnose(answers, services);
-      this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
-      if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
-      else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const answers = await askMembers(client, peers, (member) => member.getReport("host"));
+    const diagnoses = diagnose(answers, services);
+    this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
+    if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
+    else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
 }
 

@@ -1,30 +1,30 @@
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
-import { type ClusterIdentity, createClient } from "@arctic/agent/client";
+import type { ClusterIdentity } from "@arctic/agent/client";
 import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure } from "../host/failure.ts";
+import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
-import { BaseCommand } from "../oclif/base-command.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { clusterFrom } from "../session/bootstrap.ts";
-import { failureFromClient } from "../session/client-failure.ts";
-import { type LocalAgent, openLocalAgent, requireStanding } from "../session/local-agent.ts";
-import { invite, invitedText } from "../ticket/invite.ts";
-import { NO_END, NO_LIMIT } from "../view/format.ts";
+import { credentialsOf, openClient, pinned } from "../session/clients.ts";
+import { type LocalAgent, openLocalAgent, requireNotRemoved } from "../session/local-agent.ts";
+import { invite, joinInstructions } from "../ticket/invite.ts";
+import { NEVER_EXPIRES, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
 
-export default class Init extends BaseCommand {
+export default class Init extends ClusterCommand {
   static override summary = "Create a cluster with this host as its first peer.";
   static override description =
     "Run it as root on a host where arctic-agent runs. It creates your own license root and a license that never expires and " +
     "has no limits, saves the operator's secret in the configuration, and prints a ticket for the next host. If you have a " +
     "license from a vendor, use arctic bootstrap instead.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --name site-a"];
+  static override examples = ["arctic init --name site-a"];
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
     "license-key": Flags.string({
@@ -33,7 +33,7 @@ export default class Init extends BaseCommand {
       summary: "Key file of the license root. It is created if it does not exist.",
     }),
     force: Flags.boolean({
-      summary: "Replace the cluster of a host that is its only member. For when the operator's secret is lost.",
+      summary: "Replace the cluster of a host that is its only member. Use it if the operator's secret is lost.",
     }),
   };
 
@@ -41,34 +41,28 @@ export default class Init extends BaseCommand {
     const { flags } = await this.parse(Init);
     const configPath = configPathOf(flags);
     const local = await openLocalAgent(flags);
-    try {
-      const { identity } = local;
-      if (identity !== undefined) await requireStanding(local);
-      if (identity !== undefined && !flags.force) {
-        const { peer_id, cluster_id } = identity;
-        const isKnown = Object.hasOwn(readConfig(configPath).clusters, cluster_id);
-        this.print(flags, { cluster_id, peer_id, created: false }, () => memberText(identity, isKnown));
-        return;
-      }
-      checkClock();
-      requireWritable(configPath);
-      const name = flags.name ?? hostname();
-      const cluster =
-        identity === undefined
-          ? await found(local, keyAt(flags["license-key"]), name)
-          : await foundNewCluster(local, identity, name);
-      save(configPath, cluster);
-      const invited = await inviteTo(cluster, local);
-      const { cluster_id, default_peer: peer_id } = cluster;
-      const { ticket, expires_at } = invited;
-      const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
-      this.print(flags, shown, () => `Cluster created. ${invitedText(invited)}`);
-      say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
-    } catch (error) {
-      throw failureFromClient(error);
-    } finally {
-      local.client.close();
+    const { identity } = local;
+    if (identity !== undefined) await requireNotRemoved(local);
+    if (identity !== undefined && !flags.force) {
+      const { peer_id, cluster_id } = identity;
+      const isKnown = Object.hasOwn(readConfig(configPath).clusters, cluster_id);
+      this.print(flags, { cluster_id, peer_id, created: false }, () => memberText(identity, isKnown));
+      return;
     }
+    checkClock();
+    requireWritable(configPath);
+    const name = flags.name ?? hostname();
+    const cluster =
+      identity === undefined
+        ? await createCluster(local, readOrCreateKey(flags["license-key"]), name)
+        : await recreateCluster(local, identity, name);
+    save(configPath, cluster);
+    const invited = await inviteTo(cluster, local);
+    const { cluster_id, default_peer: peer_id } = cluster;
+    const { ticket, expires_at } = invited;
+    const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
+    this.print(flags, shown, () => `Cluster created. ${joinInstructions(invited)}`);
+    say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
   }
 }
 
@@ -88,17 +82,16 @@ function checkClock(): void {
   });
 }
 
-/** The license authority's key. One that an interrupted run left is used again. */
-function keyAt(path: string): RootKey {
+/** The key of the license root. If an interrupted run left a key file, this run uses it. */
+function readOrCreateKey(path: string): RootKey {
   if (readPrivate(path, "the license key") !== undefined) return readRootKey(path);
-  const name = `root-${Buffer.from(nobleCrypto.randomBytes(4)).toString("hex")}`;
-  const key = createRootKey(name, createId("cust", nobleCrypto, Date.now()));
+  const key = createRootKey(createId("cust", nobleCrypto, Date.now()));
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
   writeNew(path, rootKeyText(key), 0o600, "the license key");
   return key;
 }
 
-async function found(local: LocalAgent, key: RootKey, name: string): Promise<KnownCluster> {
+async function createCluster(local: LocalAgent, key: RootKey, name: string): Promise<KnownCluster> {
   const now = Date.now();
   const customer_id = key.root.customer_id ?? createId("cust", nobleCrypto, now);
   const license = signLicense(key, {
@@ -106,7 +99,7 @@ async function found(local: LocalAgent, key: RootKey, name: string): Promise<Kno
     license_id: createId("lic", nobleCrypto, now),
     replaces: [],
     issued_at: rfc3339FromMs(now),
-    expires_at: NO_END,
+    expires_at: NEVER_EXPIRES,
     max_nodes: NO_LIMIT,
     max_services: NO_LIMIT,
     features: [],
@@ -116,8 +109,8 @@ async function found(local: LocalAgent, key: RootKey, name: string): Promise<Kno
   return { ...clusterFrom(reply, name, local.url), license_root: license_root.public_key };
 }
 
-/** The license and the peer stay. No client of the old cluster counts. */
-async function foundNewCluster(
+/** The license and the peer stay. The clients of the old cluster lose access. */
+async function recreateCluster(
   { client, url }: LocalAgent,
   identity: ClusterIdentity,
   name: string,
@@ -141,11 +134,10 @@ function save(path: string, cluster: KnownCluster): void {
   try {
     writeConfig(path, withCluster(readConfig(path), cluster, "make_current"));
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
     throw new Failure(
       EXIT.configuration,
       "SECRET_NOT_SAVED",
-      `the cluster is created, but its secret was not saved: ${why}`,
+      `the cluster is created, but its secret was not saved: ${messageOf(error)}`,
       {
         next: "Correct that, then run arctic init --force.",
       },
@@ -153,15 +145,7 @@ function save(path: string, cluster: KnownCluster): void {
   }
 }
 
-async function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
-  const client = createClient({
-    endpoints: [url],
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
-    auth: { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret },
-  });
-  try {
-    return await invite(client, cluster);
-  } finally {
-    client.close();
-  }
+function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
+  const client = openClient({ endpoints: [url], trust: pinned(tlsFingerprint), auth: credentialsOf(cluster) });
+  return invite(client, cluster);
 }

@@ -1,13 +1,16 @@
-import { VERSION } from "../host/version.ts";
 import { BaseCommand } from "../oclif/base-command.ts";
 
 export default class Version extends BaseCommand {
   static override summary = "Show the versions of arctic and Node.";
-  static override examples = ["<%= config.bin %> <%= command.id %>", "<%= config.bin %> <%= command.id %> --json"];
+  static override examples = ["arctic version", "arctic version --json"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Version);
-    const value = { arctic: VERSION, node: process.versions.node, platform: `${process.platform}-${process.arch}` };
+    const value = {
+      arctic: this.config.version,
+      node: process.versions.node,
+      platform: `${process.platform}-${process.arch}`,
+    };
     this.print(flags, value, () => `arctic ${value.arctic} (node ${value.node}, ${value.platform})`);
   }
 }

@@ -1,16 +1,15 @@
-import { ApiError, ConnectionError, createClient, type Peer, type Service } from "@arctic/agent/client";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
-import { failureFromClient } from "../session/client-failure.ts";
+import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
-import { knownPeerFrom } from "../session/save-peers.ts";
-import { type Access, addressOf, credentialsOf, type Hub, isKnownIn, trustIn } from "./observe.ts";
+import { knownPeerFrom } from "../session/update-config.ts";
+import { say, showProgress } from "../view/output.ts";
 import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
-import type { Prepared } from "./prepare.ts";
+import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
-import { Views } from "./views.ts";
-import { askedOf, waitUntil } from "./wait.ts";
 
 export interface ApplyOptions {
   readonly access: Access;
@@ -18,10 +17,6 @@ export interface ApplyOptions {
   readonly license: License | undefined;
   readonly isPruning: boolean;
   readonly isIgnoringUnreachable: boolean;
-  /** Writes a line for the operator. */
-  readonly report: (line: string) => void;
-  /** Shows on a terminal what is in progress. */
-  readonly begin: (text: string) => void;
 }
 
 export interface Applied {
@@ -31,27 +26,22 @@ export interface Applied {
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
 }
 
-const SETTLE_LIMIT_MS = 60_000;
+const CONVERGE_TIMEOUT_MS = 60_000;
 
 /** Carries out the plan. If it is interrupted, the next run continues from there. */
-export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
-  const run = new Run(prepared, options);
-  try {
-    return await run.all();
-  } finally {
-    run.close();
-  }
+export function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
+  return new PlanRunner(prepared, options).run();
 }
 
-class Run {
+class PlanRunner {
   readonly #prepared: Prepared;
   readonly #options: ApplyOptions;
   readonly #idByName = new Map<string, Peer["id"]>();
   readonly #keyByName = new Map<string, string>();
+  readonly #clientByName = new Map<string, Client>();
   readonly #done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
   #hub: Hub | undefined;
-  #views: Views | undefined;
 
   constructor(prepared: Prepared, options: ApplyOptions) {
     this.#prepared = prepared;
@@ -65,7 +55,7 @@ class Run {
     }
   }
 
-  async all(): Promise<Applied> {
+  async run(): Promise<Applied> {
     const { steps, unreachable } = this.#prepared.plan;
     for (const { peer, reason } of unreachable) this.#failed.push({ text: `peer ${peer}`, reason });
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
@@ -75,35 +65,30 @@ class Run {
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
       store.save(this.#hub.cluster, "make_current");
     for (const step of joins) await this.#attempt(step);
-    if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#unacquainted());
+    if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#missingPeers());
     for (const step of rest) await this.#attempt(step);
-    if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#unsettled());
-    await this.#keepPeers();
+    if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
+    await this.#savePeers();
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
-  }
-
-  close(): void {
-    this.#views?.close();
-    this.#hub?.client.close();
   }
 
   async #attempt(step: Step): Promise<void> {
     const startedAt = Date.now();
     const text = stepText(step);
-    this.#options.begin(text);
+    showProgress(text);
     try {
       await this.#do(step);
     } catch (error) {
-      if (!this.#options.isIgnoringUnreachable || !isReachability(error)) {
-        this.#options.report(`  ✗  ${text}`);
-        throw failureFromClient(error);
+      if (!this.#options.isIgnoringUnreachable || !isUnreachable(error)) {
+        say(`  ✗  ${text}`);
+        throw error;
       }
       this.#failed.push({ text, reason: error.message });
-      this.#options.report(`  ✗  ${text}: ${error.message}`);
+      say(`  ✗  ${text}: ${error.message}`);
       return;
     }
     this.#done.push(step);
-    this.#options.report(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
+    say(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
   }
 
   async #do(step: Step): Promise<void> {
@@ -113,33 +98,33 @@ class Run {
       case "add":
         return this.#add(step);
       case "update_peer":
-        await this.#lead().client.updatePeer(this.#idOf(step.peer), step.change);
+        await this.#requireHub().client.updatePeer(this.#idOf(step.peer), step.change);
         return;
       case "create_service": {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
-        const client = await this.#clientOf(service.source_peer);
+        const client = await this.#ownerClient(service.source_peer);
         await client.createService(serviceBody(service, ids));
         return;
       }
       case "update_service": {
-        const client = await this.#clientOf(step.service.source_peer);
+        const client = await this.#ownerClient(step.service.source_peer);
         await client.updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service":
-        await this.#lead().client.deleteService(step.id);
+        await this.#requireHub().client.deleteService(step.id);
         return;
     }
   }
 
   async #bootstrap(step: Extract<Step, { type: "bootstrap" }>): Promise<void> {
-    const { access, license, report } = this.#options;
+    const { access, license } = this.#options;
     if (license === undefined) throw new Error("a bootstrap was planned without a license");
     const probe = this.#prepared.probes.get(step.peer);
-    const shown = probe?.type === "blank" ? probe.fingerprint : undefined;
+    const shown = probe?.type === "not_bootstrapped" ? probe.fingerprint : undefined;
     if (shown !== undefined && access.trust === undefined) {
-      report(`     ${step.peer} has the certificate SHA-256 ${shown}, which is trusted from now on`);
+      say(`     ${step.peer} has the certificate SHA-256 ${shown}, which is trusted from now on`);
     }
     const { reply, cluster } = await bootstrapHost({
       url: `https://${step.address}`,
@@ -147,9 +132,9 @@ class Run {
         license,
         name: step.peer,
         addresses: [step.address],
-        ...(step.role === "joiner" ? { accept_key: this.#lead().publicKey } : {}),
+        ...(step.role === "joiner" ? { accept_key: this.#requireHub().publicKey } : {}),
       },
-      trust: access.trust ?? (shown === undefined ? undefined : { type: "fingerprints", sha256: [shown] }),
+      trust: access.trust ?? (shown === undefined ? undefined : pinned(shown)),
       auth: access.given?.type === "recovery" ? access.given : { type: "none" },
       timeoutMs: access.timeoutMs,
     });
@@ -158,25 +143,24 @@ class Run {
     this.#keyByName.set(step.peer, reply.peer_public_key);
     if (step.role === "joiner") return;
     this.#idByName.set(step.peer, reply.peer_id);
-    const auth = { type: "credentials", clientId: reply.client_id, clientSecret: reply.client_secret } as const;
-    const trust = access.trust ?? { type: "fingerprints", sha256: [reply.tls_fingerprint] };
+    const auth = credentialsOf(cluster);
+    const trust = access.trust ?? pinned(reply.tls_fingerprint);
     this.#hub = {
       name: step.peer,
       publicKey: reply.peer_public_key,
-      peerId: reply.peer_id,
-      client: createClient({ endpoints: [step.address], trust, auth, timeoutMs: access.timeoutMs }),
+      client: openClient({ endpoints: [step.address], trust, auth, timeoutMs: access.timeoutMs }),
       auth,
       cluster,
     };
   }
 
   async #add({ peer: name, address }: Extract<Step, { type: "add" }>): Promise<void> {
-    const { client } = this.#lead();
+    const { client } = this.#requireHub();
     await this.#reopen(name, address);
     const key = this.#keyByName.get(name);
-    const added = await client.addPeer({ address, name, ...(key === undefined ? {} : { expect_key: key }) });
+    const added = await client.addPeer({ address, name, expect_key: key });
     this.#idByName.set(name, added.id);
-    await waitUntil(`the link to ${name}`, SETTLE_LIMIT_MS, async () => {
+    await waitUntil(`the link to ${name}`, async () => {
       const peer = await client.getPeer(added.id);
       return peer.state === "connected" || peer.state === "idle" ? [] : [`${name} is ${peer.state}`];
     });
@@ -189,45 +173,50 @@ class Run {
     if (probe?.type !== "peer") return;
     const own = store.clusters().find((cluster) => isKnownIn(cluster, probe.identity));
     if (own?.peers.length !== 1) return;
-    const client = createClient({ endpoints: [address], trust: trustIn(own), auth: credentialsOf(own), timeoutMs });
-    try {
-      await client.reopen({ accept_key: this.#lead().publicKey });
-    } finally {
-      client.close();
-    }
+    const client = openClient({
+      endpoints: [address],
+      trust: trustOfCluster(own),
+      auth: credentialsOf(own),
+      timeoutMs,
+    });
+    await client.reopen({ accept_key: this.#requireHub().publicKey });
   }
 
   /** The peers that do not know all others yet. */
-  async #unacquainted(): Promise<string[]> {
-    const members = await this.#lead().client.allPeers();
-    const missing = [...this.#idByName].map(async ([name, id]) => {
-      const peer = members.find((candidate) => candidate.id === id);
-      if (peer === undefined) return [`${this.#lead().name}: does not know ${name} yet`];
-      if (this.#isAway(peer)) return [];
-      return askedOf(name, async () => {
-        const known = await this.#viewsOf().of(name, peer).allPeers();
-        const missed = [...this.#idByName].filter(
-          ([, other]) => !known.some((seen) => seen.id === other && !isEnded(seen)),
-        );
-        return missed.map(([other]) => `does not know ${other} yet`);
-      });
-    });
-    return (await Promise.all(missing)).flat();
+  async #missingPeers(): Promise<string[]> {
+    const members = await this.#requireHub().client.allPeers();
+    const unknownAmong = (peers: readonly Peer[]) =>
+      [...this.#idByName]
+        .filter(([, id]) => !peers.some((peer) => peer.id === id))
+        .map(([name]) => `does not know ${name} yet`);
+    const missing = await this.#askAll(members, async (client) =>
+      unknownAmong((await client.allPeers()).filter((peer) => !isEnded(peer))),
+    );
+    return [...unknownAmong(members).map((text) => `${this.#requireHub().name}: ${text}`), ...missing];
   }
 
-  /** The peers whose state does not match the file yet. */
-  async #unsettled(): Promise<string[]> {
-    const { compose } = this.#prepared;
-    const members = await this.#lead().client.allPeers();
+  /** The peers whose services do not match the file yet. */
+  async #missingServices(): Promise<string[]> {
+    if (this.#prepared.compose.services.length === 0 && !this.#options.isPruning) return [];
+    const members = await this.#requireHub().client.allPeers();
+    return this.#askAll(members, async (client) =>
+      this.#stepsLeft(members, await client.allServices()).map((step) => `does not have this yet: ${stepText(step)}`),
+    );
+  }
+
+  /** Collects what each member in the file still lacks. Errors count too, because they can be temporary. */
+  async #askAll(members: readonly Peer[], ask: (client: Client) => Promise<string[]>): Promise<string[]> {
     const missing = [...this.#idByName].map(async ([name, id]) => {
       const peer = members.find((candidate) => candidate.id === id);
-      if (peer === undefined || this.#isAway(peer)) return [];
-      return askedOf(name, async () => {
-        const services = await this.#viewsOf().of(name, peer).allServices();
-        return this.#stepsLeft(members, services).map((step) => `does not have this yet: ${stepText(step)}`);
-      });
+      if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
+      try {
+        return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);
+      } catch (error) {
+        if (error instanceof ConnectionError || error instanceof ApiError) return [`${name}: ${error.message}`];
+        throw error;
+      }
     });
-    return compose.services.length === 0 && !this.#options.isPruning ? [] : (await Promise.all(missing)).flat();
+    return (await Promise.all(missing)).flat();
   }
 
   /** The steps that a plan for these services would have. */
@@ -240,21 +229,19 @@ class Run {
       }),
     );
     const left = composePlan(compose, { peerByName, services }, { isPruning: this.#options.isPruning }).steps;
-    const given = new Set(this.#failed.map(({ text }) => text));
-    return left.filter((step) => isServiceStep(step) && !given.has(stepText(step)));
+    const skipped = new Set(this.#failed.map(({ text }) => text));
+    return left.filter((step) => isServiceStep(step) && !skipped.has(stepText(step)));
   }
 
   async #wait(what: string, missing: () => Promise<readonly string[]>): Promise<void> {
     const startedAt = Date.now();
-    this.#options.begin(`waiting until ${what}`);
-    await waitUntil(`the wait until ${what}`, SETTLE_LIMIT_MS, missing).catch((error: unknown) => {
-      throw failureFromClient(error);
-    });
-    this.#options.report(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
+    showProgress(`waiting until ${what}`);
+    await waitUntil(`the wait until ${what}`, missing);
+    say(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
   }
 
   /** Saves the endpoints and certificates of all peers. */
-  async #keepPeers(): Promise<void> {
+  async #savePeers(): Promise<void> {
     const hub = this.#hub;
     const { store } = this.#options.access;
     if (hub?.cluster === undefined || !store.canSave) return;
@@ -269,23 +256,32 @@ class Run {
     store.saveMembers(hub.cluster, known);
   }
 
-  /** Unreachable peers are not waited for, if that is allowed. */
-  #isAway(peer: Peer): boolean {
-    return this.#options.isIgnoringUnreachable && peer.state === "unreachable";
+  async #ownerClient(name: string): Promise<Client> {
+    return this.#clientFor(name, await this.#requireHub().client.getPeer(this.#idOf(name)));
   }
 
-  async #clientOf(name: string) {
-    const peer = await this.#lead().client.getPeer(this.#idOf(name));
-    return this.#viewsOf().of(name, peer);
-  }
-
-  #viewsOf(): Views {
+  /**
+   * A client for a peer in the file. The hub relays the calls if the peer cannot be called directly.
+   * @param peer the hub's record of the peer. That of a new peer may have no fingerprint yet.
+   */
+  #clientFor(name: string, peer: Peer): Client {
+    const hub = this.#requireHub();
+    const existing = name === hub.name ? hub.client : this.#clientByName.get(name);
+    if (existing !== undefined) return existing;
     const { compose, probes } = this.#prepared;
-    this.#views ??= new Views(compose, probes, this.#lead(), this.#options.access.timeoutMs);
-    return this.#views;
+    // A recovery token works on one host only.
+    const isDirect = probes.get(name)?.type !== "silent" && peer.api_access === "full" && hub.auth.type !== "recovery";
+    if (peer.tls_fingerprint === undefined) return hub.client.viaPeer(peer.id);
+    const { timeoutMs } = this.#options.access;
+    const trust = pinned(peer.tls_fingerprint);
+    const client = isDirect
+      ? openClient({ endpoints: [addressOf(compose, name)], trust, auth: hub.auth, timeoutMs })
+      : hub.client.viaPeer(peer.id);
+    this.#clientByName.set(name, client);
+    return client;
   }
 
-  #lead(): Hub {
+  #requireHub(): Hub {
     if (this.#hub !== undefined) return this.#hub;
     throw new Failure(
       EXIT.connection,
@@ -305,10 +301,37 @@ function isServiceStep(step: Step): boolean {
   return step.type === "create_service" || step.type === "update_service" || step.type === "delete_service";
 }
 
-function isReachability(error: unknown): error is ConnectionError | ApiError {
+function isUnreachable(error: unknown): error is ConnectionError | ApiError {
   return error instanceof ConnectionError || (error instanceof ApiError && error.code === "PEER_UNREACHABLE");
 }
 
 function secondsText(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
+}
+
+/** Polls until `missing` returns nothing. Throws a Failure after the time limit. */
+async function waitUntil(
+  what: string,
+
+  missing: () => Promise<readonly string[]>,
+): Promise<void> {
+  const endAt = Date.now() + CONVERGE_TIMEOUT_MS;
+  let pauseMs = 100;
+  while (true) {
+    const left = await missing();
+    if (left.length === 0) return;
+    if (Date.now() >= endAt) {
+      throw new Failure(
+        EXIT.general,
+        "NOT_SETTLED",
+        `${what} took longer than ${CONVERGE_TIMEOUT_MS / 1000} s: ${left.join("; ")}.`,
+        {
+          next: "PlanRunner the same command again to continue from here.",
+          details: { missing: left },
+        },
+      );
+    }
+    await sleep(pauseMs);
+    pauseMs = Math.min(pauseMs * 2, 2000);
+  }
 }

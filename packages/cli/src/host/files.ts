@@ -9,18 +9,18 @@ import {
   realpathSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { configFailure, EXIT, Failure, usageFailure } from "./failure.ts";
+import { configFailure, EXIT, Failure, messageOf, usageFailure } from "./failure.ts";
 
-const SOURCE_LIMIT_BYTES = 4 * 1024 * 1024;
+const TEXT_LIMIT_BYTES = 4 * 1024 * 1024;
 
 /** Reads a text file. Throws a Failure that names the file and the cause. */
-export function readSource(path: string, what: string): string {
+export function readText(path: string, what: string): string {
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(path));
-    if (text.length > SOURCE_LIMIT_BYTES) throw usageFailure(`${what} ${path} is over 4 MiB.`);
+    if (text.length > TEXT_LIMIT_BYTES) throw usageFailure(`${what} ${path} is over 4 MiB.`);
     return text;
   } catch (error) {
     if (error instanceof Failure) throw error;
@@ -58,7 +58,7 @@ export function readPrivate(path: string, what: string): string | undefined {
 /** Creates a file. Throws a Failure if it exists, so that a repeated command never destroys a key or a license. */
 export function writeNew(path: string, text: string, mode: number, what: string): void {
   try {
-    writeDurably(path, text, "wx", mode);
+    writeFileSync(path, text, { flag: "wx", mode, flush: true });
     syncDirectory(dirname(resolve(path)));
   } catch (error) {
     if (codeOf(error) === "EEXIST") {
@@ -71,6 +71,15 @@ export function writeNew(path: string, text: string, mode: number, what: string)
   }
 }
 
+/** Writes a file in place, so that it keeps its owner and mode. Throws a Failure that names the file and the cause. */
+export function overwrite(path: string, text: string, what: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (error) {
+    throw new Failure(EXIT.general, "IO", `cannot write ${what} ${path}: ${reasonOf(error)}.`);
+  }
+}
+
 /** Replaces a file atomically, with mode 0600. After a power failure it has the old text or the new one. */
 export function replacePrivate(path: string, text: string, what: string): void {
   const target = linkTarget(resolve(path));
@@ -78,23 +87,12 @@ export function replacePrivate(path: string, text: string, what: string): void {
   const temporary = join(directory, `.${basename(target)}.${randomBytes(6).toString("hex")}`);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeDurably(temporary, text, "wx", 0o600);
+    writeFileSync(temporary, text, { flag: "wx", mode: 0o600, flush: true });
     renameSync(temporary, target);
     syncDirectory(directory);
   } catch (error) {
     rmSync(temporary, { force: true });
     throw configFailure(`cannot write ${what} ${path}: ${reasonOf(error)}.`);
-  }
-}
-
-function writeDurably(path: string, text: string, flag: string, mode: number): void {
-  const file = openSync(path, flag, mode);
-  try {
-    const bytes = Buffer.from(text, "utf8");
-    for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
   }
 }
 
@@ -132,6 +130,6 @@ function reasonOf(error: unknown): string {
     case "ENOSPC":
       return "no space left on the device";
     default:
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
   }
 }

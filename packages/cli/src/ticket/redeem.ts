@@ -1,12 +1,12 @@
-import { ApiError, ConnectionError, createClient, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
+import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
-import { failureFromClient } from "../session/client-failure.ts";
-import { hostOf, proofOf, type Ticket } from "./ticket.ts";
+import { openClient, pinned } from "../session/clients.ts";
+import { hostTagOf, proofOf, type Ticket } from "./ticket.ts";
 
 /**
- * Asks the inviting agent for what the ticket promises. The same host may ask again, also after an answer that was lost.
- * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure.
+ * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply.
+ * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure or an ApiError.
  */
 export async function redeem(
   ticket: Ticket,
@@ -14,15 +14,15 @@ export async function redeem(
   timeoutMs: number,
 ): Promise<{ redeemed: Redeemed; address: string }> {
   const { secret, addresses, tlsFingerprint } = ticket;
-  const client = createClient({
+  const client = openClient({
     endpoints: addresses.map((address) => `https://${address}`),
-    trust: { type: "fingerprints", sha256: [tlsFingerprint] },
+    trust: pinned(tlsFingerprint),
     timeoutMs,
   });
   try {
     const redeemed = await client.redeemTicket({
       proof: base64urlFromBytes(proofOf(secret)),
-      host: base64urlFromBytes(hostOf(secret, hostKey)),
+      host: base64urlFromBytes(hostTagOf(secret, hostKey)),
       time: rfc3339FromMs(Date.now()),
     });
     const { cluster_id, license_root } = redeemed;
@@ -31,8 +31,6 @@ export async function redeem(
     return { redeemed, address: client.currentEndpoint().replace("https://", "") };
   } catch (error) {
     throw failureOf(error, ticket);
-  } finally {
-    client.close();
   }
 }
 
@@ -75,13 +73,13 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
         next: "Set it (timedatectl set-ntp true), then run the same command again. The ticket is unused.",
       },
     );
-  return failureFromClient(error);
+  return error;
 }
 
 function usedElsewhere({ details }: ApiError): Failure {
   const { peer_id } = details as { readonly peer_id: string };
   return new Failure(EXIT.general, "TICKET_USED", `another host has used this ticket. It is ${peer_id} now.`, {
-    next: `If you do not know that host, end it on a member: arctic peers delete ${peer_id}. Then make a new ticket: arctic peers invite`,
+    next: `If you do not know that host, revoke it on a member: arctic peers delete ${peer_id}. Then make a new ticket: arctic peers invite`,
   });
 }
 

@@ -3,7 +3,7 @@ import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
-import { admit } from "../pegasus/ends/admission.ts";
+import { createFlowFilter } from "../pegasus/ends/flow-filter.ts";
 import type { HostAddresses } from "../pegasus/ends/host-addresses.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import { connectedNetworksOf, type HostLink, isForeignLink } from "../planning/host-links.ts";
@@ -168,8 +168,9 @@ async function exitHops(service: PlanService, connection: Connection, context: T
   const policy = pegasusPlan.exitPolicy;
   const plan = policy === undefined ? pegasusPlan : { ...pegasusPlan, exitPolicy: policyFor(protocol, policy) };
   const linkFingerprint = plan.peers.find(({ peerId }) => peerId === service.peer_id)?.tlsFingerprint ?? "";
-  const checkAdmission = (byInterface: boolean) =>
-    admit(
+  const filter = createFlowFilter(plan, host);
+  const check = (byInterface: boolean) =>
+    filter(
       {
         serviceId: service.service_id,
         source: { address: source, port: CLIENT_PORT },
@@ -177,12 +178,12 @@ async function exitHops(service: PlanService, connection: Connection, context: T
         transparent: service.fully_transparent,
         byInterface,
       },
-      { plan, linkFingerprint, host },
+      linkFingerprint,
     );
-  const byRoute = checkAdmission(false);
-  const admission = byRoute.type === "denied" && service.interface !== undefined ? checkAdmission(true) : byRoute;
-  if (admission.type === "denied")
-    return [failing("exit", `${admission.reason}: change the service, or this host's exit policy`)];
+  const byRoute = check(false);
+  const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
+  if (verdict.type === "denied")
+    return [failing("exit", `${verdict.reason}: change the service, or this host's exit policy`)];
   const admitted = ok("exit", "the service and this host's exit policy allow it");
   const to = formatAddress(destination);
   const route = await context.runner.run(["ip", "route", "get", to]);

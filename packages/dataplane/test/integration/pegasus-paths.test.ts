@@ -5,11 +5,13 @@ import { parseAddress } from "../../src/addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../src/pegasus/flows/frame.ts";
-import { HeldMemory } from "../../src/pegasus/flows/held-memory.ts";
+import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
-import { createLinkIdentity, type LinkIdentity } from "../../src/pegasus/link/certificate.ts";
+import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
+import { dialPeer } from "../../src/pegasus/link/dial.ts";
 import { Session } from "../../src/pegasus/link/session.ts";
 import { PeerPaths } from "../../src/pegasus/paths/peer-paths.ts";
+import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const cleanUps: (() => void)[] = [];
@@ -28,7 +30,7 @@ const REQUEST: OpenRequest = {
 
 interface Host {
   readonly peer: PegasusPeer;
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly workers: readonly PeerPaths[];
   readonly refusals: string[];
   apply(plan: PegasusPlan): void;
@@ -40,13 +42,13 @@ interface Host {
  * and port as that one.
  */
 async function startHost(letter: string, count = 1, predecessor?: Host): Promise<Host> {
-  const identity = predecessor?.identity ?? createLinkIdentity(new Date());
+  const identity = predecessor?.identity ?? createTlsIdentity();
   const linkPort = predecessor?.peer.port ?? (await freePort());
   const refusals: string[] = [];
   const workers: PeerPaths[] = [];
   for (let worker = 0; worker < count; worker += 1) {
     const paths = await PeerPaths.listen({
-      ...{ identity, linkPort, worker, workers: count, memory: new HeldMemory() },
+      ...{ identity, linkPort, worker, workers: count, memory: new MemoryBudget() },
       hasFormerWorkers: () => false,
       onConnection: echo,
       onRefused: (reason) => void refusals.push(reason),
@@ -88,7 +90,7 @@ const service = (role: PegasusService["role"], { peerId }: PegasusPeer): Pegasus
   ...{ serviceId: SERVICE_ID, role, peerId, fullyTransparent: false, limitBps: 0, routes: [] },
 });
 
-/** The same peer as a host knows it that has no address for it. */
+/** The same peer without any address. */
 const hidden = (peer: PegasusPeer): PegasusPeer => ({ ...peer, addresses: [] });
 const asRelay = (peer: PegasusPeer): PegasusPeer => ({ ...peer, isRelay: true });
 
@@ -155,7 +157,7 @@ describe("two hosts that cannot dial each other", () => {
     expect(flow.resets).toEqual([]);
   });
 
-  test("send much in many flows at once, without any fault on their links to the relay", async () => {
+  test("send bulk data in many flows at once, without errors on their links to the relay", async () => {
     const relay = await startHost("R");
     const { entry, exit } = await startHidden([relay]);
     const mux = await muxTo(entry, exit);
@@ -217,7 +219,7 @@ describe("two hosts that cannot dial each other", () => {
   });
 });
 
-test("the tunnel's packets travel over the links where UDP does not pass", async () => {
+test("the tunnel's packets travel over the links if UDP does not pass", async () => {
   const [entry, exit] = [await startHost("A"), await startHost("B")];
   const [atEntry, atExit] = [createSocket("udp4"), createSocket("udp4")];
   for (const socket of [atEntry, atExit]) {
@@ -243,4 +245,18 @@ test("the tunnel's packets travel over the links where UDP does not pass", async
   expect([String(asked), from.port]).toEqual(["a handshake", exitPort]);
   atExit.send("its answer", from.port, "127.0.0.1");
   expect(String((await once(atEntry, "message"))[0])).toBe("its answer");
+});
+
+test("a dial fails normally if the links to its relay are gone, as in a retired worker", async () => {
+  const { identity, peer } = await startHost("a");
+  const client = new RelayClient({
+    identity,
+    relay: peer,
+    links: () => undefined,
+    isListening: () => false,
+    accept: () => {},
+  });
+  const viaRelays = [client.attemptTo(peer.tlsFingerprint)];
+  const result = await new Promise((resolve) => dialPeer(hidden(peer), { identity, viaRelays }, resolve));
+  expect(result).toEqual({ error: "the relay peer_a: no link to it" });
 });

@@ -264,12 +264,12 @@ for (const workers of [1, 2])
     test("a killed worker is replaced with the same plan, and its counts remain", async () => {
       await client("hold", { key: "cut", host: ADDRESSES.server[4], port: 9000 });
       const before = await countsOf(a, PLAIN);
-      const [first] = workersOf(a.pid);
-      for (const pid of workersOf(a.pid)) process.kill(pid, "SIGKILL");
+      const killed = workersOf(a.pid);
+      for (const pid of killed) process.kill(pid, "SIGKILL");
       expect(["ECONNRESET", "closed"]).toContain(await client("outcome", "cut"));
-      await sleep(200);
+      await expect.poll(() => workersOf(a.pid).filter((pid) => !killed.includes(pid))).toHaveLength(workers);
       await untilLinked();
-      expect(workersOf(a.pid)).not.toContain(first);
+      expect(workersOf(a.pid)).not.toContain(killed[0]);
       expect(await fetch(ADDRESSES.server[4], 9000, 1000, 1000)).toMatchObject({ isUpWhole: true, isDownWhole: true });
       const after = await countsOf(a, PLAIN);
       expect(after.flowsTotal).toBeGreaterThan(before.flowsTotal);
@@ -287,13 +287,12 @@ for (const workers of [1, 2])
     });
 
     test("when it stops, it accepts no new flows and waits for open ones", async () => {
-      const total = (20e6 / 8) * 2;
-      const open = fetch("10.71.3.64", 9000, 0, total);
-      await sleep(500);
-      const stopped = a.stop(20_000);
-      await sleep(200);
-      await expect(fetch(ADDRESSES.server[4], 9000, 10, 10)).rejects.toThrow(/ECONN/);
-      expect(await open).toMatchObject({ isDownWhole: true });
+      await client("hold", { key: "draining", host: ADDRESSES.server[4], port: 9000 });
+      const stopped = a.stop(100_000);
+      await expect.poll(() => fetch(ADDRESSES.server[4], 9000, 10, 10).then(() => "served", String)).toMatch(/ECONN/);
+      expect(await client("speak", "draining")).toBe(true);
+      await client("endAll", null);
+      expect(await client("outcome", "draining")).toBe("closed");
       await stopped;
       expect(workersOf(a.pid)).toEqual([]);
       a = await startRemotePegasus(world, "a", { stateDir: path.join(folder, "a"), workers });
@@ -328,7 +327,7 @@ for (const workers of [1, 2])
       },
     );
 
-    test("its workers exit if their parent is killed and does not return, or told to", async () => {
+    test("its workers exit if their parent is killed and does not return, or on request", async () => {
       expect(orphans.length).toBe(workers);
       await untilExited(orphans);
       const pids = workersOf(a.pid);

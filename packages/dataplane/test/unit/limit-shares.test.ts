@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { sharesOf } from "../../src/pegasus/workers/rate-shares.ts";
+import { sharesOf } from "../../src/pegasus/workers/worker-rates.ts";
 import { BandwidthAllocator, type BandwidthLimit, splitRate } from "../../src/qos/bandwidth-allocator.ts";
 
 const LIMIT = 20_000_000;

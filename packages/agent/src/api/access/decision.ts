@@ -10,8 +10,8 @@ import {
 } from "@arctic/core";
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { RequestHeaders } from "../http/headers.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import type { RequestHeaders } from "../http/message.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 
 /** The header that carries an operator's signed decision: the record's JSON as base64url. */
@@ -28,8 +28,8 @@ export interface WantedDecision {
   readonly sign: (by: Decider) => SignedRecord;
 }
 
-/** A request as far as its decision depends on it. */
-interface Asked {
+/** The parts of a request that its decision depends on. */
+interface DecisionRequest {
   readonly peer: LocalPeer;
   readonly caller: Caller | undefined;
   readonly headers: RequestHeaders;
@@ -37,7 +37,7 @@ interface Asked {
 
 /** Returns the caller's own decision in the request, if any. Throws Problem if it is malformed or does not fit the request. */
 export function decisionIn(
-  { peer, caller, headers }: Asked,
+  { peer, caller, headers }: DecisionRequest,
   { kind, id }: Pick<WantedDecision, "kind" | "id">,
 ): SignedRecord | undefined {
   const text = headers.get(DECISION_HEADER);
@@ -67,13 +67,13 @@ function recordFrom(text: string): SignedRecord {
  */
 export function decisionOf(
   { crypto, clock }: { readonly crypto: Crypto; readonly clock: Clock },
-  asked: Asked,
+  request: DecisionRequest,
   wanted: WantedDecision,
 ): SignedRecord {
-  const shown = decisionIn(asked, wanted);
-  if (shown !== undefined) return shown;
+  const attached = decisionIn(request, wanted);
+  if (attached !== undefined) return attached;
   const { kind, id, details, sign } = wanted;
-  const { peer, caller } = asked;
+  const { peer, caller } = request;
   const operator = caller?.operator;
   if (operator !== undefined)
     return sign({ crypto, operator, customerId: peer.metadata.customer_id, now: clock.now() });
@@ -85,7 +85,6 @@ export function decisionOf(
 }
 
 /** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */
-export function carryOut(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
-  const rejection = peer.feed({ type: "decide", records });
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+export function applyDecisions(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
+  throwIfRejected(peer.feed({ type: "decide", records }));
 }

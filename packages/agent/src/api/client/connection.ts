@@ -3,6 +3,7 @@ import type { AgentOptions, IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { Duplex } from "node:stream";
 import { systemClock } from "../../host/clock.ts";
+import { hostPortText } from "../../transport/address.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { ConnectionError, reasonOf, TlsMismatchError } from "./error.ts";
 import { type Opened, openSocket, type Trust } from "./opening.ts";
@@ -84,8 +85,8 @@ export class Connection {
       const cancel = systemClock.after(wire.timeoutMs, () => outgoing.destroy(new Error(lateAfter(wire.timeoutMs))));
       outgoing.on("error", (error) => {
         cancel();
-        const isTold = error instanceof TlsMismatchError || error instanceof ConnectionError;
-        reject(isTold ? error : new ConnectionError(endpoint.text, reasonOf(error), false));
+        const isDescribed = error instanceof TlsMismatchError || error instanceof ConnectionError;
+        reject(isDescribed ? error : new ConnectionError(endpoint.text, reasonOf(error), false));
       });
       outgoing.on("response", (incoming) => {
         cancel();
@@ -111,7 +112,7 @@ export class Connection {
       agent,
       method: wire.method,
       path: wire.path,
-      headers: { host: hostHeader(this.endpoint), ...bodyHeaders(wire.body), ...wire.headers },
+      headers: { host: hostPortText(this.endpoint), ...bodyHeaders(wire.body), ...wire.headers },
       ...(signal === undefined ? {} : { signal }),
     });
   }
@@ -175,20 +176,15 @@ class CheckedAgent extends Agent {
   }
 }
 
-/** Reads by events, because setting up an async iterator takes Node a millisecond, which a short command notices. */
-function readText(incoming: IncomingMessage): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let length = 0;
-    incoming.on("data", (chunk: Buffer) => {
-      length += chunk.length;
-      if (length > MAX_REPLY_BYTES) incoming.destroy(new Error("the reply is too large"));
-      chunks.push(chunk);
-    });
-    incoming.on("end", () => resolve(Buffer.concat(chunks).toString("utf8")));
-    incoming.on("error", reject);
-    incoming.on("close", () => reject(new Error("the connection was closed in the middle of the reply")));
-  });
+async function readText(incoming: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of incoming as AsyncIterable<Buffer>) {
+    length += chunk.length;
+    if (length > MAX_REPLY_BYTES) throw new Error("the reply is too large");
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString("utf8");
 }
 
 /** The body, chunk by chunk. Ends without an error if aborted. */
@@ -198,7 +194,7 @@ async function* chunksOf(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const watch = () =>
-    systemClock.after(SILENT_MS, () => incoming.destroy(new Error(`nothing was heard for ${SILENT_MS / 1000} s`)));
+    systemClock.after(SILENT_MS, () => incoming.destroy(new Error(`nothing was received for ${SILENT_MS / 1000} s`)));
   let cancel = watch();
   try {
     for await (const chunk of incoming) {
@@ -220,8 +216,4 @@ function lateAfter(timeoutMs: number): string {
 
 function bodyHeaders(body: string | undefined): Record<string, string> {
   return body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
-}
-
-function hostHeader(endpoint: Endpoint): string {
-  return `${endpoint.host.includes(":") ? `[${endpoint.host}]` : endpoint.host}:${endpoint.port}`;
 }

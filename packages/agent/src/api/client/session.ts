@@ -1,13 +1,17 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
-import { OPERATIONS, type Operation, TOKEN_PATH, tokenReplySchema } from "../operations/index.ts";
-import type { ClusterEvent, ClusterIdentity, LicenseReply, Token } from "../schema/index.ts";
+import { STREAM_TTL_SECONDS } from "../access/sign-token.ts";
+import type { ClusterIdentity } from "../schema/cluster.ts";
+import { type Token, tokenSchema } from "../schema/credential.ts";
+import type { ClusterEvent } from "../schema/event.ts";
+import type { LicenseReply } from "../schema/license.ts";
+import type { Operation } from "../schema/operation.ts";
+import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
+import { problemSchema } from "../schema/problem.ts";
 import { Connection } from "./connection.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
 import type { Trust } from "./opening.ts";
-import { jsonOf, problemOf } from "./reply.ts";
-import { type Parts, pathOf } from "./request.ts";
 import { type RequestToSign, Signer } from "./signer.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
@@ -30,6 +34,15 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
 }
 
+/** The variable parts of a request. */
+export interface Parts {
+  readonly params?: Readonly<Record<string, unknown>>;
+  readonly query?: Readonly<Record<string, unknown>>;
+  readonly body?: unknown;
+  /** The caller's signed decision. */
+  readonly decision?: SignedRecord | undefined;
+}
+
 /** Headers that a client adds to each call. */
 export interface CallHeaders {
   /** The peer that should answer, if it is not the called one. */
@@ -37,8 +50,6 @@ export interface CallHeaders {
   /** Identifies a write, so that sending it again does not repeat it. */
   readonly idempotencyKey: string | undefined;
 }
-
-const STREAM_TTL_SECONDS = 3600;
 
 /** @throws TypeError for a malformed client id. */
 function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "credentials" }>): Signer {
@@ -106,7 +117,7 @@ export class Session {
     const headers = { "content-type": "application/x-www-form-urlencoded" };
     const { status, text, endpoint } = await this.#send("POST", TOKEN_PATH, headers, form.toString(), true);
     if (status !== 200) throw problemOf(endpoint, status, text);
-    const parsed = tokenReplySchema.safeParse(jsonOf(endpoint, text));
+    const parsed = tokenSchema.safeParse(jsonOf(endpoint, text));
     if (parsed.success) return parsed.data;
     throw new ApiError(endpoint, status, "REPLY_MALFORMED", "the agent's token reply is malformed");
   }
@@ -165,7 +176,7 @@ export class Session {
     };
     const { endpoint } = connection;
     let stream = await open();
-    if (stream.status === 401 && this.#signer?.follow(stream.date) === true) {
+    if (stream.status === 401 && this.#signer?.adjustClock(stream.date) === true) {
       await stream.text();
       stream = await open();
     }
@@ -204,7 +215,7 @@ export class Session {
       return this.#send(method, path, headers, body);
     };
     const reply = await send();
-    return reply.status === 401 && this.#signer?.follow(reply.date) === true ? send() : reply;
+    return reply.status === 401 && this.#signer?.adjustClock(reply.date) === true ? send() : reply;
   }
 
   #authHeaders(request: RequestToSign): Record<string, string> {
@@ -271,4 +282,45 @@ function summaryOf(failures: readonly (ConnectionError | TlsMismatchError)[]): E
     [first.message.slice(first.endpoint.length + 2), ...rest].join("; "),
     false,
   );
+}
+
+/** The path with its parameters and query. Throws a TypeError if a parameter is missing. */
+function pathOf(operation: Pick<Operation, "path">, parts: Parts): string {
+  const path = operation.path.replace(/\{(\w+)\}/g, (_, name: string) => {
+    const value = parts.params?.[name];
+    if (value === undefined || value === "") throw new TypeError(`${operation.path} needs ${name}`);
+    return encodeURIComponent(String(value));
+  });
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(parts.query ?? {}))
+    if (value !== undefined) query.set(name, String(value));
+  return query.size === 0 ? path : `${path}?${query}`;
+}
+
+/** Parses the refusal in a reply. The reply may also come from a server that is not an agent. */
+function problemOf(endpoint: string, status: number, text: string): ApiError {
+  try {
+    const parsed = problemSchema.safeParse(JSON.parse(text));
+    if (parsed.success) {
+      const { error, code, details, error_description } = parsed.data;
+      const message = typeof error_description === "string" ? error_description : error;
+      return new ApiError(endpoint, status, code, message, details);
+    }
+  } catch {
+    // Not JSON: reported below.
+  }
+  return new ApiError(
+    endpoint,
+    status,
+    "REPLY_MALFORMED",
+    `${endpoint} answered ${status} without an Arctic problem; is it an agent?`,
+  );
+}
+
+function jsonOf(endpoint: string, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new ApiError(endpoint, 200, "REPLY_MALFORMED", `${endpoint} did not answer with JSON; is it an agent?`);
+  }
 }

@@ -1,31 +1,25 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { PeerId } from "@arctic/core";
+import { AGENT_VERSION } from "../../host/version.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
+import { createRequestId } from "../access/sign-token.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
+import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
-import { TOKEN_PATH } from "../operations/index.ts";
-import {
-  type Answer,
-  answerFromProblem,
-  createRelayAnswerer,
-  JSON_TYPE,
-  type RelayedRequest,
-  wantedPeer,
-} from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
-import { Outcomes } from "../request/idempotency.ts";
+import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
+import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { checkBinding, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
+import { TOKEN_PATH } from "../schema/operations.ts";
+import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
-import { type ApiState, freshId, handleRequest, requirePeer, sendOn } from "./handle-request.ts";
+import { type ApiState, handleRequest, relayRequest, requirePeer } from "./handle-request.ts";
+import { Outcomes } from "./idempotency.ts";
 import { type IncomingRequest, incomingFromHttp, incomingFromRelay } from "./incoming-request.ts";
-import { checkInternal } from "./internal-access.ts";
 import { metricsText } from "./metrics.ts";
 import { openApiDocument } from "./openapi.ts";
-import { type Reply, writeReply } from "./reply.ts";
 import { type Route, routeOf } from "./router.ts";
 import { answerTokenRequest } from "./token-endpoint.ts";
 
@@ -42,37 +36,38 @@ export function createApi(context: ApiContext): Api {
     context,
     refusals: new RefusalLog(context.clock, context.log),
     tokens: new TokenVerifier(),
-    outcomes: new Outcomes(context.clock, context.outcomes),
+    outcomes: new Outcomes(context.clock, context.store, context.storedOutcomes),
     streams: new EventStreams(),
   };
   const pages = extraPages(state);
 
-  const reply = async (incoming: IncomingRequest): Promise<Reply> => {
+  const reply = async (incoming: IncomingRequest): Promise<Answer | undefined> => {
     const { path } = incoming;
     const method = incoming.method === "HEAD" ? "GET" : incoming.method;
     const route = routeOf(method, path);
     try {
-      if (route !== undefined && FOR_STRANGERS.has(route.name))
+      if (route !== undefined && WITHOUT_TOKEN.has(route.name))
         return await handleRequest(state, route, withShortBody(incoming));
       if (route !== undefined) return await handleRequest(state, route, await signedForBrowser(state, incoming, route));
-      const isPage = method === "GET" && incoming.origin.type === "http";
-      const file = isPage ? dashboardFile(context, path) : undefined;
-      if (file !== undefined) return { type: "file", file };
       const page = pages.get(`${method} ${path}`);
-      if (page !== undefined) return { type: "whole", answer: await page(incoming) };
+      if (page !== undefined) return await page(incoming);
       throw new Problem("NOT_FOUND", `there is no ${method} ${path}`);
     } catch (error) {
-      return { type: "whole", answer: answerFromProblem(problemOf(context, error, method, route)) };
+      return answerFromProblem(problemOf(context, error, method, route));
     }
   };
   const perform = async (from: PeerId, request: RelayedRequest): Promise<Answer> => {
-    const replied = await reply(incomingFromRelay(from, request));
-    if (replied.type === "whole") return replied.answer;
-    throw new Error("only whole answers are relayed");
+    const answer = await reply(incomingFromRelay(from, request));
+    if (answer !== undefined) return answer;
+    throw new Error("streams are not relayed");
   };
   return {
     async answer(message, response) {
-      writeReply(await reply(incomingFromHttp(message)), message, response);
+      const incoming = incomingFromHttp(message, response);
+      const file = dashboardFile(context, incoming);
+      if (file !== undefined) return void response.writeHead(200, file.headers).end(file.bytes);
+      const answer = await reply(incoming);
+      if (answer !== undefined) writeAnswer(answer, response);
     },
     answerRelayed: createRelayAnswerer(perform),
   };
@@ -87,7 +82,7 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
 }
 
 /** Operations with a body that need no token. */
-const FOR_STRANGERS: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);
+const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);
 
 const MAX_SHORT_BODY_BYTES = 32 * 1024;
 
@@ -107,8 +102,8 @@ function hasDashboard(context: ApiContext): boolean {
   return servesDashboard(body) && body?.api_access !== "internal";
 }
 
-function dashboardFile(context: ApiContext, path: string): StaticFile | undefined {
-  return hasDashboard(context) ? context.files.at(path) : undefined;
+function dashboardFile(context: ApiContext, { method, path }: IncomingRequest): StaticFile | undefined {
+  return (method === "GET" || method === "HEAD") && hasDashboard(context) ? context.files.at(path) : undefined;
 }
 
 type Page = (incoming: IncomingRequest) => Promise<Answer>;
@@ -128,24 +123,16 @@ function extraPages(state: ApiState): ReadonlyMap<string, Page> {
       "GET /openapi.json",
       async () => {
         // Anyone may request it, and building it blocks the event loop.
-        openApiText ??= JSON.stringify(openApiDocument(context.agentVersion));
+        openApiText ??= JSON.stringify(openApiDocument(AGENT_VERSION));
         return textAnswer(openApiText, JSON_TYPE);
       },
     ],
   ]);
 }
 
-/** Checks requests to endpoints outside the table, as `handleRequest` does for those in it. Throws Problem. */
-function checkOutside(context: ApiContext, incoming: IncomingRequest): void {
-  checkBrowserSafety(context, incoming);
-  const { headers, origin } = incoming;
-  const hasRecoveryToken = credentialsFrom(headers).recovery !== undefined;
-  const peer = context.peer();
-  if (peer !== undefined) checkInternal(peer, { operation: undefined, effect: "read", origin, hasRecoveryToken });
-}
-
 async function answerToken({ context, tokens, refusals }: ApiState, incoming: IncomingRequest): Promise<Answer> {
-  checkOutside(context, incoming);
+  checkBrowserSafety(context, incoming);
+  checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
   if (origin.type === "relay") throw new Problem("FORBIDDEN", "tokens are not issued over a relay");
   const form = Buffer.from(await withShortBody(incoming).readBody()).toString("utf8");
@@ -162,18 +149,23 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
 async function answerMetrics({ context, ...authState }: ApiState, incoming: IncomingRequest): Promise<Answer> {
   const { headers, origin, path, search } = incoming;
   const isHere = origin.type === "http" && origin.isLoopback;
-  const wanted = wantedPeer(headers);
-  if (isHere && wanted === undefined) checkBrowserSafety(context, incoming);
-  else checkOutside(context, incoming);
+  const named = wantedPeer(headers);
+  checkBrowserSafety(context, incoming);
   const peer = context.peer();
-  if (!isHere || wanted !== undefined) {
+  if (!isHere || named !== undefined) {
+    checkInternal(context, incoming, undefined, authState.refusals);
+    const wanted = named === peer?.identity.peerId ? undefined : named;
     const caller = await identifyCaller(context, peer, credentialsFrom(headers), origin, authState);
     requireAccess("peers.read", caller);
     const parts = { method: "GET", path: path + search, body: new Uint8Array() };
     if (wanted === undefined) checkBinding(caller, parts, {}, { self: peer?.identity.peerId, origin });
     incoming.markProven();
-    if (wanted !== undefined && wanted !== peer?.identity.peerId) {
-      return sendOn(requirePeer(context), { incoming, caller, id: freshId(context), bytes: new Uint8Array() }, wanted);
+    if (wanted !== undefined) {
+      return relayRequest(
+        requirePeer(context),
+        { incoming, caller, id: createRequestId(context.crypto), bytes: new Uint8Array() },
+        wanted,
+      );
     }
   }
   return textAnswer(await metricsText(context), "text/plain; version=0.0.4");

@@ -1,5 +1,4 @@
 import {
-  base64urlFromBytes,
   type Client,
   includesScope,
   isId,
@@ -11,12 +10,10 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
-import { signToken } from "../access/sign-token.ts";
-import type { TokenVerifier } from "../access/token.ts";
-import { TOKEN_TTL_SECONDS } from "../access/token.ts";
-import type { RequestHeaders } from "../http/headers.ts";
-import { type Answer, JSON_TYPE } from "../relaying/relay.ts";
-import type { ApiContext } from "../request/context.ts";
+import { createRequestId, signToken } from "../access/sign-token.ts";
+import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
+import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
+import type { ApiContext } from "../resources/context.ts";
 
 /** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. */
 export async function answerTokenRequest(
@@ -31,8 +28,8 @@ export async function answerTokenRequest(
   if (form.get("grant_type") !== "client_credentials") {
     return refusal(400, "unsupported_grant_type", "INVALID_REQUEST", "grant_type has to be client_credentials");
   }
-  const shown = shownCredentials(request.headers, form);
-  if (shown === undefined)
+  const given = clientCredentials(request.headers, form);
+  if (given === undefined)
     return refusal(
       400,
       "invalid_request",
@@ -40,12 +37,12 @@ export async function answerTokenRequest(
       "send the client id and secret once: by form or by Basic",
     );
   const { clients } = peer.node.cluster;
-  const operator = isId("cli", shown.id)
-    ? operatorKeyFrom(context.crypto, shown.secret, { clientId: shown.id })
+  const operator = isId("cli", given.id)
+    ? operatorKeyFrom(context.crypto, given.secret, { clientId: given.id })
     : undefined;
   const key = operator === undefined ? undefined : clients.key(operator.keyId);
   const client = key === undefined ? undefined : clients.get(key.clientId);
-  const isRight = key !== undefined && key.clientId === shown.id && context.clock.now() < key.opensUntil;
+  const isRight = key !== undefined && key.clientId === given.id && context.clock.now() < key.opensUntil;
   if (!isRight || client === undefined || operator === undefined) {
     // Secrets have 256 random bits. A limit on attempts would not protect them, and could lock out the right client.
     refusals.write("api.token_refused", request.remoteAddress);
@@ -69,7 +66,7 @@ function tokenReply(
   operator: OperatorKey,
   scopes: readonly Scope[],
 ): Answer {
-  const tokenId = base64urlFromBytes(crypto.randomBytes(16));
+  const tokenId = createRequestId(crypto);
   const now = clock.now();
   const token = signToken(crypto, operator, { scopes, ttlSeconds: TOKEN_TTL_SECONDS, tokenId }, now);
   tokens.keepOperator(tokenId, operator, now);
@@ -90,7 +87,7 @@ function grantedScopes(client: Client, text: string | null): readonly Scope[] | 
 }
 
 /** RFC 6749 section 2.3.1. A request must not use both ways at once. */
-function shownCredentials(headers: RequestHeaders, form: URLSearchParams) {
+function clientCredentials(headers: RequestHeaders, form: URLSearchParams) {
   const basic = /^Basic ([A-Za-z0-9+/=]{1,1024})$/i.exec(headers.get("authorization") ?? "")?.[1];
   const id = form.get("client_id");
   const secret = form.get("client_secret");
@@ -127,5 +124,5 @@ function refusal(status: number, error: string, code: string, description: strin
 }
 
 function answerFrom(status: number, body: object): Answer {
-  return { status, body: JSON.stringify(body), contentType: JSON_TYPE, headers: NO_STORE };
+  return { ...jsonAnswer(status, body), headers: NO_STORE };
 }

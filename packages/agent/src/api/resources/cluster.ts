@@ -1,10 +1,11 @@
-import { founderOf, LIMITS, type PeerBody, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { founderOf, LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
-import { TOKEN_PATH } from "../operations/index.ts";
-import { type ApiContext, type Handlers, reply } from "../request/context.ts";
-import type { ClusterIdentity, ClusterStatus } from "../schema/index.ts";
+import { Problem, throwIfRejected } from "../http/problem.ts";
+import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
+import { TOKEN_PATH } from "../schema/operations.ts";
+import { type ApiContext, type Handlers, reply } from "./context.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<
@@ -26,8 +27,7 @@ export const clusterHandlers: Pick<
   getIdentity: ({ peer, context }) => reply(identityOf(peer(), context)),
   getStatus: ({ peer }) => reply(statusOf(peer())),
   sync: ({ peer }) => {
-    const rejection = peer().feed({ type: "sync" });
-    if (rejection !== undefined) throw problemFromRejection(rejection);
+    throwIfRejected(peer().feed({ type: "sync" }));
     return reply({
       linked_peers: peer()
         .node.peers.list()
@@ -56,7 +56,7 @@ function identityOf({ metadata, node }: LocalPeer, context: ApiContext): Cluster
     public_key: metadata.public_key,
     license_id: node.cluster.license.license_id,
     cluster_id: node.cluster.id,
-    version: context.agentVersion,
+    version: AGENT_VERSION,
     tls_fingerprint: context.tlsFingerprint,
   };
 }
@@ -133,10 +133,9 @@ function ownRow(peer: LocalPeer): ClusterStatus["peers"][number] {
 }
 
 function otherRow(peer: LocalPeer, view: PeerView): ClusterStatus["peers"][number] {
-  const body = peer.peerRecord(view.peerId)?.body as unknown as PeerBody | undefined;
   return {
     peer_id: view.peerId,
-    name: body?.name ?? "",
+    name: peer.nameOf(view.peerId),
     is_local: false,
     state: stateOfPeer(view),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
@@ -150,7 +149,7 @@ function otherRow(peer: LocalPeer, view: PeerView): ClusterStatus["peers"][numbe
 }
 
 function dataplaneOf(peer: LocalPeer): ClusterStatus["dataplane"] {
-  const { dataplane } = peer;
+  const dataplane = peer.dataplane.status;
   if (dataplane.type === "absent") return { connected: false, reason: dataplane.reason };
   const { version, tunnel_backend, relay_engine } = dataplane.identity;
   return {

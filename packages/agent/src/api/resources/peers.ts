@@ -1,14 +1,27 @@
-import { admitPeer, bytesFromBase64url, type PeerBody, type PeerId, type PeerView, rfc3339FromMs } from "@arctic/core";
+import {
+  admitPeer,
+  bytesFromBase64url,
+  type PeerBody,
+  type PeerId,
+  type PeerView,
+  revoke,
+  rfc3339FromMs,
+} from "@arctic/core";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { parseHostPort } from "../../transport/address.ts";
+import { applyDecisions } from "../access/decision.ts";
+import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
-import { type Call, type Handlers, relayTo, reply } from "../request/context.ts";
-import type { Peer } from "../schema/index.ts";
+import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import type { Peer } from "../schema/peer.ts";
+import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
-export const peerHandlers: Pick<Handlers, "listPeers" | "getPeer" | "addPeer" | "updatePeer"> = {
+export const peerHandlers: Pick<
+  Handlers,
+  "listPeers" | "getPeer" | "addPeer" | "updatePeer" | "deletePeer" | "removeSelf"
+> = {
   listPeers: ({ peer, query }) => {
     const { is_local } = query;
     const wanted = allPeers(peer()).filter((item) => is_local === undefined || String(item.is_local) === is_local);
@@ -23,6 +36,29 @@ export const peerHandlers: Pick<Handlers, "listPeers" | "getPeer" | "addPeer" | 
     if (peer_id === peer.identity.peerId) return reply(updateSelf(call, peer));
     peerOrProblem(peer, peer_id);
     return relayTo(peer_id);
+  },
+  deletePeer: (call) => {
+    const peer = call.peer();
+    const { peer_id } = call.params;
+    if (peer_id === peer.identity.peerId)
+      throw new Problem(
+        "INVALID_REQUEST",
+        "path.peer_id: this is the answering peer: leave with DELETE /v1/peers/self, or send the request to another member",
+      );
+    if (call.origin.type === "relay" && call.origin.from === peer_id)
+      throw new Problem(
+        "INVALID_REQUEST",
+        "path.peer_id: this peer relays the request, and its links would close before the answer: call another member directly, or leave with DELETE /v1/peers/self",
+      );
+    if (peerOrProblem(peer, peer_id).state !== "revoked") {
+      const reason = `deleted by ${callerName(call.caller)}`;
+      applyDecisions(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
+    }
+    return reply(peerOrProblem(peer, peer_id));
+  },
+  removeSelf: ({ peer }) => {
+    throwIfRejected(peer().feed({ type: "leave" }));
+    return reply(undefined);
   },
 };
 
@@ -43,8 +79,8 @@ async function addPeer(call: Call<"addPeer">) {
     peer.node.peers.list().flatMap((view) => (view.link === undefined ? [] : view.peerId)),
   );
   const expectKey = expect_key === undefined ? undefined : bytesFromBase64url(expect_key);
-  const shown = call.shownDecision("admission");
-  const first = await peer.join(address, expectKey, shown);
+  const attached = call.attachedDecision("admission");
+  const first = await peer.join(address, expectKey, attached);
   const found = first.type === "failed" ? first.found : undefined;
   const outcome = found === undefined ? first : await peer.join(address, expectKey, admission(call, address, found));
   if (outcome.type === "failed") throw joinProblem(address, outcome.rejection);
@@ -67,10 +103,9 @@ function admission(call: Call<"addPeer">, address: string, found: FoundPeer) {
 }
 
 function memberAt(peer: LocalPeer, address: string): PeerView | undefined {
-  return peer.node.peers
-    .list()
-    .filter((view) => view.standing === "member")
-    .find((view) => view.provenAddresses.includes(address) || bodyOf(peer, view.peerId)?.addresses.includes(address));
+  return peer
+    .otherMembers()
+    .find((view) => view.provenAddresses.includes(address) || peer.bodyOf(view.peerId)?.addresses.includes(address));
 }
 
 async function checkAddress(call: Call<"addPeer">, address: string): Promise<void> {
@@ -103,7 +138,7 @@ function joinProblem(address: string, rejection: Parameters<typeof problemFromRe
 async function waitForRecord(call: Call<"addPeer">, peer: LocalPeer, id: PeerId): Promise<void> {
   const { clock } = call.context;
   const untilMs = clock.elapsedMs() + RECORD_LIMIT_MS;
-  while (bodyOf(peer, id) === undefined && clock.elapsedMs() < untilMs) {
+  while (peer.bodyOf(id) === undefined && clock.elapsedMs() < untilMs) {
     await new Promise<void>((resolve) => clock.after(RECORD_POLL_MS, resolve));
   }
 }
@@ -121,7 +156,7 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
     ...(entry === undefined ? {} : { entry: { role: entry.role, claimed_at: claimedAt } }),
   };
   const { rejection } = peer.write("peer", peer.identity.peerId, jsonFromBody(next));
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  throwIfRejected(rejection);
   if (addresses !== undefined) peer.announce(addresses.length === 0 ? undefined : addresses);
   return peerOrProblem(peer, peer.identity.peerId);
 }
@@ -131,7 +166,7 @@ function allPeers(peer: LocalPeer): Peer[] {
   return [ownPeer(peer), ...others].sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
+function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
   if (id === peer.identity.peerId) return ownPeer(peer);
   const view = peer.node.peers.get(id);
   if (view === undefined) throw notFound(id);
@@ -154,11 +189,11 @@ function ownPeer(peer: LocalPeer): Peer {
 
 function otherPeer(peer: LocalPeer, view: PeerView): Peer {
   return {
-    ...announcedBy(bodyOf(peer, view.peerId), view.provenAddresses),
+    ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
     id: view.peerId,
     ...(view.publicKey === undefined ? {} : { public_key: view.publicKey }),
     is_local: false,
-    ...peer.pathTo(view.peerId),
+    ...peer.dataplane.pathTo(view.peerId),
     state: stateOfPeer(view),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
@@ -183,8 +218,4 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
     is_relay: body?.is_relay === true,
     has_dataplane: body?.pegasus !== undefined || body?.tunnel !== undefined,
   };
-}
-
-function bodyOf(peer: LocalPeer, id: PeerId): PeerBody | undefined {
-  return peer.peerRecord(id)?.body as unknown as PeerBody | undefined;
 }

@@ -1,10 +1,12 @@
 import { includesScope, type PeerView, rfc3339FromMs } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
+import { messageOf } from "../../host/log.ts";
+import { AGENT_VERSION } from "../../host/version.ts";
+import { interfaceNetworks } from "../../network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { interfaceNetworks } from "../../peer/own-record.ts";
 import { Problem } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../request/context.ts";
-import type { Report, Trace } from "../schema/index.ts";
+import type { Report, Trace } from "../schema/report.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
 import { bodyOf, liveServices, liveState } from "./service-records.ts";
@@ -28,7 +30,7 @@ function stateReport(call: Call<"getReport">): Report {
   return {
     peer_id: peer.identity.peerId,
     name: peer.ownBody()?.name ?? "",
-    agent_version: context.agentVersion,
+    agent_version: AGENT_VERSION,
     at: rfc3339FromMs(context.clock.now()),
     checks: checksOf(peer, context),
     networks: interfaceNetworks(),
@@ -68,7 +70,7 @@ async function askDataplane<T>(
 function linksOf(peer: LocalPeer): Report["links"] {
   const trafficByPeer = new Map<string, { bytes_sent: number; bytes_received: number; flows_open: number }>();
   for (const record of liveServices(peer)) {
-    const seen = peer.observationOf(record.id);
+    const seen = peer.dataplane.observationOf(record.id);
     if (seen === undefined) continue;
     const other = seen.role === "entry" ? bodyOf(record).target_peer_id : record.owner;
     const sum = trafficByPeer.get(other) ?? { bytes_sent: 0, bytes_received: 0, flows_open: 0 };
@@ -79,7 +81,7 @@ function linksOf(peer: LocalPeer): Report["links"] {
       flows_open: sum.flows_open + seen.pegasus.flows_open,
     });
   }
-  const members = peer.node.peers.list().filter(({ standing }) => standing === "member");
+  const members = peer.otherMembers();
   return members.map((view) => ({
     peer_id: view.peerId,
     state: stateOfPeer(view),
@@ -94,9 +96,9 @@ function bytesOf({ role, pegasus, tempest }: ServiceObservation): [sent: number,
   return role === "entry" ? [inward, outward] : [outward, inward];
 }
 
-/** The kernel's measurement of the traffic's own links counts. Without one, that of gossip does. */
+/** Prefers the kernel's measurement of the data plane's links to the round trip of gossip. */
 function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number; loss?: number } {
-  const path = peer.linkTo(peerId)?.path;
+  const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),
@@ -116,8 +118,4 @@ function faultsOf(peer: LocalPeer): Report["faults"] {
 function requireScope(call: Call<"getReport">, scope: "admin"): void {
   if (includesScope(call.caller?.scopes ?? [], scope)) return;
   throw new Problem("FORBIDDEN", `query.detail: rules and logs need the scope ${scope}`);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

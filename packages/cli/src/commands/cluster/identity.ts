@@ -5,29 +5,21 @@ export default class ClusterIdentity extends ClusterCommand {
   static override summary = "Show the peer, cluster, license and certificate of an agent.";
   static override description =
     "This needs no credentials, so it also works for an agent that is not in the configuration yet.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --url https://10.0.0.2:8080",
-  ];
+  static override examples = ["arctic cluster identity", "arctic cluster identity --url https://10.0.0.2:8080"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterIdentity);
-    await this.withSession(
-      flags,
-      async (session) => {
-        const identity = await session.client.getIdentity();
-        this.print(flags, identity, () =>
-          fields([
-            ["peer", identity.peer_id],
-            ["public key", identity.public_key],
-            ["cluster", identity.cluster_id],
-            ["license", identity.license_id],
-            ["certificate", `SHA-256 ${identity.tls_fingerprint}`],
-            ["agent", identity.version],
-          ]),
-        );
-      },
-      "public",
+    const { client } = await this.connect(flags, "public");
+    const identity = await client.getIdentity();
+    this.print(flags, identity, () =>
+      fields([
+        ["peer", identity.peer_id],
+        ["public key", identity.public_key],
+        ["cluster", identity.cluster_id],
+        ["license", identity.license_id],
+        ["certificate", `SHA-256 ${identity.tls_fingerprint}`],
+        ["agent", identity.version],
+      ]),
     );
   }
 }

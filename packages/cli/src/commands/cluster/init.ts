@@ -2,7 +2,7 @@ import * as Flags from "@oclif/core/flags";
 import { requireWritable } from "../../config/config-file.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { replaceCluster } from "../../session/save-secret.ts";
+import { replaceCluster } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 
@@ -12,32 +12,28 @@ export default class ClusterInit extends ClusterCommand {
     "It fails if the peer has connected to others. With --force the peer gets a new cluster id and a new client, and all earlier " +
     "clients lose access. The configuration then has the new cluster. If the cluster is not configured, the new secret is " +
     "printed once.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --force --yes",
-  ];
+  static override examples = ["arctic cluster init", "arctic cluster init --force --yes"];
   static override flags = {
     force: Flags.boolean({ summary: "Replace the existing cluster and revoke its clients." }),
   };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterInit);
-    await this.withSession(flags, async (session) => {
-      if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
-      if (flags.force) await confirm("Replace the cluster of this peer? All its clients lose access.", flags);
-      const made = await session.client.initCluster(flags.force ? { force: true } : {});
-      const { cluster_id, client_id, client_secret } = made;
-      const isSaved = client_secret !== undefined && session.cluster !== undefined;
-      if (isSaved) replaceCluster(session, (cluster) => ({ ...cluster, cluster_id, client_id, client_secret }));
-      const shown = isSaved ? { cluster_id, client_id, config: session.configPath } : made;
-      this.print(flags, shown, () =>
-        fields([
-          ["cluster", cluster_id],
-          ["client", client_id],
-          ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
-        ]),
-      );
-      if (client_secret !== undefined && !isSaved) say("Save the secret now: it is not shown again.");
-    });
+    const session = await this.connect(flags);
+    if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
+    if (flags.force) await confirm("Replace the cluster of this peer? All its clients lose access.", flags);
+    const made = await session.client.initCluster(flags.force ? { force: true } : {});
+    const { cluster_id, client_id, client_secret } = made;
+    const isSaved = client_secret !== undefined && session.cluster !== undefined;
+    if (isSaved) replaceCluster(session, (cluster) => ({ ...cluster, cluster_id, client_id, client_secret }));
+    const shown = isSaved ? { cluster_id, client_id, config: session.configPath } : made;
+    this.print(flags, shown, () =>
+      fields([
+        ["cluster", cluster_id],
+        ["client", client_id],
+        ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+      ]),
+    );
+    if (client_secret !== undefined && !isSaved) say("Save the secret now: it is not shown again.");
   }
 }

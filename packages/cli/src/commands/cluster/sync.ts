@@ -3,13 +3,12 @@ import { countText } from "../../view/format.ts";
 
 export default class ClusterSync extends ClusterCommand {
   static override summary = "Start a gossip round with all connected peers now.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cluster sync"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterSync);
-    await this.withSession(flags, async (session) => {
-      const reply = await session.client.sync();
-      this.print(flags, reply, () => `Started a gossip round with ${countText(reply.linked_peers, "connected peer")}.`);
-    });
+    const { client } = await this.connect(flags);
+    const reply = await client.sync();
+    this.print(flags, reply, () => `Started a gossip round with ${countText(reply.linked_peers, "connected peer")}.`);
   }
 }

@@ -1,10 +1,11 @@
-import { ApiError, ConnectionError, createClient, upgradedClientId } from "@arctic/agent/client";
+import { ApiError, ConnectionError, upgradedClientId } from "@arctic/agent/client";
 import { type ClusterId, founderOf } from "@arctic/core";
-import { type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
+import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
-import { configFailure, EXIT } from "../../host/failure.ts";
-import { BaseCommand } from "../../oclif/base-command.ts";
-import { currentCluster, timeoutMsOf } from "../../session/session.ts";
+import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { openClient, pinned } from "../../session/clients.ts";
+import { timeoutMsOf } from "../../session/session.ts";
 import { table } from "../../view/table.ts";
 
 interface Outcome {
@@ -15,12 +16,12 @@ interface Outcome {
   readonly cluster_id?: ClusterId;
 }
 
-export default class ClusterUpgrade extends BaseCommand {
+export default class ClusterUpgrade extends ClusterCommand {
   static override summary = "Upgrade a cluster that was created with version 0.1.";
   static override description =
     "Run it once, after all agents are upgraded. Since version 0.2, operators sign the list of members. This command signs it " +
     "for all configured peers. Traffic continues meanwhile. If a peer was not reached, run it again.";
-  static override examples = ["<%= config.bin %> <%= command.id %>"];
+  static override examples = ["arctic cluster upgrade"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterUpgrade);
@@ -56,8 +57,8 @@ export default class ClusterUpgrade extends BaseCommand {
 }
 
 async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number): Promise<Outcome> {
-  const trust = { type: "fingerprints", sha256: [peer.tls_fingerprint] } as const;
-  const client = createClient({ endpoints: peer.endpoints, trust, timeoutMs });
+  const trust = pinned(peer.tls_fingerprint);
+  const client = openClient({ endpoints: peer.endpoints, trust, timeoutMs });
   const members = cluster.peers.map(({ peer_id }) => peer_id);
   try {
     const state = await client.upgradeCluster(oldClient(cluster), members).then(
@@ -70,10 +71,8 @@ async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number
     const { cluster_id } = await client.getIdentity();
     return { peer: peer.name, state, reason: "", cluster_id };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return { peer: peer.name, state: error instanceof ConnectionError ? "not reached" : "refused", reason };
-  } finally {
-    client.close();
   }
 }
 

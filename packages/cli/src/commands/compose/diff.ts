@@ -1,16 +1,9 @@
 import * as Flags from "@oclif/core/flags";
-import { prepare } from "../../compose/prepare.ts";
+import { fileWarnings } from "../../compose/checks.ts";
+import { accessFrom, prepare } from "../../compose/prepare.ts";
 import { readCompose } from "../../compose/read.ts";
 import { planText, planValue } from "../../compose/step-text.ts";
-import { fileWarnings } from "../../compose/warnings.ts";
-import {
-  accessFrom,
-  credentialsFileFlag,
-  fileFlag,
-  readingFlags,
-  sayWarnings,
-  variablesFrom,
-} from "../../flags/compose-flags.ts";
+import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
 const DIFFERENT = 2;
@@ -19,7 +12,7 @@ export default class ComposeDiff extends ClusterCommand {
   static override summary = "Show what arctic compose apply would change.";
   static override description =
     "Changes nothing. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
-  static override examples = ["<%= config.bin %> <%= command.id %> -f cluster.yaml"];
+  static override examples = ["arctic compose diff -f cluster.yaml"];
   static override flags = {
     file: fileFlag,
     "credentials-file": credentialsFileFlag,
@@ -34,8 +27,7 @@ export default class ComposeDiff extends ClusterCommand {
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
-    const { plan, hub } = await prepare(compose, access, options);
-    hub?.client.close();
+    const { plan } = await prepare(compose, access, options);
     this.print(flags, planValue(plan), () => planText(plan));
     if (plan.steps.length > 0) process.exitCode = DIFFERENT;
   }

@@ -1,6 +1,6 @@
 import * as Flags from "@oclif/core/flags";
-import { composeText } from "../../compose/canonical-text.ts";
 import { composeFrom } from "../../compose/export.ts";
+import { composeText } from "../../compose/format.ts";
 import { writeNew } from "../../host/files.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -10,8 +10,8 @@ export default class ComposeExport extends ClusterCommand {
   static override description =
     "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> > cluster.yaml",
-    "<%= config.bin %> <%= command.id %> --license-file license.json --out cluster.yaml",
+    "arctic compose export > cluster.yaml",
+    "arctic compose export --license-file license.json --out cluster.yaml",
   ];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: stdout." }),
@@ -20,12 +20,11 @@ export default class ComposeExport extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeExport);
-    await this.withSession(flags, async ({ client }) => {
-      const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-      const value = composeFrom(peers, services, flags["license-file"]);
-      const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
-      if (flags.out === undefined) process.stdout.write(text);
-      else writeNew(flags.out, text, 0o644, "the compose file");
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const value = composeFrom(peers, services, flags["license-file"]);
+    const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
+    if (flags.out === undefined) process.stdout.write(text);
+    else writeNew(flags.out, text, 0o644, "the compose file");
   }
 }

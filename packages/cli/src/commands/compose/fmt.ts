@@ -1,9 +1,8 @@
-import { writeFileSync } from "node:fs";
 import * as Flags from "@oclif/core/flags";
-import { formatCompose } from "../../compose/canonical-text.ts";
+import { formatCompose } from "../../compose/format.ts";
 import { fileFlag } from "../../flags/compose-flags.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { readSource } from "../../host/files.ts";
+import { overwrite, readText } from "../../host/files.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 
 export default class ComposeFmt extends BaseCommand {
@@ -11,10 +10,7 @@ export default class ComposeFmt extends BaseCommand {
   static override description =
     "Orders fields and sets spaces; comments and values stay. The result goes to stdout, or into the file with --write. With " +
     "--check nothing is written, and the exit code is 1 if the file is not formatted.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml",
-    "<%= config.bin %> <%= command.id %> -f cluster.yaml --write",
-  ];
+  static override examples = ["arctic compose fmt -f cluster.yaml", "arctic compose fmt -f cluster.yaml --write"];
   static override flags = {
     file: fileFlag,
     write: Flags.boolean({ char: "w", summary: "Change the file.", exclusive: ["check"] }),
@@ -23,7 +19,7 @@ export default class ComposeFmt extends BaseCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeFmt);
-    const text = readSource(flags.file, "the compose file");
+    const text = readText(flags.file, "the compose file");
     const formatted = formatCompose(text, flags.file);
     const isFormatted = formatted === text;
     if (flags.check && !isFormatted) {
@@ -35,7 +31,7 @@ export default class ComposeFmt extends BaseCommand {
       process.stdout.write(formatted);
       return;
     }
-    if (flags.write && !isFormatted) writeFileSync(flags.file, formatted);
+    if (flags.write && !isFormatted) overwrite(flags.file, formatted, "the compose file");
     this.print(flags, { file: flags.file, changed: flags.write && !isFormatted }, () =>
       isFormatted ? `${flags.file} is formatted already.` : `${flags.file} is now formatted.`,
     );

@@ -1,6 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { instantFrom } from "../../flags/time-flag.ts";
+import { timeFrom } from "../../flags/time-flag.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickCredential } from "../../session/pick.ts";
@@ -12,8 +12,8 @@ export default class CredentialsDelete extends ClusterCommand {
     "secret was safe: everything that the client added later is revoked too. A client can be revoked by the client that created " +
     "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> cli_01JD0000000000000000000000 --yes",
-    "<%= config.bin %> <%= command.id %> cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
+    "arctic credentials delete cli_01JD0000000000000000000000 --yes",
+    "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
     client: Args.string({ required: true, ignoreStdin: true, description: "Id of the client." }),
@@ -27,13 +27,12 @@ export default class CredentialsDelete extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CredentialsDelete);
-    const until = instantFrom(flags, "decisions-until");
-    await this.withSession(flags, async (session) => {
-      const { client_id } = pickCredential(await session.client.allCredentials(), args.client);
-      const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
-      await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
-      await session.client.deleteCredential(client_id, until === undefined ? {} : { decisions_until: until });
-      this.print(flags, { revoked: client_id }, () => `Revoked ${client_id}.`);
-    });
+    const until = timeFrom(flags, "decisions-until");
+    const { client } = await this.connect(flags);
+    const { client_id } = pickCredential(await client.allCredentials(), args.client);
+    const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
+    await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
+    await client.deleteCredential(client_id, { decisions_until: until });
+    this.print(flags, { revoked: client_id }, () => `Revoked ${client_id}.`);
   }
 }

@@ -5,7 +5,7 @@ import { clusterAt } from "../../config/config.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { peerFields } from "../../view/peers.ts";
 
@@ -16,8 +16,8 @@ export default class PeersAdd extends ClusterCommand {
     "client from its bootstrap loses access. If this configuration has the host's key, it must match. If not, the command " +
     "shows the key and asks for a confirmation. For a new host, arctic peers invite is simpler.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> 10.0.0.2:8080 --name beta",
-    "<%= config.bin %> <%= command.id %> [fd00::2]:8080 --expect-key KEY",
+    "arctic peers add 10.0.0.2:8080 --name beta",
+    "arctic peers add [fd00::2]:8080 --expect-key KEY",
   ];
   static override args = {
     address: Args.string({ required: true, ignoreStdin: true, description: "Address of the agent, as HOST:PORT." }),
@@ -34,19 +34,14 @@ export default class PeersAdd extends ClusterCommand {
         `"${args.address}" is not an address.`,
         "Use HOST:PORT, such as 10.0.0.2:8080 or [fd00::2]:8080.",
       );
-    await this.withSession(flags, async (session) => {
-      const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
-      const wanted = {
-        address: args.address,
-        ...(flags.name === undefined ? {} : { name: flags.name }),
-        ...(expected === undefined ? {} : { expect_key: expected }),
-      };
-      const peer = await session.client.addPeer(wanted, async (found) => {
-        if (expected === undefined) await confirmKey(found, args.address, flags);
-      });
-      savePeers(session, await session.client.allPeers());
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
+    const session = await this.connect(flags);
+    const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
+    const wanted = { address: args.address, name: flags.name, expect_key: expected };
+    const peer = await session.client.addPeer(wanted, async (found) => {
+      if (expected === undefined) await confirmKey(found, args.address, flags);
     });
+    savePeers(session, await session.client.allPeers());
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }
 

@@ -5,16 +5,15 @@ import { peerFields } from "../../view/peers.ts";
 
 export default class PeersGet extends ClusterCommand {
   static override summary = "Show one peer.";
-  static override examples = ["<%= config.bin %> <%= command.id %> alpha"];
+  static override examples = ["arctic peers get alpha"];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersGet);
-    await this.withSession(flags, async (session) => {
-      const peer = pickPeer(await session.client.allPeers(), args.peer);
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
-    });
+    const { client } = await this.connect(flags);
+    const peer = pickPeer(await client.allPeers(), args.peer);
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

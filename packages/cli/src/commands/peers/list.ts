@@ -1,19 +1,15 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { keepNames } from "../../session/keep-names.ts";
+import { cacheNames } from "../../session/name-cache.ts";
 import { isEnded } from "../../session/pick.ts";
-import { savePeers } from "../../session/save-peers.ts";
+import { savePeers } from "../../session/update-config.ts";
 import { peersTable } from "../../view/peers.ts";
 
 export default class PeersList extends ClusterCommand {
   static override summary = "List the peers of the cluster.";
   static override description = "An asterisk marks the peer that answers.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %>",
-    "<%= config.bin %> <%= command.id %> --remote --json",
-    "<%= config.bin %> <%= command.id %> --watch",
-  ];
+  static override examples = ["arctic peers list", "arctic peers list --remote --json", "arctic peers list --watch"];
   static override flags = {
     local: Flags.boolean({ summary: "Show only the peer that answers.", exclusive: ["remote"] }),
     remote: Flags.boolean({ summary: "Show only the other peers." }),
@@ -23,17 +19,15 @@ export default class PeersList extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersList);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const all = await session.client.allPeers();
-        savePeers(session, all);
-        keepNames(session, { peers: all });
-        const peers = all.filter(
-          (peer) =>
-            (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
-        );
-        this.print(flags, { peers }, (paint) => peersTable(peers, Date.now(), paint));
-      }),
-    );
+    const session = await this.connect(flags);
+    await watch(flags, async () => {
+      const all = await session.client.allPeers();
+      savePeers(session, all);
+      cacheNames(session, { peers: all });
+      const peers = all.filter(
+        (peer) => (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
+      );
+      this.print(flags, { peers }, (paint) => peersTable(peers, Date.now(), paint));
+    });
   }
 }

@@ -5,16 +5,15 @@ export default class PeersRemoveSelf extends ClusterCommand {
   static override summary = "Remove the answering peer from the cluster, permanently.";
   static override description =
     "Its services end, and its id cannot be used again. Choose the peer with --peer or --url.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --peer gamma --yes"];
+  static override examples = ["arctic peers remove-self --peer gamma --yes"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersRemoveSelf);
-    await this.withSession(flags, async (session) => {
-      const [peer] = await session.client.allPeers({ is_local: "true" });
-      const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
-      await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
-      await session.client.removeSelf();
-      this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);
-    });
+    const { client } = await this.connect(flags);
+    const [peer] = await client.allPeers({ is_local: "true" });
+    const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
+    await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
+    await client.removeSelf();
+    this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);
   }
 }

@@ -10,8 +10,8 @@ export default class PeersUpdate extends ClusterCommand {
   static override summary = "Change the name, addresses or settings of a peer.";
   static override description = "The request is relayed to the peer, because only a peer can change its own record.";
   static override examples = [
-    "<%= config.bin %> <%= command.id %> beta --name beta-2 --description 'rack 4'",
-    "<%= config.bin %> <%= command.id %> beta --address 10.0.0.2:8080 --address [fd00::2]:8080",
+    "arctic peers update beta --name beta-2 --description 'rack 4'",
+    "arctic peers update beta --address 10.0.0.2:8080 --address [fd00::2]:8080",
   ];
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
@@ -27,15 +27,15 @@ export default class PeersUpdate extends ClusterCommand {
       exclusive: ["found-addresses"],
     }),
     "found-addresses": Flags.boolean({ summary: "Announce the configured or detected addresses again." }),
-    "api-access": Flags.string({
-      options: ["full", "internal"],
+    "api-access": Flags.option({
+      options: ["full", "internal"] as const,
       summary: "full, or internal to accept requests from other peers only.",
-    }),
+    })(),
     dashboard: Flags.boolean({ allowNo: true, summary: "Let browsers use the peer's dashboard." }),
-    entry: Flags.string({
-      options: ["server", "fallback", "none"],
-      summary: "Role of the peer for central operations.",
-    }),
+    entry: Flags.option({
+      options: ["server", "fallback", "none"] as const,
+      summary: "Make the peer the cluster's primary (server), or the primary's fallback.",
+    })(),
     relay: Flags.boolean({
       allowNo: true,
       summary: "Let the peer relay traffic between members that cannot reach each other.",
@@ -44,28 +44,24 @@ export default class PeersUpdate extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersUpdate);
-    const addresses = flags["found-addresses"] ? [] : flags.address;
-    const access = flags["api-access"];
+
     const change: UpdatePeer = {
-      ...(flags.name === undefined ? {} : { name: flags.name }),
-      ...(flags.description === undefined ? {} : { description: flags.description }),
-      ...(addresses === undefined ? {} : { addresses }),
-      ...(flags.dashboard === undefined ? {} : { dashboard: flags.dashboard }),
-      ...(access === "full" || access === "internal" ? { api_access: access } : {}),
-      ...(flags.entry === "server" || flags.entry === "fallback" || flags.entry === "none"
-        ? { entry: { role: flags.entry } }
-        : {}),
-      ...(flags.relay === undefined ? {} : { is_relay: flags.relay }),
+      name: flags.name,
+      description: flags.description,
+      addresses: flags["found-addresses"] ? [] : flags.address,
+      dashboard: flags.dashboard,
+      api_access: flags["api-access"],
+      entry: flags.entry === undefined ? undefined : { role: flags.entry },
+      is_relay: flags.relay,
     };
-    if (Object.keys(change).length === 0)
+    if (Object.values(change).every((value) => value === undefined))
       throw usageFailure(
         "there is nothing to change.",
         "Add a flag, such as --name. arctic peers update --help lists them.",
       );
-    await this.withSession(flags, async (session) => {
-      const { id } = pickPeer(await session.client.allPeers(), args.peer);
-      const peer = await session.client.updatePeer(id, change);
-      this.print(flags, peer, () => peerFields(peer, Date.now()));
-    });
+    const { client } = await this.connect(flags);
+    const { id } = pickPeer(await client.allPeers(), args.peer);
+    const peer = await client.updatePeer(id, change);
+    this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

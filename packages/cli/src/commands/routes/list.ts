@@ -6,7 +6,7 @@ import { routesTable } from "../../view/services.ts";
 
 export default class RoutesList extends ClusterCommand {
   static override summary = "List the routes of a service.";
-  static override examples = ["<%= config.bin %> <%= command.id %> --service web"];
+  static override examples = ["arctic routes list --service web"];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     ...watchFlags,
@@ -14,11 +14,10 @@ export default class RoutesList extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(RoutesList);
-    await this.withSession(flags, (session) =>
-      watch(flags, async () => {
-        const { routes } = pickService(await session.client.allServices(), flags.service);
-        this.print(flags, { routes }, () => routesTable(routes));
-      }),
-    );
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const { routes } = pickService(await client.allServices(), flags.service);
+      this.print(flags, { routes }, () => routesTable(routes));
+    });
   }
 }

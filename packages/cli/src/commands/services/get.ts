@@ -7,20 +7,16 @@ export default class ServicesGet extends ClusterCommand {
   static override summary = "Show a service with its routes, state and traffic.";
   static override description =
     "The source peer and the target peer each report their own side. Use --peer to ask the other one.";
-  static override examples = [
-    "<%= config.bin %> <%= command.id %> web",
-    "<%= config.bin %> <%= command.id %> web --peer gamma --json",
-  ];
+  static override examples = ["arctic services get web", "arctic services get web --peer gamma --json"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesGet);
-    await this.withSession(flags, async (session) => {
-      const [peers, services] = await Promise.all([session.client.allPeers(), session.client.allServices()]);
-      const service = await session.client.getService(pickService(services, args.service).id);
-      this.print(flags, service, () => serviceText(service, namesOf(peers)));
-    });
+    const { client } = await this.connect(flags);
+    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
+    const service = await client.getService(pickService(services, args.service).id);
+    this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { composeText } from "../../../src/compose/canonical-text.ts";
 import { composeFrom } from "../../../src/compose/export.ts";
+import { composeText } from "../../../src/compose/format.ts";
 import { composePlan } from "../../../src/compose/plan.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 import { samplePeer, sampleService } from "../../support/samples.ts";
@@ -39,4 +39,9 @@ test("the exported file is readable", () => {
 test("two peers with the same name cannot be exported", () => {
   const twin = samplePeer("alpha", { id: beta.id });
   expect(() => composeFrom([alpha, twin], [], undefined)).toThrow('are both named "alpha"');
+});
+
+test("a service that a compose file would refuse cannot be exported", () => {
+  const empty = sampleService("empty", { routes: [] });
+  expect(() => composeFrom([alpha, beta], [empty], undefined)).toThrow("empty has neither a route nor an interface");
 });

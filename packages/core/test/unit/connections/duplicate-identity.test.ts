@@ -31,7 +31,7 @@ describe("a member that reports a duplicate of this peer", () => {
   it("only causes a notice: the peer keeps writing, also after a restart", () => {
     const { bob, link, boot } = told();
     link.say({ type: "duplicate", boots: [boot, "x"] });
-    expect(duplicatesOf(bob)).toEqual([{ type: "duplicate_identity", toldBy: alice.peerId }]);
+    expect(duplicatesOf(bob)).toEqual([{ type: "duplicate_identity", reportedBy: alice.peerId }]);
     expect(write(bob, "now", NOW).rejection).toBeUndefined();
     bob.restart(NOW + HOUR_MS);
     expect(write(bob, "later", NOW + HOUR_MS + 11 * SECOND_MS).rejection).toBeUndefined();
@@ -51,7 +51,7 @@ describe("a member that reports a duplicate of this peer", () => {
 });
 
 describe("a peer with two links to one identity", () => {
-  it("tells both hosts if the older link answers a later ping", () => {
+  it("notifies both hosts if the older link answers a later ping", () => {
     const { older, newer } = twoLinks("first", "second");
     older.wake(NOW + 2500);
     const { effects } = older.say({ type: "pong", nonce: older.last("ping")?.nonce ?? "" });
@@ -124,7 +124,7 @@ describe("two running hosts with one identity", () => {
       network.add(twin);
       network.advance(5 * MINUTE_MS);
       for (const peer of [one, twin]) {
-        expect(duplicatesOf(peer), peer.name).toContainEqual({ type: "duplicate_identity", toldBy: neighbour.id });
+        expect(duplicatesOf(peer), peer.name).toContainEqual({ type: "duplicate_identity", reportedBy: neighbour.id });
         expect(write(peer, peer.name, network.now).rejection, peer.name).toBeUndefined();
       }
     },
@@ -139,7 +139,7 @@ describe("two running hosts with one identity", () => {
   });
 });
 
-/** Two finished links that alice dialled to bob, the older one replaced by the newer, with the boot ids that she says on them. */
+/** Two live links from alice to bob, on which she sends these boot ids. The newer one replaces the older. */
 function twoLinks(first: string, second: string) {
   const bob = new TestPeer("bob", { records: [admissionOf(operatorOf("bob"), alice.peerId)] });
   const [older, newer] = [new RawLink(bob), new RawLink(bob)];
@@ -147,7 +147,7 @@ function twoLinks(first: string, second: string) {
     [older, first],
     [newer, second],
   ] as const) {
-    if (!link.handshake(alice)) throw new Error("a member is let in");
+    if (!link.handshake(alice)) throw new Error("the node refused a member");
     const { hashes } = bob.node.registry;
     link.say({ type: "heartbeat", boot, seq: 1, time: new Date(NOW).toISOString(), hashes, records: [] });
   }

@@ -9,7 +9,7 @@ import { RawLink } from "../../support/raw-link.ts";
 const VICTIM = "victim.example:443";
 const [alice, carol] = [identityOf("alice"), identityOf("carol")];
 
-/** bob, whose other members are alice and carol, after an operator let in as many strangers, each of which says that it lives at the victim's address, or at its own. */
+/** bob in a cluster with alice, carol and many admitted strangers. Each stranger announces the victim's address or its own. */
 function crowded(count: number, addressOf: (index: number) => string = () => VICTIM) {
   const license = licenseOf({ max_nodes: 16 });
   const world = memberLink({ license, others: [carol] });
@@ -27,9 +27,7 @@ function crowded(count: number, addressOf: (index: number) => string = () => VIC
 }
 
 describe("hundreds of strangers that an operator admitted", () => {
-  it("cause few dials: only neighbours are dialled, and left alone after that", {
-    timeout: 30_000,
-  }, () => {
+  it("cause few dials: only neighbours are dialled, and left alone after that", () => {
     const { bob, link, strangers, effects } = crowded(300);
     expect(bob.node.peers.list()).toHaveLength(strangers.length + 2);
     const dials = effects.filter((effect) => effect.type === "dial");
@@ -43,7 +41,7 @@ describe("hundreds of strangers that an operator admitted", () => {
     const addresses = new Set(dials.map(({ address }) => address));
     expect([...addresses]).toEqual([VICTIM]);
     expect(dials.length).toBeGreaterThan(4);
-    // Four tries each, and now and then one of those that are gone.
+    // Four attempts for each, and an occasional retry of an unreachable peer.
     expect(dials.length).toBeLessThan(4 * (2 * Math.log2(strangers.length) + 6) + 40);
   });
 
@@ -53,13 +51,11 @@ describe("hundreds of strangers that an operator admitted", () => {
       code: "node_limit_exceeded",
     });
     const [first] = strangers;
-    if (first === undefined) throw new Error("there are strangers");
+    if (first === undefined) throw new Error("there are no strangers");
     expect(bob.node.peers.isMember(first.peerId)).toBe(true);
   });
 
-  it("are removed by one decision if a stolen key admitted them: their links close, and none of their records arrives", {
-    timeout: 30_000,
-  }, () => {
+  it("are removed by one decision if a stolen key admitted them: their links close, and none of their records arrives", () => {
     const [thief, strangers] = [operatorOf("thief"), ["one", "two", "three"].map((name) => identityOf(name))];
     const { bob, link, operator } = memberLink({ others: [carol] });
     const [theftAt, theirs] = [NOW - 30 * MINUTE_MS, strangers.map(({ peerId }) => admissionOf(thief, peerId, NOW))];

@@ -1,21 +1,20 @@
+import { once } from "node:events";
 import net from "node:net";
-import { formatAddress, type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { createMatcher, matchRoute, type Packet, type RouteMatch } from "../../contract/match.ts";
 import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
-import type { PegasusPlan, PegasusService } from "../contract.ts";
+import type { PegasusPlan, PegasusService, ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
+import { type Endpoint, formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
-import { listenTransparent } from "../link/socket.ts";
-import { outcomeOf } from "../metrics/connect-counts.ts";
+import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "../link/socket.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
-import type { FlowMetrics } from "../metrics/flow-metrics.ts";
+import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import type { Splice, SpliceEngine, SpliceWatcher } from "../splice/splice-engine.ts";
-import { type AcceptedEndpoints, acceptedEndpoints } from "./accepted-endpoints.ts";
+import { Splice } from "../splice/splice.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
 import { ConnectFirst } from "./connect-first.ts";
 
@@ -29,12 +28,11 @@ export interface EntryOptions {
   readonly capturePort: number;
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
-  readonly engine: SpliceEngine;
   readonly metrics: FlowMetrics;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
   linksOf(peerId: string): PeerLinks | undefined;
-  limitOf(serviceId: string): Limiter;
+  limitOf(service: ServiceEnd): Limiter;
 }
 
 interface EntryFlow {
@@ -49,8 +47,8 @@ interface EntryFlow {
 /** If no link is up after this time, the client is reset. */
 const LINK_WAIT_MS = 5000;
 /** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
-const OUT_MOST_MS = 10_000;
-/** How long an exit may take to answer that it is back. */
+const EXIT_DOWN_GRACE_MS = 10_000;
+/** How long a recovered exit may take to answer a PING. */
 const ANSWER_MS = 1000;
 const BACKLOG = 1024;
 type Take = (socket: net.Socket, endpoints: AcceptedEndpoints) => void;
@@ -63,12 +61,11 @@ export class Entry {
   readonly #flows = new Set<EntryFlow>();
   #servicesByPort = new Map<number, PegasusService>();
   #isStopped = false;
-  /** The services that `#match` was created from. */
   /** The services that end on this host. */
   #exits: readonly PegasusService[] = [];
   #match: (packet: Packet) => readonly RouteMatch<PegasusService>[] = () => [];
-  /** The timers of services whose exits are out. */
-  readonly #outTimers = new Map<string, NodeJS.Timeout>();
+  /** The timers of services whose exits are down. */
+  readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
   readonly #connectFirst: ConnectFirst;
 
@@ -82,10 +79,10 @@ export class Entry {
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
-      splice: (socket, service, held) => held.giveTo(this.#splice(socket, service, held.flow).handler),
+      splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow).handler),
       failed: (service, request, code, afterMs) => {
         metrics.countConnect(service, outcomeOf(code));
-        if (code !== "cancelled") metrics.refuse(service, `${describe(request.destination)}: ${REASONS[code]}`);
+        if (code !== "cancelled") metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[code]}`);
         options.flowLog?.addRefused(request, code, afterMs);
       },
     });
@@ -120,7 +117,7 @@ export class Entry {
       }),
     );
     this.#resetStale(services);
-    this.#followOut(services);
+    this.#failOver(services);
     // Without a service, a connection belongs to another process on this port.
     const ports = services.length === 0 ? [] : [this.#options.capturePort, ...this.#servicesByPort.keys()];
     if (!this.#isStopped) await this.#listenOn(new Set(ports));
@@ -133,40 +130,44 @@ export class Entry {
   }
 
   resetAll(code: ResetCode): void {
-    for (const timer of this.#outTimers.values()) clearInterval(timer);
+    for (const timer of this.#downTimers.values()) clearInterval(timer);
     for (const flow of [...this.#flows]) flow.reset(code);
   }
 
-  /** If new flows use another exit, those of an exit that is out end: the unconnected ones at once, the others later. */
-  #followOut(services: readonly PegasusService[]): void {
-    const out = services.filter(({ isOut }) => isOut === true);
-    const outIds = new Set(out.map(({ serviceId }) => serviceId));
-    for (const [serviceId, timer] of this.#outTimers) {
-      if (outIds.has(serviceId)) continue;
+  /** Resets the flows of exits that are down if another exit works: unconnected flows at once, the others later. */
+  #failOver(services: readonly PegasusService[]): void {
+    const down = services.filter(({ isOut }) => isOut === true);
+    const downIds = new Set(down.map(({ serviceId }) => serviceId));
+    for (const [serviceId, timer] of this.#downTimers) {
+      if (downIds.has(serviceId)) continue;
       clearInterval(timer);
-      this.#outTimers.delete(serviceId);
+      this.#downTimers.delete(serviceId);
     }
-    for (const service of out) {
+    for (const service of down) {
       const { serviceId } = service;
-      if (this.#outTimers.has(serviceId)) continue;
-      this.#connectFirst.leaveExitOf(serviceId);
-      this.#resetMoved(serviceId, ({ isConnected }) => !isConnected);
-      this.#outTimers.set(serviceId, setInterval(() => this.#endUnlessBack(service), OUT_MOST_MS - ANSWER_MS).unref());
+      if (this.#downTimers.has(serviceId)) continue;
+      this.#connectFirst.failOver(serviceId);
+      this.#resetIfRerouted(serviceId, ({ isConnected }) => !isConnected);
+      this.#downTimers.set(
+        serviceId,
+        setInterval(() => this.#resetUnlessRecovered(service), EXIT_DOWN_GRACE_MS - ANSWER_MS).unref(),
+      );
     }
   }
 
-  /** An exit that is back stays out until it has answered for a while. Its flows go on. Those of any other exit end. */
-  #endUnlessBack({ serviceId, peerId }: PegasusService): void {
+  /** Pings the exit first: a recovered exit still counts as down for a few seconds, but it keeps its flows. */
+  #resetUnlessRecovered({ serviceId, peerId }: PegasusService): void {
     const askedAt = performance.now();
     this.#options.linksOf(peerId)?.session?.mux.ping();
     setTimeout(() => {
       const session = this.#options.linksOf(peerId)?.session;
-      const isBack = session !== undefined && session.heardAt > askedAt && !session.lostServiceIds.includes(serviceId);
-      if (!isBack && this.#outTimers.has(serviceId)) this.#resetMoved(serviceId, () => true);
+      const isBack =
+        session !== undefined && session.receivedAt > askedAt && !session.lostServiceIds.includes(serviceId);
+      if (!isBack && this.#downTimers.has(serviceId)) this.#resetIfRerouted(serviceId, () => true);
     }, ANSWER_MS).unref();
   }
 
-  #resetMoved(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
+  #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
     for (const flow of [...this.#flows]) {
       if (flow.service.serviceId !== serviceId || flow.request.byInterface || !isDue(flow)) continue;
       const { source, destination } = flow.request;
@@ -179,11 +180,11 @@ export class Entry {
     const servicesById = new Map(services.map((service) => [service.serviceId, service]));
     for (const flow of [...this.#flows]) {
       const now = servicesById.get(flow.service.serviceId);
-      const goesOn =
+      const isUnchanged =
         now?.peerId === flow.service.peerId &&
         now.refuse === undefined &&
         now.fullyTransparent === flow.service.fullyTransparent;
-      if (!goesOn) flow.reset("cancelled");
+      if (!isUnchanged) flow.reset("cancelled");
     }
   }
 
@@ -222,13 +223,7 @@ export class Entry {
       if (endpoints === undefined) socket.destroy();
       else take(socket, endpoints);
     });
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ fd }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ fd }), "listening");
     // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
     server.on("error", (error) => this.#options.metrics.refuseUnmatched(`accepting failed: ${error.message}`));
     return server;
@@ -240,7 +235,7 @@ export class Entry {
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
-      metrics.refuseUnmatched(`${describe(source)} to ${describe(destination)}: ${services}`);
+      metrics.refuseUnmatched(`${formatEndpoint(source)} to ${formatEndpoint(destination)}: ${services}`);
       socket.resetAndDestroy();
       return;
     }
@@ -306,34 +301,21 @@ export class Entry {
 
   #splice(socket: net.Socket, service: PegasusService, open: Flow<OpenRequest>): Splice {
     const { request } = open;
-    const counts = this.#options.metrics.of(service);
-    counts.flowsOpen += 1;
-    counts.flowsTotal += 1;
-    const attempt = this.#options.metrics.attempt(service);
-    const watcher: SpliceWatcher = {
+    const watcher = this.#options.metrics.countFlow(service, {
       connected: () => {
         flow.isConnected = true;
-        attempt.connected();
-      },
-      fromSocket: (bytes) => {
-        counts.bytesIn += bytes;
-      },
-      toSocket: (bytes) => {
-        counts.bytesOut += bytes;
       },
       finished: (reason) => {
-        counts.flowsOpen -= 1;
-        attempt.finished(reason);
         this.#flows.delete(flow);
         if (reason !== undefined && reason !== "cancelled") {
-          this.#options.metrics.refuse(service, `${describe(request.destination)}: ${REASONS[reason]}`);
+          this.#options.metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[reason]}`);
         }
       },
-    };
-    const splice: Splice = this.#options.engine.splice({
+    });
+    const splice = new Splice({
       end: { type: "accepted", socket },
-      flow: this.#isWithoutWayBack(request) ? refusingActiveFtp(open) : open,
-      limit: this.#options.limitOf(service.serviceId),
+      flow: this.#isFtpWithoutReturnRoute(request) ? refusingActiveFtp(open) : open,
+      limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
     const flow: EntryFlow = { service, request, isConnected: false, reset: (code) => splice.reset(code) };
@@ -342,7 +324,7 @@ export class Entry {
   }
 
   /** Whether this is a connection to an FTP server that no service lets connect to the client. */
-  #isWithoutWayBack({ source, destination }: OpenRequest): boolean {
+  #isFtpWithoutReturnRoute({ source, destination }: OpenRequest): boolean {
     const answer = { source: destination.address, destination: source.address };
     return destination.port === FTP_PORT && matchRoute(this.#exits, answer) === undefined;
   }
@@ -368,8 +350,4 @@ function listenUnlessMissing(endpoint: Endpoint): number | undefined {
     if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return undefined;
     throw error;
   }
-}
-
-function describe({ address, port }: Endpoint): string {
-  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }

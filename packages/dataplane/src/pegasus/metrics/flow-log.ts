@@ -1,7 +1,6 @@
 import * as z from "zod";
-import { formatAddress } from "../../addresses/cidr.ts";
-import type { Endpoint, OpenRequest, ResetCode } from "../flows/frame.ts";
-import type { SpliceWatcher } from "../splice/splice-engine.ts";
+import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
+import type { SpliceWatcher } from "../splice/splice.ts";
 import { count } from "./worker-counts.ts";
 
 /** A TCP connection that has ended, for the log. */
@@ -20,7 +19,7 @@ export const loggedFlowSchema = z.object({
 export type LoggedFlow = z.infer<typeof loggedFlowSchema>;
 
 /** If more connections end between two messages to the parent, the log says only how many. */
-const KEPT = 5_000;
+const MAX_FLOWS_PER_MESSAGE = 5_000;
 
 /** Records the connections of one worker as they end, until they are taken. */
 export class FlowLog {
@@ -48,7 +47,7 @@ export class FlowLog {
     };
   }
 
-  /** Adds a connection that the client never got. */
+  /** Adds a connection that failed before the client was accepted. */
   addRefused(request: OpenRequest, reason: ResetCode, afterMs: number): void {
     this.#keep(request, { in: 0, out: 0 }, afterMs, reason);
   }
@@ -67,22 +66,18 @@ export class FlowLog {
     durationMs: number,
     reason: ResetCode | undefined,
   ): void {
-    if (this.#ended.length >= KEPT) {
+    if (this.#ended.length >= MAX_FLOWS_PER_MESSAGE) {
       this.#missed += 1;
       return;
     }
     this.#ended.push({
       service_id: serviceId,
-      source: textOf(source),
-      destination: textOf(destination),
+      source: formatEndpoint(source),
+      destination: formatEndpoint(destination),
       bytes_in: bytes.in,
       bytes_out: bytes.out,
       duration_ms: Math.round(durationMs),
       ...(reason === undefined ? {} : { reset: reason }),
     });
   }
-}
-
-function textOf({ address, port }: Endpoint): string {
-  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }

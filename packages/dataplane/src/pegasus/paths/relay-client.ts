@@ -3,9 +3,8 @@ import { connect } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { LinkIdentity } from "../link/certificate.ts";
-import type { Attempt } from "../link/dial-first.ts";
-import { awaitHandshake, type Dialled, tlsOptions } from "../link/link-dial.ts";
+import type { TlsIdentity } from "../link/certificate.ts";
+import { type Attempt, awaitHandshake, tlsOptions } from "../link/dial.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
 import { FlowStream } from "./flow-stream.ts";
 
@@ -15,7 +14,7 @@ import { FlowStream } from "./flow-stream.ts";
  */
 
 export interface RelayClientOptions {
-  readonly identity: LinkIdentity;
+  readonly identity: TlsIdentity;
   readonly relay: PegasusPeer;
   /** The links to the relay. */
   readonly links: () => PeerLinks | undefined;
@@ -46,8 +45,8 @@ export class RelayClient {
     return this.#options.relay;
   }
 
-  /** A way to a peer over this relay. */
-  attemptTo(fingerprint: string): Attempt<Dialled> {
+  /** An attempt to reach a peer over this relay. */
+  attemptTo(fingerprint: string): Attempt {
     const { links: linksTo, relay, identity } = this.#options;
     const where = `the relay ${relay.peerId}`;
     return {
@@ -103,7 +102,7 @@ export class RelayClient {
     });
   }
 
-  /** Ends everything that this relay carries, because it does not answer. The links look for another way. */
+  /** Ends everything that this relay carries, because it does not answer. The links look for another path. */
   lost(): void {
     for (const stream of [...this.#streams]) stream.destroy(new Error("the link to the relay was lost"));
   }
@@ -134,6 +133,7 @@ export class RelayClient {
 }
 
 function whenUp(links: PeerLinks | undefined, take: (mux: Mux | undefined) => void): void {
-  if (links === undefined) take(undefined);
+  // An attempt must not fail before `begin` has returned.
+  if (links === undefined) setImmediate(take, undefined);
   else links.whenUp(CONNECT_MS, take);
 }

@@ -10,15 +10,13 @@ import { UdpPort } from "./udp-port.ts";
  * tunnel's port into the packets of this socket, and gives STUN that arrives at that port to this socket.
  */
 export class TunnelSocket {
-  readonly port: number;
   readonly #ports: Readonly<Record<4 | 6, UdpPort>>;
   readonly #isRelay: () => boolean;
   readonly #waitingById = new Map<string, (seen: Endpoint) => void>();
   readonly #askedByName = new Map<string, (from: Endpoint) => void>();
 
-  /** @param isRelay whether to tell all hosts that ask what address they have. */
+  /** @param isRelay whether to answer requests of any host, as a STUN server. */
   constructor(port: number, isRelay: () => boolean) {
-    this.port = port;
     this.#isRelay = isRelay;
     const open = (address: string) =>
       new UdpPort(address, port, (packet, from) => {
@@ -37,7 +35,7 @@ export class TunnelSocket {
     this.send(encodeStun(request, bytesFor(username)), to);
   }
 
-  /** Answers requests with this username, and calls `asked` for each. Undefined ends that. */
+  /** Answers requests with this username, and calls `asked` for each. `undefined` stops the answers. */
   answer(username: string, asked: ((from: Endpoint) => void) | undefined): void {
     if (asked === undefined) this.#askedByName.delete(username);
     else this.#askedByName.set(username, asked);

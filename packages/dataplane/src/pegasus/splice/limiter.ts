@@ -1,4 +1,4 @@
-import { TokenBucket } from "./token-bucket.ts";
+import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 
 /** Limits the rate of one service in one direction. Its flows take turns to use one token bucket. */
 
@@ -7,6 +7,14 @@ export interface LimiterClock {
   /** Returns a function that cancels the timer. */
   after(delayMs: number, task: () => void): () => void;
 }
+
+const SYSTEM_CLOCK: LimiterClock = {
+  nowMs: () => performance.now(),
+  after: (delayMs, task) => {
+    const timer = setTimeout(task, Math.ceil(delayMs));
+    return () => clearTimeout(timer);
+  },
+};
 
 /** One direction of a flow. It keeps its bytes until the limiter releases them. */
 export interface Paced {
@@ -29,9 +37,9 @@ export class Limiter {
   readonly #waiting = new Set<Paced>();
   #cancelTimer: (() => void) | undefined;
   #releasedBytes = 0;
-  #mostWaiting = 0;
+  #maxWaiting = 0;
 
-  constructor(clock: LimiterClock) {
+  constructor(clock = SYSTEM_CLOCK) {
     this.#clock = clock;
   }
 
@@ -48,16 +56,11 @@ export class Limiter {
     return this.#bucket === undefined;
   }
 
-  /** Flows that wait for the limiter. */
-  get waitingCount(): number {
-    return this.#waiting.size;
-  }
-
   /** Returns the use of the limit since the last call. */
   takeUse(): LimitUse {
-    const use = { bytes: this.#releasedBytes, waiting: this.#mostWaiting };
+    const use = { bytes: this.#releasedBytes, waiting: this.#maxWaiting };
     this.#releasedBytes = 0;
-    this.#mostWaiting = this.#waiting.size;
+    this.#maxWaiting = this.#waiting.size;
     return use;
   }
 
@@ -84,7 +87,7 @@ export class Limiter {
       const bucket = this.#bucket;
       const bytes = Math.min(paced.waitingBytes, bucket?.sliceBytes ?? Number.POSITIVE_INFINITY);
       if (bucket !== undefined && !bucket.take(bytes, this.#clock.nowMs())) {
-        this.#mostWaiting = Math.max(this.#mostWaiting, this.#waiting.size);
+        this.#maxWaiting = Math.max(this.#maxWaiting, this.#waiting.size);
         this.#cancelTimer = this.#clock.after(bucket.waitMs(bytes, this.#clock.nowMs()), () => this.#restart());
         return;
       }
@@ -94,4 +97,135 @@ export class Limiter {
       if (paced.waitingBytes > 0) this.#waiting.add(paced);
     }
   }
+}
+
+/** Queues the bytes of one direction of a flow, and the end after them, until the limiter releases them. */
+export class Pacer implements Paced {
+  readonly #limiter: Limiter;
+  readonly #passOn: (piece: PooledBuffer) => void;
+  readonly #passEnd: () => void;
+  #pieces: PooledBuffer[] = [];
+  #waitingBytes = 0;
+  #state: "open" | "ending" | "ended" = "open";
+
+  /** `passOn` receives the released bytes in order. `passEnd` is called after the last of them. */
+  constructor(limiter: Limiter, passOn: (piece: PooledBuffer) => void, passEnd: () => void) {
+    this.#limiter = limiter;
+    this.#passOn = passOn;
+    this.#passEnd = passEnd;
+  }
+
+  /** Whether the end was passed on. */
+  get hasEnded(): boolean {
+    return this.#state === "ended";
+  }
+
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
+  push(piece: PooledBuffer): void {
+    if (this.#waitingBytes === 0 && this.#limiter.isUnlimited) {
+      this.#passOn(piece);
+      return;
+    }
+    this.#pieces.push(piece);
+    this.#waitingBytes += piece.bytes.length;
+    this.#limiter.request(this);
+  }
+
+  end(): void {
+    if (this.#state !== "open") return;
+    this.#state = "ending";
+    this.#endIfEmpty();
+  }
+
+  /** Drops the waiting bytes. */
+  cancel(): void {
+    this.#state = "ended";
+    for (const { giveBack } of this.#pieces) giveBack();
+    this.#pieces = [];
+    this.#waitingBytes = 0;
+    this.#limiter.cancel(this);
+  }
+
+  release(bytes: number): void {
+    let left = bytes;
+    while (left > 0) {
+      const piece = this.#pieces[0];
+      if (piece === undefined) break;
+      const bytes = piece.bytes.subarray(0, left);
+      const isWhole = bytes.length === piece.bytes.length;
+      if (isWhole) this.#pieces.shift();
+      else this.#pieces[0] = { bytes: piece.bytes.subarray(bytes.length), giveBack: piece.giveBack };
+      left -= bytes.length;
+      this.#waitingBytes -= bytes.length;
+      this.#passOn({ bytes, giveBack: isWhole ? piece.giveBack : keep });
+    }
+    this.#endIfEmpty();
+  }
+
+  #endIfEmpty(): void {
+    if (this.#state !== "ending" || this.#waitingBytes > 0) return;
+    this.#state = "ended";
+    this.#passEnd();
+  }
+}
+
+/** Keeps a slice large enough to be worth a write, even at a low rate. */
+const MIN_BURST_BYTES = 4096;
+/** A busy host may run this process this much late. The burst makes up for the delay. */
+const BURST_SECONDS = 1 / 20;
+const SLICES_PER_BURST = 10;
+
+/** A token bucket that holds the bytes of 50 ms. The caller passes the current time, in milliseconds. */
+class TokenBucket {
+  #bytesPerMs: number;
+  #burstBytes: number;
+  #tokens: number;
+  #filledAt: number;
+
+  /** @param bitsPerSecond greater than 0. */
+  constructor(bitsPerSecond: number, nowMs: number) {
+    this.#bytesPerMs = bitsPerSecond / 8000;
+    this.#burstBytes = burstOf(bitsPerSecond);
+    this.#tokens = this.#burstBytes;
+    this.#filledAt = nowMs;
+  }
+
+  /** The most bytes to take at once. It is a fraction of the burst, so that flows take turns within a burst. */
+  get sliceBytes(): number {
+    return Math.max(MIN_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_PER_BURST));
+  }
+
+  setRate(bitsPerSecond: number, nowMs: number): void {
+    this.#fill(nowMs);
+    this.#bytesPerMs = bitsPerSecond / 8000;
+    this.#burstBytes = burstOf(bitsPerSecond);
+    this.#tokens = Math.min(this.#tokens, this.#burstBytes);
+  }
+
+  /** Takes `bytes` (at most a slice) and returns true, or takes nothing and returns false. */
+  take(bytes: number, nowMs: number): boolean {
+    this.#fill(nowMs);
+    if (this.#tokens < bytes) return false;
+    this.#tokens -= bytes;
+    return true;
+  }
+
+  /** Milliseconds until `bytes` can be taken. */
+  waitMs(bytes: number, nowMs: number): number {
+    this.#fill(nowMs);
+    return Math.max(0, (bytes - this.#tokens) / this.#bytesPerMs);
+  }
+
+  #fill(nowMs: number): void {
+    const passedMs = Math.max(0, nowMs - this.#filledAt);
+    this.#filledAt = nowMs;
+    this.#tokens = Math.min(this.#burstBytes, this.#tokens + passedMs * this.#bytesPerMs);
+  }
+}
+
+function burstOf(bitsPerSecond: number): number {
+  return Math.max(MIN_BURST_BYTES, (bitsPerSecond / 8) * BURST_SECONDS);
 }

@@ -1,8 +1,7 @@
+import { readFileSync } from "node:fs";
 import net from "node:net";
-import { pino } from "pino";
 import { hasBbr } from "../../linux/bbr.ts";
-import type { Pegasus, PegasusLog, PegasusOptions } from "../contract.ts";
-import { flowsAtMost } from "./descriptors.ts";
+import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
 import { workerPathFrom } from "./worker-command.ts";
@@ -16,8 +15,8 @@ const FEW_FLOWS = 4_000;
  * @throws Error that says what is wrong with the state folder, which port is taken, or which capability is missing.
  */
 export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
-  const log = options.log ?? pino({ name: "pegasus" }, pino.destination(2));
-  const identity = await openLinkIdentity(options.stateDir, new Date());
+  const { log } = options;
+  const identity = await openLinkIdentity(options.stateDir);
   const former = await FormerWorkers.find(options.stateDir, log);
   if (!former.isServing) {
     await checkPortFree(options.linkPort, undefined);
@@ -41,7 +40,6 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
       flowLog: options.flowLog === true,
     },
   });
-  const { engine: relayEngine, rights } = pool;
   const flows = options.workers * flowsAtMost();
   if (flows < FEW_FLOWS) {
     const todo = "raise LimitNOFILE of arctic-dataplane.service, or ulimit -Hn";
@@ -53,8 +51,8 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   log.info(
     {
       workers: options.workers,
-      relay_engine: relayEngine,
-      rights,
+      relay_engine: RELAY_ENGINE,
+      rights: pool.rights,
       link_port: options.linkPort,
       congestion_control: congestionControl,
       flows_at_most: flows,
@@ -63,7 +61,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   );
   return {
     tlsFingerprint: identity.tlsFingerprint,
-    relayEngine,
+    relayEngine: RELAY_ENGINE,
     apply: (plan) => pool.apply(plan),
     counters: async () => ({ ...(await pool.counters()), flowsAtMost: flows }),
     takeUse: () => pool.takeUse(),
@@ -95,4 +93,23 @@ function checkPortFree(port: number, host: string | undefined): Promise<void> {
     });
     probe.listen({ port, ...(host === undefined ? {} : { host }) }, () => probe.close(() => resolve()));
   });
+}
+
+/**
+ * Descriptors of a worker that are not for flows: listeners, links, the channel to its parent, and files of its
+ * libraries.
+ */
+const RESERVED_DESCRIPTORS = 256;
+
+/** The kernel's upper bound for a process without a limit. */
+const KERNEL_MAX_DESCRIPTORS = 2 ** 30;
+
+/**
+ * How many flows a worker can hold. Each needs a descriptor, up to the hard limit of this process: Node raises its soft
+ * limit to the hard one, and the workers do the same.
+ * @param limits the text of /proc/self/limits.
+ */
+export function flowsAtMost(limits: string = readFileSync("/proc/self/limits", "utf8")): number {
+  const [, hard = "0"] = /^Max open files +\S+ +(\S+)/m.exec(limits) ?? [];
+  return hard === "unlimited" ? KERNEL_MAX_DESCRIPTORS : Math.max(0, Number(hard) - RESERVED_DESCRIPTORS);
 }

@@ -6,7 +6,7 @@ import type { ExitReport } from "../../contract/exit-report.ts";
 import { libc } from "../../linux/libc.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
-import type { PegasusPlan, ProbeOutcome } from "../contract.ts";
+import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { LoggedFlow } from "../metrics/flow-log.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
@@ -23,11 +23,6 @@ import {
 
 export type StartMessage = Extract<ToWorker, { type: "start" }>;
 
-export interface WorkerExit {
-  /** The exit code or signal, and the end of the worker's standard error. */
-  readonly reason: string;
-}
-
 /** Generous, because a worker that is only slow to start would be replaced by one with more rights. */
 const START_MS = 60_000;
 const ANSWER_MS = 10_000;
@@ -38,17 +33,15 @@ type Answer = { readonly error?: string; readonly counts?: WorkerCounts | undefi
 export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #answersByRequest = new Map<number, (answer: Answer) => void>();
-  readonly #told: ((message: FromWorker) => void)[] = [];
+  readonly #nextMessageWaiters: ((message: FromWorker) => void)[] = [];
   #lastRequest = 0;
-  /** The last plan that was sent to the worker. */
   #stderr = "";
-  #engine = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
   readonly #bytesByKey = new Map<string, number>();
   /** Gets the connections that have ended, if they are logged. */
   onFlows: (flows: readonly LoggedFlow[], missed: number) => void = () => {};
-  /** Resolves when the process has exited or could not be started. */
-  readonly exited: Promise<WorkerExit>;
+  /** Resolves when the process has exited or could not be started, with the reason and the end of its standard error. */
+  readonly exited: Promise<string>;
   /** Called when the state of an exit has changed. */
   onExits: (reports: readonly ExitReport[]) => void = () => {};
 
@@ -62,14 +55,14 @@ export class WorkerProcess {
     });
     libc().close(successorFd);
     this.exited = new Promise((resolve) => {
-      this.#child.on("error", (error) => resolve({ reason: error.message }));
-      this.#child.on("exit", (code, signal) => resolve({ reason: this.#exitReason(code, signal) }));
+      this.#child.on("error", (error) => resolve(error.message));
+      this.#child.on("exit", (code, signal) => resolve(this.#exitReason(code, signal)));
     });
     this.#child.stderr?.on("data", (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString("utf8")).slice(-STDERR_KEPT);
     });
     this.#child.on("message", (raw) => this.#receive(raw));
-    void this.exited.then(({ reason }) => {
+    void this.exited.then((reason) => {
       void rm(socketPath, { force: true });
       for (const answer of [...this.#answersByRequest.values()]) answer({ error: reason });
     });
@@ -83,18 +76,11 @@ export class WorkerProcess {
    */
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
-    const said = await worker.#next(START_MS);
-    if (said?.type === "hello") {
-      worker.#engine = said.engine;
-      return worker;
-    }
+    const reply = await worker.#next(START_MS);
+    if (reply?.type === "hello") return worker;
     worker.kill();
-    if (said?.type === "unable") throw new Error(said.reason);
-    throw new Error(said === undefined ? (await worker.exited).reason : "its first message was not a hello");
-  }
-
-  get engine(): string {
-    return this.#engine;
+    if (reply?.type === "unable") throw new Error(reply.reason);
+    throw new Error(reply === undefined ? await worker.exited : "its first message was not a hello");
   }
 
   get pid(): number | undefined {
@@ -104,10 +90,10 @@ export class WorkerProcess {
   /** Resolves when the worker listens. @throws Error with the reason if it cannot. */
   async listen(message: StartMessage): Promise<void> {
     this.#send(message);
-    const said = await this.#next(START_MS);
-    if (said?.type === "ready") return;
+    const reply = await this.#next(START_MS);
+    if (reply?.type === "ready") return;
     this.kill();
-    throw new Error(said?.type === "failed" ? said.reason : (await this.exited).reason);
+    throw new Error(reply?.type === "failed" ? reply.reason : await this.exited);
   }
 
   /** Resolves when the worker has applied the plan. @throws Error if it failed. */
@@ -121,7 +107,7 @@ export class WorkerProcess {
     return (await this.#ask((request) => ({ type: "count", request }))).counts;
   }
 
-  /** Opens a flow to the peer only to see what becomes of it. */
+  /** Opens a test flow to the peer and returns its outcome. */
   async probe(peerId: string, flow: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
     const { outcome, error } = await this.#ask((request) => ({ type: "probe", request, peerId, flow, limitMs }));
     return outcome ?? { type: "no_link", reason: `Pegasus did not try: ${error}` };
@@ -143,11 +129,11 @@ export class WorkerProcess {
     this.#send({ type: "rates", rates });
   }
 
-  tellFormerWorkersEnded(): void {
+  notifyFormerWorkersEnded(): void {
     this.#send({ type: "former_workers_ended" });
   }
 
-  /** Lets the worker live on. It waits for the next data plane. */
+  /** Detaches from the worker, which keeps running and waits for the next data plane. */
   leave(): void {
     if (this.#child.connected) this.#child.disconnect();
     this.#child.stderr?.destroy();
@@ -193,7 +179,7 @@ export class WorkerProcess {
         clearTimeout(timer);
         resolve(message);
       };
-      this.#told.push(done);
+      this.#nextMessageWaiters.push(done);
       void this.exited.then(() => done(undefined));
     });
   }
@@ -220,7 +206,7 @@ export class WorkerProcess {
         this.onFlows(message.flows, message.missed);
         return;
       case "use":
-        this.#useByKey = new Map(message.use.map((use) => [`${use.role} ${use.serviceId}`, use]));
+        this.#useByKey = new Map(message.use.map((use) => [serviceKey(use), use]));
         for (const [key, { bytes }] of this.#useByKey) {
           this.#bytesByKey.set(key, (this.#bytesByKey.get(key) ?? 0) + bytes);
         }
@@ -232,7 +218,7 @@ export class WorkerProcess {
       case "unable":
       case "ready":
       case "failed":
-        this.#told.shift()?.(message);
+        this.#nextMessageWaiters.shift()?.(message);
         return;
     }
   }
@@ -248,6 +234,6 @@ export class WorkerProcess {
 function workerEnvironment(): Record<string, string> {
   const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" };
   const cache = getCompileCacheDir();
-  // Node keeps the compiled code in a folder per version below the one that it was told.
+  // Node keeps the compiled code in a folder per version below NODE_COMPILE_CACHE.
   return cache === undefined ? path : { ...path, NODE_COMPILE_CACHE: dirname(cache) };
 }

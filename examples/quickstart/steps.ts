@@ -1,0 +1,134 @@
+import { join } from "node:path";
+import { type Arctic, arcticIn, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
+import { checkCounters } from "./counters.ts";
+import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
+import { makeLicense } from "./license.ts";
+import { copyOverLongLink } from "./long-link.ts";
+import type { Options } from "./options.ts";
+import { checkout, type Run } from "./run.ts";
+import { waitUntilActive, waitUntilConverged } from "./state.ts";
+import {
+  download,
+  downloadTransparently,
+  echo,
+  exchangeDatagrams,
+  expectUnreachable,
+  startServer,
+  type Transfer,
+} from "./traffic.ts";
+import { Checks, type Claim, Stopped } from "./view/result.ts";
+
+const composeFile = join(checkout, "examples/quickstart/cluster.yaml");
+const agentLogs = hosts.map((host) => `${host}-agent`);
+const dataplaneLogs = hosts.map((host) => `${host}-dataplane`);
+const pathLogs = ["alpha-dataplane", "gamma-dataplane", "server"];
+
+const bulkBytes = { quick: 20_000_000, whole: 200_000_000 };
+const smallBytes = 5_000_000;
+const datagrams = 100;
+const echoes = 5;
+
+export interface Outcome {
+  readonly checks: Checks;
+  readonly arctic: Arctic | undefined;
+  /** The network of a run with traffic. */
+  readonly world?: World | undefined;
+}
+
+/**
+ * Runs the quickstart with traffic: network, license, cluster, services, traffic, counters. Leaves everything running.
+ */
+export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">): Promise<Outcome> {
+  const checks = new Checks(run.screen, run.signal);
+  let arctic: Arctic | undefined;
+  let world: World | undefined;
+  try {
+    world = await prepare(run, checks);
+    arctic = arcticIn(run, world.namespaceByPlace.backbone);
+    await makeCluster(run, checks, world, arctic);
+    await sendTraffic(run, checks, world, quick ? bulkBytes.quick : bulkBytes.whole);
+    if (!quick) await sendFar(run, checks, world);
+    await checkCounters(checks, arctic);
+  } catch (error) {
+    if (!(error instanceof Stopped)) throw error;
+  }
+  return { checks, arctic, world };
+}
+
+async function prepare(run: Run, checks: Checks): Promise<World> {
+  let world: World | undefined;
+  await checks.need("six network namespaces", [], async () => {
+    world = await buildWorld(run.inventory, run.id);
+    await startServer(run, world);
+    return "client - alpha, beta, gamma - server";
+  });
+  if (world === undefined) throw new Stopped();
+  const built = world;
+  await checks.need("the client cannot reach the server yet", [], async () => {
+    await expectUnreachable(run, built);
+    return undefined;
+  });
+  return built;
+}
+
+async function makeCluster(run: Run, checks: Checks, world: World, arctic: Arctic): Promise<void> {
+  const specs = hosts.map((name) => ({
+    name,
+    namespace: world.namespaceByPlace[name],
+    address: `${addresses[name]}:8080`,
+  }));
+  await checks.need("a license authority and a license (arctic license keygen, issue)", [], () =>
+    makeLicense(run, arctic),
+  );
+  await checks.need("three data planes and three agents", [...agentLogs, ...dataplaneLogs], async () => {
+    for (const spec of specs) startDataplane(run, spec);
+    const agents = specs.map((spec) => ({ spec, agent: startAgent(run, spec) }));
+    await Promise.all(agents.map(({ spec, agent }) => waitUntilAlive(run, spec, agent)));
+    const ended = run.processes.filter((process) => process.hasEnded()).map(({ name }) => name);
+    if (ended.length > 0) throw new Error(`exited unexpectedly: ${ended.join(", ")}`);
+    return "GET /livez answers on each";
+  });
+  await checks.need("arctic compose apply -f examples/quickstart/cluster.yaml", agentLogs, async () => {
+    const license = join(run.directory, "license.json");
+    await arctic.text("compose", "apply", "-f", composeFile, "--license-file", license, "--save-config", "--yes");
+    return "bootstrapped, joined, services created";
+  });
+  await checks.need("all three have the same state", agentLogs, async () => {
+    await waitUntilConverged(arctic, hosts, 120_000);
+    return "converged";
+  });
+  await checks.need("both services are active at both ends", [...dataplaneLogs, ...agentLogs], async () => {
+    await waitUntilActive(arctic, ["server-lan", "own-address"], ["alpha", "gamma"], 120_000);
+    return "server-lan, own-address";
+  });
+}
+
+async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
+  const { server, serverV6, serverSecond } = addresses;
+  const carry = (name: string, claim: Claim, work: () => Promise<Transfer>) =>
+    checks.make(name, pathLogs, async () => {
+      const { amount, rate, proof } = await work();
+      return { claim, amount, rate, detail: proof };
+    });
+  const byPegasus = (service: string, bytes: number): Claim => ({ service, engine: "pegasus", amount: bytes });
+  const byTempest = (packets: number): Claim => ({ service: "server-lan", engine: "tempest", amount: packets });
+
+  await carry("download over TCP", byPegasus("server-lan", bytes), () => download(run, world, server, bytes));
+  await carry("download over TCP, IPv6", byPegasus("server-lan", smallBytes), () =>
+    download(run, world, serverV6, smallBytes),
+  );
+  await carry("datagrams over UDP", byTempest(datagrams), () => exchangeDatagrams(run, world, server, datagrams));
+  await carry("ICMP echo", byTempest(echoes), () => echo(run, world, server, echoes));
+  await carry("ICMP echo, IPv6", byTempest(echoes), () => echo(run, world, serverV6, echoes));
+  await carry("download as the client itself", byPegasus("own-address", smallBytes), () =>
+    downloadTransparently(run, world, serverSecond, smallBytes),
+  );
+}
+
+async function sendFar(run: Run, checks: Checks, world: World): Promise<void> {
+  await checks.make("a file between sites 100 ms apart, 1 % of packets lost", pathLogs, async () => {
+    const { bytes, rate, detail } = await copyOverLongLink(run, world);
+    const claim = { service: "server-lan", engine: "pegasus", amount: bytes } as const;
+    return { claim, amount: `${(bytes / 1e6).toFixed(0)} MB`, rate, detail };
+  });
+}

@@ -1,0 +1,105 @@
+import type { Crypto, PeerId, RecordKey, SignedRecord, Voucher } from "@arctic/core";
+import type { DataplaneClient } from "@arctic/dataplane";
+import type { Clock } from "../../host/clock.ts";
+import type { Log } from "../../host/log.ts";
+import type { HashWatch } from "../../metrics/hash-watch.ts";
+import type { LoopWatch } from "../../metrics/loop-delay.ts";
+import type { Meters } from "../../metrics/meters.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { Tickets } from "../../state/tickets.ts";
+import type { JournalingStore } from "../../store/idempotency-journal.ts";
+import type { StoredOutcome } from "../../store/store.ts";
+import type { Traffic } from "../../transport/traffic.ts";
+import type { DashboardSessions } from "../access/dashboard-sessions.ts";
+import type { WantedDecision } from "../access/decision.ts";
+import type { Caller } from "../access/token.ts";
+import type { RequestOrigin } from "../http/message.ts";
+import type { StaticFiles } from "../http/static-files.ts";
+import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
+import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
+import type { Join } from "../schema/ticket.ts";
+
+/** Everything that the API needs from the agent. */
+export interface ApiContext {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly crypto: Crypto;
+  /** The peer, once this host is bootstrapped. */
+  readonly peer: () => LocalPeer | undefined;
+  /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Problem. */
+  readonly bootstrap: (request: Bootstrap, isTrusted: boolean) => Bootstrapped;
+  /** Makes this host a member of the cluster that invited it. Throws Problem. */
+  readonly join: (request: Join) => void;
+  readonly tickets: Tickets;
+  /** SHA-256 of the recovery token. */
+  readonly recoveryHash: Uint8Array;
+  readonly tlsFingerprint: string;
+  /** Resolves a host to the addresses that this peer may dial. Throws an Error with a message for a person. */
+  readonly resolve: (host: string) => Promise<readonly string[]>;
+  /** The host names that plain HTTP accepts besides IP addresses and localhost. */
+  readonly hostNames: () => readonly string[];
+  readonly dashboard: DashboardSessions;
+  /** The files of the dashboard. */
+  readonly files: StaticFiles;
+  /** Connects to the host's data plane, for one request. If none runs, the error says what to do. */
+  readonly openDataplane: () => Promise<DataplaneClient>;
+  /** The agent's latest log lines. */
+  readonly recentLog: () => string;
+  readonly store: JournalingStore;
+  /** Outcomes of requests from before this start, the oldest first. */
+  readonly storedOutcomes: readonly StoredOutcome[];
+  /** The sources of `/metrics` besides the peer itself. */
+  readonly gauges: {
+    readonly meters: Meters;
+    readonly hashWatch: HashWatch;
+    readonly loopWatch: LoopWatch;
+    readonly voucher: () => Voucher | undefined;
+    readonly traffic: Traffic;
+    /** Stored records whose signature was not valid in the check after the start. */
+    readonly invalidRecords: () => readonly RecordKey[];
+  };
+}
+
+/** A request that has passed the checks that all operations share. */
+export interface Call<N extends OperationName> {
+  readonly context: ApiContext;
+  readonly params: ParamsOf<N>;
+  readonly query: QueryOf<N>;
+  readonly body: BodyOf<N>;
+  readonly caller: Caller | undefined;
+  /** Throws Problem if this host is not bootstrapped. */
+  readonly peer: () => LocalPeer;
+  readonly origin: RequestOrigin;
+  /** `https://host:port` as the caller wrote it. */
+  readonly baseUrl: string;
+  /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */
+  readonly attachedDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
+  /** The caller's signed decision. Throws Problem if there is none. */
+  readonly decide: (wanted: WantedDecision) => SignedRecord;
+}
+
+export type HandlerResult<R> =
+  /** `status` defaults to that of the operation. */
+  | {
+      readonly type: "reply";
+      readonly body: R;
+      readonly status?: 503;
+      readonly notes?: Readonly<Record<string, unknown>>;
+    }
+  /** The request goes on to the peer that owns the record. */
+  | { readonly type: "relay"; readonly to: PeerId };
+
+export type Handler<N extends OperationName> = (
+  call: Call<N>,
+) => HandlerResult<ReplyOf<N>> | Promise<HandlerResult<ReplyOf<N>>>;
+/** `EventStreams` answers `getEvents`. */
+export type Handlers = { readonly [N in Exclude<OperationName, "getEvents">]: Handler<N> };
+
+/** `notes` go into the audit log. They hold the ids of what a write created. */
+export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): HandlerResult<R> {
+  return { type: "reply", body, notes };
+}
+
+export function relayTo<R>(to: PeerId): HandlerResult<R> {
+  return { type: "relay", to };
+}

@@ -1,0 +1,46 @@
+import type { Scope } from "@arctic/core";
+import * as z from "zod";
+
+/** The access rule. It requires nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
+export type Access = "public" | "any_token" | "own_rule" | Scope;
+
+/** An operation of the API. `{name}` in the path is a parameter. */
+export interface Operation {
+  readonly method: "GET" | "POST" | "PUT" | "DELETE";
+  readonly path: string;
+  readonly access: Access;
+  /** `always`: answered before the bootstrap, too. */
+  readonly before: "always" | "bootstrapped";
+  /** `write`: may change stored state. Writes are logged, and a repeated one is answered but not carried out again. */
+  readonly effect: "read" | "write";
+  /** `exempt`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
+  readonly license: "needed" | "exempt";
+  /** `primary`: a central operation. The primary carries it out, if the cluster has one. */
+  readonly place: "here" | "primary";
+  /** True if the request concerns the answering peer without naming it. The caller's token must name that peer. */
+  readonly isAboutItself?: true;
+  readonly summary: string;
+  readonly params: z.ZodType;
+  readonly query: z.ZodType;
+  /** The schema of the JSON request body. An absent body counts as `{}`. `undefined`: the operation takes no body. */
+  readonly body: z.ZodType | undefined;
+  /** The schema of the reply's JSON body, or of each event of a stream. `undefined` for status 204. */
+  readonly reply: z.ZodType | undefined;
+  readonly format: "json" | "event_stream";
+  readonly status: 200 | 201 | 204;
+}
+
+const none = z.strictObject({});
+
+/** Defaults for the rows. */
+export const base = {
+  params: none,
+  query: none,
+  body: undefined,
+  status: 200,
+  before: "bootstrapped",
+  effect: "read",
+  license: "needed",
+  place: "here",
+  format: "json",
+} as const;

@@ -1,0 +1,28 @@
+import type * as z from "zod";
+import { clusterOperations } from "./cluster.ts";
+import { credentialOperations } from "./credential.ts";
+import { healthOperations } from "./health.ts";
+import type { Operation } from "./operation.ts";
+import { peerOperations } from "./peer.ts";
+import { reportOperations } from "./report.ts";
+import { serviceOperations } from "./service.ts";
+
+/** The API as one table. The server, the client and the OpenAPI document are derived from it. */
+export const OPERATIONS = {
+  ...healthOperations,
+  ...clusterOperations,
+  ...peerOperations,
+  ...serviceOperations,
+  ...credentialOperations,
+  ...reportOperations,
+} as const satisfies Record<string, Operation>;
+
+export type OperationName = keyof typeof OPERATIONS;
+export type ReplyOf<N extends OperationName> =
+  (typeof OPERATIONS)[N]["reply"] extends z.ZodType<infer T> ? T : undefined;
+export type BodyOf<N extends OperationName> = (typeof OPERATIONS)[N]["body"] extends z.ZodType<infer T> ? T : undefined;
+export type ParamsOf<N extends OperationName> = z.infer<(typeof OPERATIONS)[N]["params"]>;
+export type QueryOf<N extends OperationName> = z.infer<(typeof OPERATIONS)[N]["query"]>;
+
+/** The token endpoint is not in the table, because its body is a form and its errors follow RFC 6749. */
+export const TOKEN_PATH = "/v1/oauth/token";

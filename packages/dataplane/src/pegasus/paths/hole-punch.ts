@@ -1,0 +1,176 @@
+import { randomBytes } from "node:crypto";
+import * as z from "zod";
+import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
+import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
+import type { TunnelSocket } from "./tunnel-socket.ts";
+
+/**
+ * UDP hole punching (RFC 5128, libp2p's DCUtR): finds a direct path to a peer whose tunnel runs over the links. Both
+ * sides learn their public addresses from the relays, exchange them over the links, and then send at the same moment.
+ * Each NAT then treats the other side's packets as replies.
+ */
+
+const endpoint = z.object({ address: z.string().max(45), port: z.int().min(1).max(65_535) });
+/** The sender's STUN username, and its addresses as the relays see them. */
+const located = { name: z.string().max(64), endpoints: z.array(endpoint).max(16) };
+const messageSchema = z.discriminatedUnion("type", [
+  z.object({ type: z.literal("offer"), ...located }),
+  /** `after_ms`: how long the sender took to answer. */
+  z.object({ type: z.literal("answer"), ...located, after_ms: z.number().min(0) }),
+  z.object({ type: z.literal("start") }),
+]);
+type Message = z.infer<typeof messageSchema>;
+
+export interface HolePunchOptions {
+  readonly socket: TunnelSocket;
+  /** The STUN addresses of the relays. */
+  readonly stunServers: () => readonly Endpoint[];
+  /** The tunnel's port at each address that the peer has announced. */
+  readonly announced: () => readonly Endpoint[];
+  /** Sends a message to the peer over the links. */
+  readonly signal: (message: Buffer) => void;
+}
+
+/** How long relays may take to answer. */
+const STUN_WAIT_MS = 300;
+const ASK_EVERY_MS = 100;
+const MAX_REQUESTS = 25;
+const OFFER_AGAIN_MS = { first: 5_000, longest: 60_000 } as const;
+const RENEW_EVERY_MS = 1_000;
+const PROVEN_MS = 5_000;
+/** A peer could otherwise make this host flood the addresses that it names. */
+const START_EVERY_MS = 1_000;
+
+export class HolePunch {
+  readonly #options: HolePunchOptions;
+  readonly #name = randomBytes(12).toString("hex");
+  #peerName = "";
+  /** The peer's candidate addresses, by text. */
+  readonly #candidates = new Map<string, Endpoint>();
+  #found: { readonly endpoint: Endpoint; readonly answeredAt: number } | undefined;
+  #askedAt = 0;
+  #startedAt = Number.NEGATIVE_INFINITY;
+  /** When the unanswered offer was sent. Only one answer counts, because each one starts a burst of requests. */
+  #offeredAt: number | undefined;
+  #offerAgainAt = 0;
+  #offerAgainMs: number = OFFER_AGAIN_MS.first;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: HolePunchOptions) {
+    this.#options = options;
+    // A NAT may give the peer another port for this path than for the way to a relay.
+    options.socket.answer(this.#name, (from) => this.#add(from));
+  }
+
+  /** The address from which the peer has answered within the last seconds. */
+  get endpoint(): Endpoint | undefined {
+    const found = this.#found;
+    const now = performance.now();
+    if (found === undefined || now - found.answeredAt > PROVEN_MS) return undefined;
+    if (now - this.#askedAt > RENEW_EVERY_MS) this.#ask(found.endpoint);
+    return found.endpoint;
+  }
+
+  /** Begins a search, unless the last one began a short while ago. */
+  offer(): void {
+    const now = performance.now();
+    if (now < this.#offerAgainAt) return;
+    this.#offerAgainAt = now + this.#offerAgainMs;
+    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, OFFER_AGAIN_MS.longest);
+    this.#gatherCandidates((own) => {
+      this.#offeredAt = performance.now();
+      this.#signal({ type: "offer", ...own });
+    });
+  }
+
+  /** Takes a message of the peer. Ignores one that it does not understand. */
+  receive(bytes: Buffer): void {
+    const message = parse(bytes);
+    if (message?.type === "offer") {
+      this.#setCandidates(message);
+      const askedAt = performance.now();
+      this.#gatherCandidates((own) => this.#signal({ type: "answer", ...own, after_ms: performance.now() - askedAt }));
+    } else if (message?.type === "answer" && this.#offeredAt !== undefined) {
+      this.#setCandidates(message);
+      const roundTripMs = performance.now() - this.#offeredAt - message.after_ms;
+      this.#offeredAt = undefined;
+      this.#signal({ type: "start" });
+      this.#timer = setTimeout(() => this.#start(), Math.min(1000, Math.max(0, roundTripMs / 2)));
+    } else if (message?.type === "start" && performance.now() - this.#startedAt > START_EVERY_MS) this.#start();
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#options.socket.answer(this.#name, undefined);
+  }
+
+  #gatherCandidates(take: (own: { name: string; endpoints: z.infer<typeof endpoint>[] }) => void): void {
+    const seenByText = new Map<string, Endpoint>();
+    const stunServers = this.#options.stunServers();
+    for (const server of stunServers)
+      this.#options.socket.ask(server, undefined, (seen) => void seenByText.set(formatEndpoint(seen), seen));
+    const finish = () => {
+      const endpoints = [...seenByText.values()].map(({ address, port }) => ({
+        address: formatAddress(address),
+        port,
+      }));
+      take({ name: this.#name, endpoints });
+    };
+    setTimeout(finish, stunServers.length === 0 ? 0 : STUN_WAIT_MS).unref();
+  }
+
+  #setCandidates({ name, endpoints }: Extract<Message, { type: "offer" | "answer" }>): void {
+    clearTimeout(this.#timer);
+    this.#peerName = name;
+    this.#candidates.clear();
+    for (const one of this.#options.announced()) this.#add(one);
+    for (const { address: text, port } of endpoints) {
+      const address = parseAddress(text);
+      if (address !== undefined && forbiddenKindOf(address) === undefined) this.#add({ address, port });
+    }
+  }
+
+  #add(candidate: Endpoint): void {
+    this.#candidates.set(formatEndpoint(candidate), candidate);
+  }
+
+  #start(): void {
+    clearTimeout(this.#timer);
+    const startedAt = performance.now();
+    this.#startedAt = startedAt;
+    let asked = 0;
+    const askAll = () => {
+      if (asked >= MAX_REQUESTS || (this.#found?.answeredAt ?? 0) > startedAt) return;
+      asked += 1;
+      for (const candidate of this.#candidates.values()) this.#ask(candidate);
+      this.#timer = setTimeout(askAll, ASK_EVERY_MS).unref();
+    };
+    askAll();
+  }
+
+  #ask(candidate: Endpoint): void {
+    this.#askedAt = performance.now();
+    this.#options.socket.ask(candidate, this.#peerName, () => {
+      const answeredAt = performance.now();
+      const before = this.#found;
+      // Stays at the first address that answered.
+      const isOther = before !== undefined && formatEndpoint(before.endpoint) !== formatEndpoint(candidate);
+      if (isOther && answeredAt - before.answeredAt < PROVEN_MS) return;
+      this.#found = { endpoint: candidate, answeredAt };
+      this.#offerAgainMs = OFFER_AGAIN_MS.first;
+    });
+  }
+
+  #signal(message: Message): void {
+    this.#options.signal(Buffer.from(JSON.stringify(message)));
+  }
+}
+
+function parse(bytes: Buffer): Message | undefined {
+  try {
+    return messageSchema.safeParse(JSON.parse(bytes.toString())).data;
+  } catch {
+    return undefined;
+  }
+}

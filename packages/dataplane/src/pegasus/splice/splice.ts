@@ -1,0 +1,323 @@
+import type { Socket } from "node:net";
+import { SocketError } from "../../linux/libc.ts";
+import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
+import type { Flow, FlowHandler } from "../flows/flow.ts";
+import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
+import { adoptAccepted, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import { hasUnacknowledged, KEEP_ALIVE, resetSocket } from "../link/socket.ts";
+import { type Limiter, Pacer } from "./limiter.ts";
+
+/**
+ * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
+ * before the next one. An idle flow therefore needs no buffer, and a busy one is read in large pieces.
+ */
+
+export interface SpliceJob {
+  readonly end: SpliceEnd;
+  readonly flow: Flow;
+  readonly watcher: SpliceWatcher;
+  /** Limits how fast the splice reads the socket. Each host limits the bytes that enter its links. */
+  readonly limit: Limiter;
+}
+
+export type SpliceEnd =
+  /** An accepted, paused socket that nothing has read from. Its TCP options come from its listener. */
+  | { readonly type: "accepted"; readonly socket: Socket }
+  | {
+      readonly type: "dial";
+      readonly host: string;
+      readonly port: number;
+      readonly timeoutMs: number;
+      /**
+       * Each function creates a socket bound to a source address and returns its descriptor. If that source is taken,
+       * the splice tries the next one. Absent: the kernel chooses the source.
+       */
+      readonly sources?: readonly (() => number)[];
+    };
+
+export interface SpliceWatcher {
+  /** The connection to the destination is established. */
+  connected(): void;
+  /** Bytes read from the socket. */
+  fromSocket(bytes: number): void;
+  /** Bytes that the kernel accepted for the socket. */
+  toSocket(bytes: number): void;
+  /**
+   * Called once, when the flow was reset for this reason, or both directions ended (`undefined`). No other call
+   * follows.
+   */
+  finished(reason: ResetCode | undefined): void;
+}
+
+/** One read fills one write of a link. */
+const READ_BYTES = 4 * SENT_DATA_BYTES;
+/** The most bytes to collect for a socket before they are written. */
+const GATHER_BYTES = 256 * 1024;
+
+/** How long to wait until the other side has the last bytes before a reset. */
+const LAST_BYTES_MS = 5000;
+const LAST_BYTES_POLL_MS = 5;
+
+type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
+
+/** Errors of a source address and port that another connection to the same destination still uses. */
+const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL"]);
+
+const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
+
+export class Splice {
+  /** Handles the events of the flow. */
+  readonly handler: FlowHandler;
+  readonly #job: SpliceJob;
+  #socket: Socket;
+  readonly #fromSocket: Pacer;
+  #gathered: PooledBuffer[] = [];
+  #gatheredBytes = 0;
+  #isWriteDue = false;
+  /** The flow accepts no more bytes until it calls `writable`. */
+  #isFlowFull = false;
+  #hasFlowEnded = false;
+  /** The connection was reset. Its earlier data is still delivered, and data for it is dropped. */
+  #isBroken = false;
+  #state: "connecting" | "splicing" | "finished";
+
+  constructor(job: SpliceJob) {
+    this.#job = job;
+    const { flow, limit } = job;
+    this.#fromSocket = new Pacer(
+      limit,
+      (piece) => this.#passToFlow(piece),
+      () => this.#passEnd(),
+    );
+    this.#state = job.end.type === "dial" ? "connecting" : "splicing";
+    this.#socket = this.#openSocket(job.end);
+    this.handler = this.#flowHandler();
+    flow.attach(this.handler);
+  }
+
+  /** Resets both the TCP connection and the flow. */
+  reset(code: ResetCode): void {
+    if (this.#state === "finished") return;
+    this.#job.flow.reset(code);
+    this.#finish(code);
+  }
+
+  #openSocket(end: SpliceEnd): Socket {
+    if (end.type === "dial") return this.#dial(end, 0);
+    const socket = this.#watch(adoptAccepted(end.socket, this.#onRead()));
+    socket.resume();
+    return socket;
+  }
+
+  /** Connects from source number `at`, or from the next one if that is taken. */
+  #dial(end: DialEnd, at: number): Socket {
+    const unwatched = this.#sourceSocket(end, at);
+    if (unwatched === undefined) {
+      // The source socket could not be created. Report it like a failed connect, after the caller has received the
+      // splice.
+      setImmediate(() => this.reset("connect_failed"));
+      return plainSocket(this.#onRead());
+    }
+    const socket = this.#watch(unwatched, (error) => {
+      const isNextDue = SOURCE_TAKEN.has(error.code ?? "") && at + 1 < (end.sources?.length ?? 0);
+      if (!isNextDue || this.#state !== "connecting") return false;
+      this.#socket = this.#dial(end, at + 1);
+      return true;
+    });
+    socket.setTimeout(end.timeoutMs, () => this.reset("connect_timeout"));
+    socket.once("connect", () => this.#connected(socket));
+    socket.connect({ host: end.host, port: end.port });
+    return socket;
+  }
+
+  #sourceSocket(end: DialEnd, at: number): Socket | undefined {
+    const source = end.sources?.[at];
+    try {
+      return source === undefined ? plainSocket(this.#onRead()) : socketFromFd(source(), this.#onRead());
+    } catch (error) {
+      if (error instanceof SocketError) return undefined;
+      throw error;
+    }
+  }
+
+  #connected(socket: Socket): void {
+    if (this.#state !== "connecting") return;
+    socket.setTimeout(0);
+    this.#state = "splicing";
+    this.#job.flow.accept();
+    this.#job.watcher.connected();
+    socket.setNoDelay(true);
+    socket.setKeepAlive(true, KEEP_ALIVE.idleMs);
+    socket.resume();
+    this.#writeGathered();
+    if (this.#hasFlowEnded) socket.end();
+  }
+
+  #onRead(): OnRead {
+    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer) };
+  }
+
+  /**
+   * Watches a socket for errors and its end. If `recover` returns true, it has replaced the socket, whose close is then
+   * ignored.
+   */
+  #watch(socket: Socket, recover?: (error: NodeJS.ErrnoException) => boolean): Socket {
+    let isOurs = true;
+    socket.on("error", (error: NodeJS.ErrnoException) => {
+      isOurs = recover?.(error) !== true;
+      if (!isOurs) return;
+      if (this.#state === "connecting") this.reset(connectCodeOf(error));
+      else this.#break();
+    });
+    socket.on("end", () => this.#fromSocket.end());
+    socket.on("close", () => {
+      if (isOurs) this.#socketClosed();
+    });
+    return socket;
+  }
+
+  /** Passes on what was read. Returns false to pause the socket. The next read overwrites the buffer. */
+  #read(length: number, buffer: Uint8Array): boolean {
+    if (this.#state === "finished") return false;
+    const piece = buffers.copy(buffer.subarray(0, length));
+    this.#job.watcher.fromSocket(length);
+    // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
+    this.#fromSocket.push(piece);
+    return this.#fromSocket.waitingBytes === 0 && !this.#isFlowFull;
+  }
+
+  #passToFlow({ bytes, giveBack }: PooledBuffer): void {
+    this.#isFlowFull = !this.#job.flow.write(bytes, giveBack);
+    if (!this.#isFlowFull) this.#resumeIfClear();
+  }
+
+  #resumeIfClear(): void {
+    if (this.#state === "splicing" && this.#fromSocket.waitingBytes === 0) this.#socket.resume();
+  }
+
+  #break(): void {
+    this.#isBroken = true;
+    for (const { bytes } of this.#gathered) this.#job.flow.consume(bytes.length);
+    this.#gathered = [];
+    this.#gatheredBytes = 0;
+    // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
+    if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), LAST_BYTES_MS).unref();
+    this.#fromSocket.end();
+    this.#finishIfBroken();
+  }
+
+  /** Finishes a broken connection when its last bytes are passed on and the other side has ended. */
+  #finishIfBroken(): void {
+    if (this.#isBroken && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0) this.#finish("cancelled");
+  }
+
+  #passEnd(): void {
+    this.#job.flow.end(this.#isBroken);
+    this.#finishIfBroken();
+  }
+
+  #socketClosed(): void {
+    if (this.#state === "finished" || this.#isBroken) return;
+    // Both directions ended and the kernel has accepted all data. Otherwise, the socket was closed early.
+    if (this.#hasFlowEnded && this.#socket.readableEnded) this.#finish(undefined);
+    else this.reset("cancelled");
+  }
+
+  #flowHandler(): FlowHandler {
+    return {
+      accepted: () => this.#job.watcher.connected(),
+      data: (bytes, giveBack = keep) => this.#gather({ bytes, giveBack }),
+      ended: (isBroken) => {
+        if (isBroken) this.#resetWhenRead(performance.now() + LAST_BYTES_MS);
+        else this.#endSocket();
+      },
+      reset: (code) => this.#finish(code),
+      writable: () => {
+        this.#isFlowFull = false;
+        this.#resumeIfClear();
+      },
+    };
+  }
+
+  /** Collects the data of one turn of the event loop into one write. */
+  #gather(piece: PooledBuffer): void {
+    if (this.#state === "finished") return;
+    if (this.#isBroken) {
+      this.#job.flow.consume(piece.bytes.length);
+      return;
+    }
+    this.#gathered.push(piece);
+    this.#gatheredBytes += piece.bytes.length;
+    // Keep all data until a socket is connected: the next source address needs another socket.
+    if (this.#state === "connecting") return;
+    if (this.#gatheredBytes >= GATHER_BYTES) this.#writeGathered();
+    else if (!this.#isWriteDue) {
+      this.#isWriteDue = true;
+      setImmediate(() => {
+        this.#isWriteDue = false;
+        this.#writeGathered();
+      });
+    }
+  }
+
+  #writeGathered(): void {
+    const pieces = this.#gathered;
+    const bytes = this.#gatheredBytes;
+    if (this.#state !== "splicing" || bytes === 0) return;
+    this.#gathered = [];
+    this.#gatheredBytes = 0;
+    const written = (error?: Error | null) => {
+      for (const { giveBack } of pieces) giveBack();
+      this.#job.flow.consume(bytes);
+      if (!error && this.#state !== "finished") this.#job.watcher.toSocket(bytes);
+    };
+    this.#socket.cork();
+    for (const [at, piece] of pieces.entries())
+      this.#socket.write(piece.bytes, at === pieces.length - 1 ? written : undefined);
+    this.#socket.uncork();
+  }
+
+  /** Resets the connection as soon as the other side has everything that was sent before. */
+  #resetWhenRead(untilMs: number): void {
+    if (this.#state === "finished") return;
+    this.#writeGathered();
+    const isWaiting =
+      this.#state === "connecting" || this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
+    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
+    else this.reset("cancelled");
+  }
+
+  #endSocket(): void {
+    if (this.#state === "finished") return;
+    this.#hasFlowEnded = true;
+    this.#finishIfBroken();
+    if (this.#state !== "splicing" || this.#isBroken) return;
+    this.#writeGathered();
+    this.#socket.end();
+  }
+
+  #finish(reason: ResetCode | undefined): void {
+    if (this.#state === "finished") return;
+    const wasConnecting = this.#state === "connecting";
+    this.#state = "finished";
+    this.#gathered = [];
+    this.#fromSocket.cancel();
+    if (wasConnecting) this.#socket.destroy();
+    // An error has already destroyed the socket. Resetting it would emit another error.
+    else if (reason !== undefined && !this.#socket.destroyed) resetSocket(this.#socket);
+    this.#job.watcher.finished(reason);
+  }
+}
+
+function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
+  switch (error.code) {
+    case "ECONNREFUSED":
+      return "connect_refused";
+    case "ETIMEDOUT":
+      return "connect_timeout";
+    case "ENETUNREACH":
+    case "EHOSTUNREACH":
+      return "connect_unreachable";
+  }
+  return "connect_failed";
+}
