@@ -184,12 +184,12 @@ async function exitHops(service: PlanService, connection: Connection, context: T
   const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
   if (verdict.type === "denied")
     return [failing("exit", `${verdict.reason}: change the service, or this host's exit policy`)];
-  const admitted = ok("exit", "the service and this host's exit policy allow it");
+  const allowed = ok("exit", "the service and this host's exit policy allow it");
   const to = formatAddress(destination);
   const route = await context.runner.run(["ip", "route", "get", to]);
   if (route.code !== 0)
-    return [admitted, failing("destination", `this host has no route to ${to}: ${route.stderr.trim()}`)];
-  return protocol === "icmp" ? [admitted, await echoHop(to, context.runner)] : [admitted];
+    return [allowed, failing("destination", `this host has no route to ${to}: ${route.stderr.trim()}`)];
+  return protocol === "icmp" ? [allowed, await echoHop(to, context.runner)] : [allowed];
 }
 
 /** Pegasus' policy names TCP ports. For another protocol, its own allowances count. */

@@ -63,7 +63,7 @@ const FAULTS: readonly (readonly [fault: string, answers: readonly MemberReply<R
   ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* captured TCP connections/],
   ["a firewall drops the links of Pegasus", onHost(dropping("input")), /failing beta: .* on TCP port 61000/],
   ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
-  ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* comes out of the tunnels/],
+  ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* into and out of the tunnels/],
   [
     "bridged packets pass the firewall",
     onHost({ chains: [], bridges: ["vmbr0"], bridgeFilters: ["net.bridge.bridge-nf-call-iptables"] }),
