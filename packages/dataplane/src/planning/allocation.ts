@@ -32,21 +32,29 @@ export const NO_ALLOCATIONS: Allocations = {
   capture_ports: { next: FIRST_CAPTURE_PORT, taken: {} },
 };
 
-/** Returns `previous` itself if nothing changes. If the numbers run out, an id gets none, and its services cannot be programmed. */
+/**
+ * Returns `previous` itself if nothing changes. If the numbers run out, exits get none and carry nothing. Entries come first,
+ * because without rules their traffic would take the host's ordinary routes, unencrypted.
+ */
 export function allocate(previous: Allocations, plan: NetworkPlan): Allocations {
-  const peerIds = new Set(plan.services.map((service) => service.peer_id));
+  const services = plan.services.toSorted((a, b) => Number(a.role === "exit") - Number(b.role === "exit"));
   const withInterface = plan.services.filter((service) => service.role === "entry" && service.interface !== undefined);
   const next = {
-    peers: assign(previous.peers, peerIds, 1, MAX_PEER_INDEX),
+    peers: assign(
+      previous.peers,
+      services.map((service) => service.peer_id),
+      1,
+      MAX_PEER_INDEX,
+    ),
     services: assign(
       previous.services,
-      new Set(plan.services.map((service) => service.service_id)),
+      services.map((service) => service.service_id),
       1,
       MAX_SERVICE_INDEX,
     ),
     capture_ports: assign(
       previous.capture_ports,
-      new Set(withInterface.map((service) => service.service_id)),
+      withInterface.map((service) => service.service_id),
       FIRST_CAPTURE_PORT,
       LAST_CAPTURE_PORT,
     ),
@@ -58,7 +66,8 @@ export function allocate(previous: Allocations, plan: NetworkPlan): Allocations 
   return isSame ? previous : next;
 }
 
-function assign(previous: Indices, ids: ReadonlySet<string>, first: number, last: number): Indices {
+function assign(previous: Indices, wanted: readonly string[], first: number, last: number): Indices {
+  const ids = new Set([...new Set(wanted)].slice(0, last - first + 1));
   const known = Object.keys(previous.taken);
   if (known.length === ids.size && known.every((id) => ids.has(id))) return previous;
   const taken: Record<string, number> = {};
@@ -66,7 +75,7 @@ function assign(previous: Indices, ids: ReadonlySet<string>, first: number, last
   const used = new Set(Object.values(taken));
   let next = previous.next;
   for (const id of [...ids].sort()) {
-    if (taken[id] !== undefined || used.size > last - first) continue;
+    if (taken[id] !== undefined) continue;
     while (used.has(next) || next > last) next = next >= last ? first : next + 1;
     taken[id] = next;
     used.add(next);

@@ -89,3 +89,13 @@ function lookUp({ maps, sharedMarks }: MatchMaps, source: IpAddress, destination
   }
   return undefined;
 }
+
+test("an entry gets its numbers although other peers' services have used up all of them", () => {
+  const exits = Array.from({ length: 65_535 }, (_, at) =>
+    service(`svc_${at}`, "exit", { peer_id: `peer_${at % 4095}` }),
+  );
+  const full = allocate(NO_ALLOCATIONS, plan(exits));
+  const next = allocate(full, plan([...exits, service("svc_own", "entry", { peer_id: "peer_new" })]));
+  expect([next.services.taken.svc_own, next.peers.taken.peer_new]).toEqual([expect.any(Number), expect.any(Number)]);
+  expect(new Set(Object.values(next.services.taken)).size).toBe(65_535);
+});
