@@ -114,7 +114,7 @@ function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tc
 }
 
 /** None of these commands prints a key. */
-async function kernelTexts({ runner, host }: DataplaneOptions): Promise<Inspection["texts"]> {
+async function kernelTexts({ runner, host, pegasusPort }: DataplaneOptions): Promise<Inspection["texts"]> {
   const commands = [
     ["uname", "-a"],
     ["ip", "-d", "address"],
@@ -125,7 +125,7 @@ async function kernelTexts({ runner, host }: DataplaneOptions): Promise<Inspecti
     ["ip", "-s", "link", "show", "dev", host.tunnelInterface],
     ["nft", "list", "table", "inet", NFT_TABLE],
     ["nft", "-t", "list", "ruleset"],
-    ["ss", "-tin", "( sport = :61000 or dport = :61000 )"],
+    ["ss", "-tin", `( sport = :${pegasusPort} or dport = :${pegasusPort} )`],
   ];
   return Promise.all(
     commands.map(async (argv) => {

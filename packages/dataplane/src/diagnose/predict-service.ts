@@ -1,6 +1,6 @@
 import { type Cidr, formatAddress, formatCidr, isInCidr } from "../addresses/cidr.ts";
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
-import { type Packet, type RankedRoute, type RoutedService, rankRoutes } from "../contract/match.ts";
+import { matchRoute, type Packet, type RankedRoute, type RoutedService, rankRoutes } from "../contract/match.ts";
 import type { NetworkPlan, PlanRoute, PlanService } from "../contract/plan.ts";
 
 /** Which service takes a client's packet at this entry, or why none does. */
@@ -13,24 +13,39 @@ type Ranked = RankedRoute<RoutedService & { readonly service: PlanService }>;
 
 /**
  * Predicts what the kernel's rules do with a packet that a client sends to this host. `connected` are the networks that this
- * host is connected to: they win against a route that is not more specific. Pure.
+ * host is connected to: they win against a route that is not more specific. `exits` has the state of the services' exits. Pure.
  */
-export function predictService(plan: NetworkPlan, packet: Packet, connected: readonly Cidr[]): Prediction {
+export function predictService(
+  plan: NetworkPlan,
+  packet: Packet,
+  connected: readonly Cidr[],
+  exits: readonly Omit<RoutedService, "routes">[] = [],
+): Prediction {
   const { source, destination } = packet;
   const to = formatAddress(destination);
   if (source.family !== destination.family)
     return ignored(`${formatAddress(source)} and ${to} belong to two families: give a source of the same family`);
   const kind = forbiddenKindOf(destination);
   if (kind !== undefined) return ignored(`${to} is ${kind}, and no service carries such traffic`);
+  const exitByService = new Map(exits.map((exit) => [exit.serviceId, exit]));
   const ranked: Ranked[] = rankRoutes(
     plan.services
       .filter(({ role }) => role === "entry")
-      .map((service) => ({ serviceId: service.service_id, routes: service.routes, service })),
+      .map((service) => ({
+        ...exitByService.get(service.service_id),
+        serviceId: service.service_id,
+        routes: service.routes,
+        service,
+      })),
   );
   const leading = ranked.filter((route) => covers(route.destination, destination));
   const matching = leading.filter((route) => covers(route.source, source));
   const own = connected.filter((network) => isInCidr(network, destination)).sort((a, b) => b.prefix - a.prefix)[0];
-  const [best] = matching.filter((route) => own === undefined || own.prefix < (route.destination?.prefix ?? 0));
+  const usable = matching.filter((route) => own === undefined || own.prefix < (route.destination?.prefix ?? 0));
+  const best = matchRoute(
+    usable.map(({ service, route }) => ({ ...service, routes: [route] })),
+    packet,
+  );
   if (best !== undefined) return { type: "taken", service: best.service.service, route: best.route };
   if (own !== undefined)
     return ignored(

@@ -47,7 +47,8 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
   const connected = connectedNetworksOf(context.links).map(({ network }) => network);
-  const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected);
+  const predict = (source: IpAddress) =>
+    predictService(plan, { source, destination }, connected, context.pegasusPlan.services);
   const candidates = sourcesFor(request, destination, context.links);
   const source = candidates.find((one) => predict(one).type === "taken") ?? candidates[0];
   if (source === undefined)
@@ -118,7 +119,9 @@ async function entryHops(
 export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Connection, exit: string): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
   if (outcome.type === "no_link")
-    return [failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000)`)];
+    return [
+      failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
+    ];
   const link = ok("link", `${exit} answers over the link`);
   if (outcome.type === "connected")
     return [
@@ -156,7 +159,10 @@ function tunnelHop(service: PlanService, { plan, observation, links }: TraceCont
   const at = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.handshake_at;
   const mtu = links.find(({ name }) => name === vxlanName(service.peer_id))?.mtu;
   if (at === undefined)
-    return failing("tunnel", `no tunnel handshake with ${peer} yet: UDP must pass between the two hosts (port 51840)`);
+    return failing(
+      "tunnel",
+      `no tunnel handshake with ${peer} yet: UDP must pass between the two hosts (port 51840 by default)`,
+    );
   return ok("tunnel", `the last handshake with ${peer} was at ${at}; packets of up to ${mtu} bytes pass whole`);
 }
 

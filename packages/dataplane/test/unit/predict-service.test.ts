@@ -86,3 +86,23 @@ test.each<[ProbeOutcome, string]>([
   const hops = hopsOfProbe(outcome, question, "gamma");
   expect(hops.map(({ name, status }) => `${name} ${status}`).join(", ")).toBe(expected);
 });
+
+test("an exit that is out of use is not predicted while another one serves its networks", () => {
+  const packet = { source: addressOf("10.71.1.9"), destination: addressOf("10.200.0.1") };
+  const prediction = predictService(PLAN, packet, CONNECTED, [{ serviceId: WIDE, isOut: true }]);
+  expect(prediction).toMatchObject({ service: { name: "later" } });
+});
+
+test("exits with weights are predicted for different clients", () => {
+  const routes = [{ ...route("10.0.0.0/8"), weight: 1 }];
+  const shared = plan([service(WIDE, "entry", { routes }), service(LATER, "entry", { routes })]);
+  const predicted = Array.from({ length: 50 }, (_, host) => {
+    const prediction = predictService(
+      shared,
+      { source: addressOf(`192.0.2.${host}`), destination: addressOf("10.0.0.1") },
+      [],
+    );
+    return prediction.type === "taken" && prediction.service.service_id;
+  });
+  expect(new Set(predicted)).toEqual(new Set([WIDE, LATER]));
+});
