@@ -5,13 +5,17 @@ import type { Chain, NftSet } from "./nft-objects.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.
- * For connection tracking this is a new flow, from the server to the client. Two maps store the service and the client
- * for each request, by server and client port. Debian 12's nft cannot write such rules for IPv6.
+ * For connection tracking this is a new flow, from the server to the client. Maps store the service of each request.
+ * Entry and exit have separate maps, so that a peer cannot forge an answer to its own request.
+ * Debian 12's nft cannot write such rules for IPv6.
  */
 
 const EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
 
 export const ANSWER_MAPS: readonly NftSet[] = [
+  // At the entry. The key includes the client, so that the exit reaches no other host.
+  { kind: "map", name: "udp_sent", type: `type ipv4_addr . ipv4_addr . inet_service : mark; ${EXPIRY}`, elements: [] },
+  // At the exit.
   { kind: "map", name: "udp_requests", type: `type ipv4_addr . inet_service : mark; ${EXPIRY}`, elements: [] },
   // The client behind an address of this host.
   { kind: "map", name: "udp_clients", type: `type ipv4_addr . inet_service : ipv4_addr; ${EXPIRY}`, elements: [] },
@@ -22,18 +26,13 @@ const REQUEST_KEY = "ip daddr . udp sport";
 const ANSWER_KEY = "ip saddr . udp dport";
 
 /** At the entry, for packets that go into a tunnel. */
-export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_requests { ${REQUEST_KEY} : meta mark }`;
+export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_sent { ip saddr . ${REQUEST_KEY} : meta mark }`;
 
 /** At the entry, for new flows out of a tunnel. */
-export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests jump udp_answer`;
+export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ip daddr . ${ANSWER_KEY} map @udp_sent goto udp_answer`;
 export const UDP_ANSWER_CHAIN: Chain = {
   name: "udp_answer",
-  rules: [
-    // An exit's entries are for answers from its own networks. A packet out of a tunnel must still pass the exit's checks.
-    `ct mark & ${markText(ENTRY_ROLE)} == 0 return`,
-    "iifname . ct mark @tunnel_flows accept",
-    "drop",
-  ],
+  rules: ["iifname . ct mark @tunnel_flows accept", "drop"],
 };
 
 /** At the entry, for the client's packets to the port that has answered. */

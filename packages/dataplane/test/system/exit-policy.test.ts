@@ -46,6 +46,10 @@ const FOLLOWING_CLIENT = `
   socket.send("hello", 6969, "10.71.3.2");
   setTimeout(() => process.exit(0), 10_000);
 `;
+const PRINTING_CLIENT = `
+  const socket = require("dgram").createSocket("udp4", (text) => console.log(String(text)));
+  socket.bind(7100, () => socket.send("hello", 7101, "10.71.3.2", () => console.log("asked")));
+`;
 
 describeWhere(missing, "an exit whose source peer is compromised", () => {
   let pair: Pair;
@@ -211,6 +215,33 @@ describeWhere(missing, "an exit whose source peer is compromised", () => {
   test("a server may answer from another port", async () => {
     await pair.world.start("server", process.execPath, "-e", MOVING_SERVER).waitFor(/listening/);
     expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
+  });
+
+  test("in turn, a compromised exit can answer only the client that asked", async () => {
+    const { world } = pair;
+    const onEntry = world.start("a", process.execPath, LISTENERS, "7100");
+    const client = world.start("client", process.execPath, "-e", PRINTING_CLIENT);
+    await Promise.all([onEntry.waitFor(/listening/), client.waitFor(/asked/)]);
+    await world.inside("client", "ip", "addr", "add", "10.71.1.77/24", "dev", "c0");
+    await world.inside("a", "ping", "-c", "1", "10.71.1.77");
+    const answer = (to: string, text: string) =>
+      world.inside(
+        "b",
+        "python3",
+        FORGE_DATAGRAM,
+        vxlanName(PEER_A),
+        overlayMac(PEER_A),
+        "10.71.3.2",
+        to,
+        "7100",
+        text,
+        "41000",
+      );
+    await answer("10.71.1.1", "unasked");
+    await answer("10.71.1.77", "unasked");
+    await answer("10.71.1.2", "the-answer");
+    await client.waitFor(/the-answer/);
+    expect(client.output() + onEntry.output()).not.toContain("unasked");
   });
 
   /** Answers that host b sends, into the tunnel and by any other way. */
