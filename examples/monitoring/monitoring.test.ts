@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, it } from "vitest";
-import { describeWhere } from "../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../test/support/needs.ts";
 import { alertRules, grafanaDashboard } from "./monitoring.ts";
 
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
@@ -29,7 +29,7 @@ const path = isThere("promtool") ? "promtool" : unpackedPromtool();
 const promtool = (...args: string[]) => spawnSync(path, args, { encoding: "utf8" });
 const missing = isThere(path) ? undefined : "there is no promtool: install Debian's package prometheus";
 
-describeWhere(missing, "promtool", () => {
+describeUnlessMissing(missing, "promtool", () => {
   it("accepts the alert rules", () => {
     const { status, stdout, stderr } = promtool("check", "rules", pathOf("alerts.yaml"));
     expect([status, stderr]).toEqual([0, ""]);

@@ -41,8 +41,8 @@ describe("merge.json", () => {
   });
 });
 
-describe("intake.json", () => {
-  const { held, single, frames, guests } = readVectors("intake.json");
+describe("validation.json", () => {
+  const { held, single, frames, guests } = readVectors("validation.json");
   it.each(single)("$name → $code", ({ record, code }) => {
     expect(validate(held, [record]).codes).toEqual(code === null ? [] : [code]);
   });

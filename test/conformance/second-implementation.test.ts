@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { describeWhere } from "../support/needs.ts";
+import { describeUnlessMissing } from "../support/needs.ts";
 import { randomVectors } from "./support/random-cases.ts";
 
 const VERIFIER = fileURLToPath(new URL("../second-implementation/verify.py", import.meta.url));
@@ -19,7 +19,7 @@ const missing =
     ? "python3 with python3-cryptography is missing: apt-get install python3-cryptography"
     : undefined;
 
-describeWhere(missing, "the verifier in another language", () => verified(python ?? "python3"));
+describeUnlessMissing(missing, "the verifier in another language", () => verified(python ?? "python3"));
 
 function verified(command: string): void {
   const run = (...options: string[]) => {

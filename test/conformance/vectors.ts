@@ -34,7 +34,7 @@ export function makeVectors() {
     "faults.json": faultVectors(),
     "handshakes.json": handshakeVectors(),
     "ids.json": idVectors(),
-    "intake.json": validationVectors(),
+    "validation.json": validationVectors(),
     "kinds.json": kindVectors(),
     "license-states.json": licenseStateVectors(),
     "licenses.json": licenseVectors(),

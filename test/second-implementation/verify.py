@@ -63,7 +63,7 @@ def unnoticed_of(name, vectors):
 
 
 def check_random(options):
-    setting = json.loads((options.vectors / "intake.json").read_text(encoding="utf-8"))
+    setting = json.loads((options.vectors / "validation.json").read_text(encoding="utf-8"))
     roots = json.loads((options.vectors / "licenses.json").read_text(encoding="utf-8"))["roots"]
     results = list(random_cases(setting, roots)(json.loads(options.random.read_text(encoding="utf-8"))))
     failed = [result for result in results if result[2] != result[3]]

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { type Browser, chromium } from "playwright-core";
-import { describeWhere } from "./needs.ts";
+import { describeUnlessMissing } from "./needs.ts";
 
 /** The path of Debian's package chromium. */
 const CHROMIUM = "/usr/bin/chromium";
@@ -8,7 +8,7 @@ const CHROMIUM = "/usr/bin/chromium";
 /** A suite that needs a real browser. */
 export function describeInBrowser(name: string, body: () => void): void {
   const missing = existsSync(CHROMIUM) ? undefined : `there is no ${CHROMIUM}: install Debian's package chromium`;
-  describeWhere(missing, name, body);
+  describeUnlessMissing(missing, name, body);
 }
 
 /** Starts a headless browser. The caller closes it. */

@@ -5,7 +5,7 @@ import { describe, test } from "vitest";
  * something is missing, the suite is skipped with the reason in its name. With ARCTIC_REQUIRE_SYSTEM=1 it fails
  * instead, so that CI never passes by skipping.
  */
-export function describeWhere(missing: string | undefined, name: string, body: () => void): void {
+export function describeUnlessMissing(missing: string | undefined, name: string, body: () => void): void {
   if (missing === undefined) describe(name, body);
   else if (process.env.ARCTIC_REQUIRE_SYSTEM !== "1") describe.skip(`${name} (skipped: ${missing})`, body);
   else

@@ -1,8 +1,8 @@
 import { type Capability, missingCapabilities } from "../../examples/quickstart/host/capabilities.ts";
-import { describeWhere } from "./needs.ts";
+import { describeUnlessMissing } from "./needs.ts";
 
-/** A test suite that needs these capabilities of the host. See `describeWhere`. */
+/** A test suite that needs these capabilities of the host. See `describeUnlessMissing`. */
 export function describeSystem(name: string, needs: readonly Capability[], body: () => void): void {
   const reasons = new Set(missingCapabilities(needs).map(({ reason }) => reason));
-  describeWhere(reasons.size === 0 ? undefined : [...reasons].join("; "), name, body);
+  describeUnlessMissing(reasons.size === 0 ? undefined : [...reasons].join("; "), name, body);
 }

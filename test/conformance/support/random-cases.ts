@@ -56,7 +56,7 @@ export function randomVectors(seed: string, count: number) {
     bodies: dice.times(count, () => bodyCase(dice)),
     licenses: dice.times(Math.ceil(count / 2), () => licenseCase(mutated(dice, dice.pick(licenseTexts())))),
     authorities: dice.times(Math.ceil(count / 4), () => authorityCase(dice)),
-    intake: dice.times(Math.ceil(count / 8), () => validationCase(dice)),
+    validation: dice.times(Math.ceil(count / 8), () => validationCase(dice)),
   };
 }
 
@@ -207,7 +207,7 @@ function authorityCase(dice: Dice) {
 
 /** A frame with records of the vectors. In some of them, one member comes from another record. */
 function validationCase(dice: Dice) {
-  const { held, single, frames } = readVectors("intake.json");
+  const { held, single, frames } = readVectors("validation.json");
   const pool = [...held, ...single.map(({ record }) => record), ...frames.flatMap(({ records }) => records)];
   const records = dice.times(1 + dice.below(8), () => {
     const record = dice.pick(pool);

@@ -16,7 +16,7 @@ FIELDS = {
     "faults.json": {"faults": ["fault", "code"]},
     "handshakes.json": {"greetings": ["code"]},
     "ids.json": {"peer_ids": ["id", "minted_at_ms"], "committed": ["commits"]},
-    "intake.json": {"single": ["code"], "frames": ["codes", "current"], "guests": ["codes", "current"]},
+    "validation.json": {"single": ["code"], "frames": ["codes", "current"], "guests": ["codes", "current"]},
     "kinds.json": {
         "kinds": ["writer", "group", "retention", "is_deletable", "limit_per_owner"], "ids": ["valid"], "bodies": ["valid"],
     },

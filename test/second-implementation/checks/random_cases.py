@@ -65,11 +65,11 @@ def random_cases(setting, roots):
         for index, case in enumerate(vectors["authorities"]):
             expected = {part: case[part] for part in ("members", "standings", "clients")}
             yield "authorities", str(index), expected, outcome_of(vectors["cluster"], case)
-        for index, case in enumerate(vectors["intake"]):
+        for index, case in enumerate(vectors["validation"]):
             receiver = Receiver(setting, faults)
             codes = receiver.take(case["records"])
             found = [codes, sorted(receiver.current)]
-            yield "intake", str(index), [case["codes"], sorted(set(case["current"]))], found
+            yield "validation", str(index), [case["codes"], sorted(set(case["current"]))], found
 
     return check
 

@@ -65,7 +65,7 @@ def kinds_(vectors):
         yield "bodies", name, case["valid"], bool(kinds.KINDS[case["kind"]].body(body))
 
 
-def intake(vectors):
+def validation(vectors):
     faults = refusals.fault_by_code()
     for case in vectors["single"]:
         codes = Receiver(vectors, faults).take([case["record"]])
@@ -106,7 +106,7 @@ def digests(vectors):
 
 CHECKS = {
     "digests.json": digests,
-    "intake.json": intake,
+    "validation.json": validation,
     "kinds.json": kinds_,
     "merge.json": merge,
     "quotas.json": quotas,

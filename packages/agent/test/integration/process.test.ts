@@ -2,7 +2,7 @@ import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import {
   type AgentProcess,
   loopbackEnvironment,
@@ -90,7 +90,7 @@ describe("the arctic-agent process", () => {
     expect(posture?.loosened).toEqual(expect.arrayContaining(["API_PLAIN_HTTP", "ALLOW_LOOPBACK_PEERS"]));
   });
 
-  describeWhere(
+  describeUnlessMissing(
     process.getuid?.() === 0 ? undefined : "only root starts it as another user",
     "run by an unprivileged user",
     () => {

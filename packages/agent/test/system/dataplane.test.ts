@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
 import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "../../src/api/client/index.ts";
 import { until } from "../helpers/agents.ts";
@@ -42,7 +42,7 @@ interface Host {
   log: string;
 }
 
-describeWhere(missing, "two agents with their data planes", () => {
+describeUnlessMissing(missing, "two agents with their data planes", () => {
   const suffix = randomBytes(3).toString("hex");
   const hosts: Host[] = [];
   let authority: Authority;

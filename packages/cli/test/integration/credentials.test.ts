@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type RunningAgent, startAgent } from "../support/agents.ts";
 import { launcher, personWith } from "../support/arctic.ts";
 
@@ -155,7 +155,7 @@ describe("completion", () => {
     expect(await bash("license verify license-")).toEqual(["license-2.json"]);
   });
 
-  describeWhere(missing("zsh"), "in zsh", () => {
+  describeUnlessMissing(missing("zsh"), "in zsh", () => {
     test("the Tab key completes them", async () => {
       const zsh = (line: string) => completed("zsh", TABULATOR, at("script.zsh"), line);
       expect(await zsh("peers get b")).toEqual(["arctic peers get beta"]);
@@ -165,7 +165,7 @@ describe("completion", () => {
     });
   });
 
-  describeWhere(missing("fish"), "in fish", () => {
+  describeUnlessMissing(missing("fish"), "in fish", () => {
     test("completion offers them", async () => {
       const offer = `source ${at("script.fish")}; complete -C $argv[1]`;
       const fish = (line: string) => completed("fish", "--no-config", "-c", offer, `arctic ${line}`);

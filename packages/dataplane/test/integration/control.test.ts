@@ -13,7 +13,7 @@ import {
   type Trace,
 } from "@arctic/dataplane";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { MAX_LINE_BYTES } from "../../src/control/control-protocol.ts";
 import { type ControlHandler, type ControlServer, groupId, serveControl } from "../../src/control/control-server.ts";
 import { plan, routed } from "../unit/support/example.ts";
@@ -172,22 +172,26 @@ function raw(text: string): Promise<string> {
   });
 }
 
-describeWhere(process.getuid?.() === 0 ? undefined : "only root gives a socket to a group", "with a group", () => {
-  test("only its members may use it without root", async () => {
-    await server.close();
-    await chmod(folder, 0o755);
-    server = await serveControl(path, HANDLER, 60_001);
-    const { mode, gid } = await stat(path);
-    expect([mode & 0o777, gid]).toEqual([0o660, 60_001]);
-    const openAs = (group: number): Promise<string> => {
-      const code = `require("net").connect(${JSON.stringify(path)}).on("connect", () => { console.log("open"); process.exit() }).on("error", (e) => { console.log(e.code); process.exit() })`;
-      const argv = ["--reuid=60000", `--regid=${group}`, "--clear-groups", process.execPath, "-e", code];
-      return promisify(execFile)("setpriv", argv).then(({ stdout }) => stdout.trim());
-    };
-    expect(await openAs(60_001)).toBe("open");
-    expect(await openAs(60_002)).toBe("EACCES");
-  });
-});
+describeUnlessMissing(
+  process.getuid?.() === 0 ? undefined : "only root gives a socket to a group",
+  "with a group",
+  () => {
+    test("only its members may use it without root", async () => {
+      await server.close();
+      await chmod(folder, 0o755);
+      server = await serveControl(path, HANDLER, 60_001);
+      const { mode, gid } = await stat(path);
+      expect([mode & 0o777, gid]).toEqual([0o660, 60_001]);
+      const openAs = (group: number): Promise<string> => {
+        const code = `require("net").connect(${JSON.stringify(path)}).on("connect", () => { console.log("open"); process.exit() }).on("error", (e) => { console.log(e.code); process.exit() })`;
+        const argv = ["--reuid=60000", `--regid=${group}`, "--clear-groups", process.execPath, "-e", code];
+        return promisify(execFile)("setpriv", argv).then(({ stdout }) => stdout.trim());
+      };
+      expect(await openAs(60_001)).toBe("open");
+      expect(await openAs(60_002)).toBe("EACCES");
+    });
+  },
+);
 
 test("a group is found by name or number, and the error for a missing one says what to do", async () => {
   expect([await groupId("0"), await groupId("root"), await groupId("4711")]).toEqual([0, 0, 4711]);

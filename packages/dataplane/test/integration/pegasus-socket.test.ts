@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import koffi from "koffi";
 import { afterEach, describe, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { SocketError } from "../../src/linux/libc.ts";
 import { createTlsIdentity } from "../../src/pegasus/link/certificate.ts";
@@ -119,7 +119,7 @@ describe("an accepted connection", () => {
   });
 });
 
-describeWhere(missing, "a connection to a transparent listener", () => {
+describeUnlessMissing(missing, "a connection to a transparent listener", () => {
   test("inherits TCP_NODELAY and keep-alive from its listener", async () => {
     const server = net.createServer({ pauseOnConnect: true });
     cleanUps.push(() => server.close());
@@ -148,7 +148,7 @@ function optionOf(fd: number, level: number, name: number): number {
   return value[0] ?? Number.NaN;
 }
 
-describeWhere(missing, "a dial from a bound descriptor", () => {
+describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
   test("uses that address and port, reads nothing until it is resumed, and reports when it is connected", async () => {
     const port = await echoServer();
     const sourcePort = await freePort();
@@ -197,7 +197,7 @@ describeWhere(missing, "a dial from a bound descriptor", () => {
   });
 });
 
-describeWhere(missing, "a transparent listener", () => {
+describeUnlessMissing(missing, "a transparent listener", () => {
   test.each(["127.0.0.1", "::1"])(
     "at %s shares its port with other workers and serves Node's own server",
     async (host) => {

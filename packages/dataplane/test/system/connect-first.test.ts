@@ -1,6 +1,6 @@
 import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, SERVICE_ROUTED, service } from "./support/plans.ts";
 import { type Host, missingForWorld } from "./support/world.ts";
@@ -28,7 +28,7 @@ const CONNECT = `
   socket.on("error", (error) => (said += error.code ?? error.message)).on("close", () => process.stdout.write(said));
 `;
 
-describeWhere(missing, "a client whose connections are accepted after the exit has connected", () => {
+describeUnlessMissing(missing, "a client whose connections are accepted after the exit has connected", () => {
   let pair: Pair;
 
   beforeAll(async () => {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { programArguments } from "../../../../test/support/programs.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "./support/plans.ts";
 import { type Host, makeCrossedWorld, missingForWorld, type World } from "./support/world.ts";
@@ -35,7 +35,7 @@ const DIAL = `
   socket.setTimeout(8000, () => process.exit(1)).on("error", () => process.exit(2)).pipe(process.stdout);
 `;
 
-describeWhere(missing, "three hosts, two of them with the same LAN addresses", () => {
+describeUnlessMissing(missing, "three hosts, two of them with the same LAN addresses", () => {
   let world: World;
   const clients = new Map<Host, DataplaneClient>();
   const on = (host: Host): DataplaneClient => {

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { programArguments } from "../../../../test/support/programs.ts";
 import { overlayAddress, overlayMac, pairVni } from "../../src/addresses/overlay.ts";
 import { vxlanName } from "../../src/planning/names.ts";
@@ -13,7 +13,7 @@ import { missingForWorld } from "./support/world.ts";
 const missing = await missingForWorld();
 const BLAST = fileURLToPath(new URL("./support/udp-blast.ts", import.meta.url));
 
-describeWhere(missing, "a data plane protects its host", () => {
+describeUnlessMissing(missing, "a data plane protects its host", () => {
   let pair: Pair;
 
   beforeAll(async () => {

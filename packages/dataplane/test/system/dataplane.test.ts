@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { vxlanName } from "../../src/planning/names.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import {
@@ -45,7 +45,7 @@ const SLOW_READER = `
   });
 `;
 
-describeWhere(missing, "two data planes between two LANs", () => {
+describeUnlessMissing(missing, "two data planes between two LANs", () => {
   let pair: Pair;
 
   beforeAll(async () => {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { overlayMac } from "../../src/addresses/overlay.ts";
 import { vxlanName } from "../../src/planning/names.ts";
 import type { Forgery } from "./support/forger.ts";
@@ -51,7 +51,7 @@ const PRINTING_CLIENT = `
   socket.bind(7100, () => socket.send("hello", 7101, "10.71.3.2", () => console.log("asked")));
 `;
 
-describeWhere(missing, "an exit whose source peer is compromised", () => {
+describeUnlessMissing(missing, "an exit whose source peer is compromised", () => {
   let pair: Pair;
   let forger: Child;
   let onHost: Child;

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer, SERVICE_LAN, SERVICE_ROUTED, service } from "./support/plans.ts";
 import { LAN_SERVER, SILENCE, startTwoExits, type TwoExits } from "./support/two-exits.ts";
 import { missingForWorld } from "./support/world.ts";
@@ -19,7 +19,7 @@ const EXIT_C = "10.71.9.3";
 /** The address of the exit that the server sees, for TCP and for UDP, by client address. */
 type Seen = Record<string, readonly [tcp: string, udp: string]>;
 
-describeWhere(missing, "a network behind two exits", () => {
+describeUnlessMissing(missing, "a network behind two exits", () => {
   let exits: TwoExits;
 
   beforeAll(async () => {

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import { routed, SERVICE_ROUTED } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
@@ -21,7 +21,7 @@ interface Arrived {
   readonly udp: number;
 }
 
-describeWhere(missing, "a limit of 20 Mbit/s, with two workers on each host", () => {
+describeUnlessMissing(missing, "a limit of 20 Mbit/s, with two workers on each host", () => {
   let pair: Pair;
 
   beforeAll(async () => {

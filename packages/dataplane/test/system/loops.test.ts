@@ -1,6 +1,6 @@
 import type { Observation, PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer, service } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
@@ -14,7 +14,7 @@ const EVERYTHING: PlanService["routes"] = [
   { route_id: 2, priority: 0, dest_cidr: "::/0" },
 ];
 
-describeWhere(missing, "two hosts that send everything through each other", () => {
+describeUnlessMissing(missing, "two hosts that send everything through each other", () => {
   let pair: Pair;
 
   beforeAll(async () => {

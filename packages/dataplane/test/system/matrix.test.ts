@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, service } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
@@ -103,7 +103,7 @@ raw = socket.socket(family, socket.SOCK_RAW, 47)
 for _ in range(3): raw.sendto(bytes([0, 0, 0x88, 0xb5]) + b"arctic" * 4, (sys.argv[1], 0))
 `;
 
-describeWhere(missing, "each combination of service, protocol and address family", () => {
+describeUnlessMissing(missing, "each combination of service, protocol and address family", () => {
   let pair: Pair;
 
   beforeAll(async () => {

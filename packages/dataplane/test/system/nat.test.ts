@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { makeNatWorld, type NatKind, type NatWorld, type Site } from "./support/nat-world.ts";
 import { missingForWorld } from "./support/world.ts";
 
@@ -18,7 +18,7 @@ function isUdpDirect(from: Site, to: Site): boolean {
   return kinds.includes("open") || !kinds.includes("symmetric");
 }
 
-describeWhere(await missingForWorld(), "sites behind NAT", () => {
+describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
   let world: NatWorld;
   beforeAll(async () => {
     world = await makeNatWorld(isWhole ? ALL : ["restricted", "tcp_only"], isWhole ? ALL : ["restricted"]);

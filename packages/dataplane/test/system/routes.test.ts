@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { createMatcher } from "../../src/contract/match.ts";
 import { type Pair, startPair } from "./support/pair.ts";
@@ -40,7 +40,7 @@ const SENDER = `
   }))).then(() => setTimeout(() => process.exit(0), 200));
 `;
 
-describeWhere(await missingForWorld(), "overlapping routes in the kernel", () => {
+describeUnlessMissing(await missingForWorld(), "overlapping routes in the kernel", () => {
   let pair: Pair;
 
   beforeAll(async () => {

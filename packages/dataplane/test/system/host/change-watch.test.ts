@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const SOURCE = fileURLToPath(new URL("../../../src/linux/netlink/change-watch.ts", import.meta.url));
@@ -20,7 +20,7 @@ const SCRIPT = `
 
 let world: World;
 
-describeWhere(await missingForWorld(), "the change watch", () => {
+describeUnlessMissing(await missingForWorld(), "the change watch", () => {
   beforeAll(async () => {
     world = await makeWorld();
   });

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { routed, SERVICE_ROUTED } from "../support/plans.ts";
@@ -43,7 +43,7 @@ const FIREWALLD = `table inet firewalld {
 }
 `;
 
-describeWhere(missing, "beside other programs' rules and settings", () => {
+describeUnlessMissing(missing, "beside other programs' rules and settings", () => {
   let pair: Pair;
 
   beforeAll(async () => {

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { serviceLinkName } from "../../../src/planning/names.ts";
 import { type Pair, startPair } from "../support/pair.ts";
 import { PEER_A, PEER_B, SERVICE_LAN, service } from "../support/plans.ts";
@@ -16,7 +16,7 @@ const onParent = (serviceId: string, role: "entry" | "exit") =>
     interface: role === "entry" ? { parent: "lan0" } : {},
   });
 
-describeWhere(missing, "service interfaces with DHCP, on one parent", () => {
+describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", () => {
   let pair: Pair;
   let server: Child;
 

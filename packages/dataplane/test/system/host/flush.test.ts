@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LeakProbe, startLeakProbe } from "../../../../../test/chaos/leak-probe.ts";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { missingForWorld } from "../support/world.ts";
 
@@ -13,7 +13,7 @@ const FLUSH = "nft flush ruleset";
 const FORGET_RULES =
   "for f in -4 -6; do for p in 1 2 3; do while ip $f rule del priority $p 2>/dev/null; do :; done; done; ip $f route flush table all proto 97; done";
 
-describeWhere(missing, "kernel state that another program removes", () => {
+describeUnlessMissing(missing, "kernel state that another program removes", () => {
   let pair: Pair;
   let probe: LeakProbe;
 

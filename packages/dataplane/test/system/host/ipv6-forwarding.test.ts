@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const source = (path: string): string => JSON.stringify(new URL(`../../../${path}`, import.meta.url).pathname);
@@ -38,7 +38,7 @@ router.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, link)
 router.sendto(struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 1800, 0, 0), ("ff02::1", 0, 0, link))
 `;
 
-describeWhere(await missingForWorld(), "a host that can forward IPv6 only for all links together", () => {
+describeUnlessMissing(await missingForWorld(), "a host that can forward IPv6 only for all links together", () => {
   let world: World;
 
   beforeAll(async () => {

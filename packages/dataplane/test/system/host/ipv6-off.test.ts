@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { startPair } from "../support/pair.ts";
 import { routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
-describeWhere(await missingForWorld(), "hosts whose owners have switched IPv6 off", () => {
+describeUnlessMissing(await missingForWorld(), "hosts whose owners have switched IPv6 off", () => {
   test("carry all of IPv4, also after the setting is loaded again, and keep IPv6 off on their own links", async () => {
     const pair = await startPair();
     onTestFinished(() => pair.destroy());

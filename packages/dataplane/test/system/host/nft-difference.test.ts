@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test as it } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import type { PlanService } from "../../../src/contract/plan.ts";
 import { nftTable, tableParts } from "../../../src/nftables/nft.ts";
 import { nftDifference } from "../../../src/nftables/nft-difference.ts";
@@ -33,7 +33,7 @@ function kernelAfter(...texts: string[]): string[] {
     .sort();
 }
 
-describeWhere(await missingForWorld(), "a table that was changed equals one that was written at once", () => {
+describeUnlessMissing(await missingForWorld(), "a table that was changed equals one that was written at once", () => {
   it.each(names)("%s", (to) => {
     const expected = kernelAfter(nftTable(rulesets[to]));
     for (const from of names) {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { PEER_A, PEER_B, routed, SERVICE_ROUTED, service } from "../support/plans.ts";
@@ -7,7 +7,7 @@ import { missingForWorld } from "../support/world.ts";
 
 /** Other activity on a host that carries services: new network cards, its own traffic, Docker. */
 
-describeWhere(await missingForWorld(), "a host with other tasks", () => {
+describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => {
   let pair: Pair;
 
   beforeAll(async () => {

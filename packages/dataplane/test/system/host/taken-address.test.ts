@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startPair } from "../support/pair.ts";
 import { onLan, SERVICE_LAN } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
-describeWhere(await missingForWorld(), "a service's own address that another host on the LAN has", () => {
+describeUnlessMissing(await missingForWorld(), "a service's own address that another host on the LAN has", () => {
   let pair: Pair;
 
   beforeAll(async () => {

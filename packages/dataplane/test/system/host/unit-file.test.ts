@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
 import { type Child, makeWorld, missingForWorld, type World } from "../support/world.ts";
 
@@ -23,7 +23,7 @@ held = subprocess.run(["sh", "-c", "nft list table inet arctic; ip xfrm policy; 
 print(told, held.stdout.replace("\\n", " "), flush=True)
 `;
 
-describeWhere(missing, "a data plane with the rights of its unit file", () => {
+describeUnlessMissing(missing, "a data plane with the rights of its unit file", () => {
   let world: World;
   let child: Child;
   let start: (...env: string[]) => Child;

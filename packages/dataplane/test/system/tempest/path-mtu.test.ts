@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { missingForWorld } from "../support/world.ts";
 
-describeWhere(await missingForWorld(), "a path that drops large packets without a word", () => {
+describeUnlessMissing(await missingForWorld(), "a path that drops large packets without a word", () => {
   let pair: Pair;
 
   beforeAll(async () => {

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { type Pair, startPair } from "../support/pair.ts";
 import { routed, SERVICE_ROUTED } from "../support/plans.ts";
@@ -15,7 +15,7 @@ const SERVER = "10.71.3.2";
 
 let pair: Pair;
 
-describeWhere(await missingForWorld(), "the tunnel's keys", () => {
+describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
   beforeAll(async () => {
     pair = await startPair(["--tunnel-key-overlap", String(OVERLAP_S)]);
     await announced();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeWhere } from "../../../../../test/support/needs.ts";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { SERVICE_ROUTED } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
@@ -44,7 +44,7 @@ const SENDER = `
 
 let pair: Pair;
 
-describeWhere(await missingForWorld(), "UDP GRO behind the tunnel", () => {
+describeUnlessMissing(await missingForWorld(), "UDP GRO behind the tunnel", () => {
   beforeAll(async () => {
     pair = await startCarryingPair();
     await pair.world.start("server", process.execPath, "-e", RECEIVER).waitFor(/listening/);
