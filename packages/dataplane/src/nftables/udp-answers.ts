@@ -10,26 +10,30 @@ import type { Chain, NftSet } from "./nft-objects.ts";
  * Debian 12's nft cannot write such rules for IPv6.
  */
 
-const EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
+const requestMap = (name: string, valueType: string): NftSet => ({
+  kind: "map",
+  name,
+  type: `type ipv4_addr . ipv4_addr . inet_service : ${valueType}; size 65535; flags dynamic,timeout; timeout 2m`,
+  elements: [],
+});
 
 export const ANSWER_MAPS: readonly NftSet[] = [
-  // At the entry. The key includes the client, so that the exit reaches no other host.
-  { kind: "map", name: "udp_sent", type: `type ipv4_addr . ipv4_addr . inet_service : mark; ${EXPIRY}`, elements: [] },
-  // At the exit.
-  { kind: "map", name: "udp_requests", type: `type ipv4_addr . inet_service : mark; ${EXPIRY}`, elements: [] },
-  // The client behind an address of this host.
-  { kind: "map", name: "udp_clients", type: `type ipv4_addr . inet_service : ipv4_addr; ${EXPIRY}`, elements: [] },
+  // At the entry.
+  requestMap("udp_sent", "mark"),
+  // At the exit: the service, and the client behind an address of this host.
+  requestMap("udp_requests", "mark"),
+  requestMap("udp_clients", "ipv4_addr"),
 ];
 
-/** The server and the client's port, in a packet to the server and in one from it. */
-const REQUEST_KEY = "ip daddr . udp sport";
-const ANSWER_KEY = "ip saddr . udp dport";
+/** The client, the server and the client's port, in a packet to the server and in one from it. */
+const REQUEST_KEY = "ip saddr . ip daddr . udp sport";
+const ANSWER_KEY = "ip daddr . ip saddr . udp dport";
 
 /** At the entry, for packets that go into a tunnel. */
-export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_sent { ip saddr . ${REQUEST_KEY} : meta mark }`;
+export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_sent { ${REQUEST_KEY} : meta mark }`;
 
 /** At the entry, for new flows out of a tunnel. */
-export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ip daddr . ${ANSWER_KEY} map @udp_sent goto udp_answer`;
+export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_sent goto udp_answer`;
 export const UDP_ANSWER_CHAIN: Chain = {
   name: "udp_answer",
   rules: ["iifname . ct mark @tunnel_flows accept", "drop"],
@@ -44,6 +48,8 @@ export const returnAnswers = ({ exitFlows }: Pick<Ruleset, "exitFlows">): string
     ? []
     : [
         "ct mark @exit_flows goto replies",
+        // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
+        "ct state new meta l4proto udp fib daddr type local socket transparent 0 return",
         `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests goto replies`,
       ];
 

@@ -4,6 +4,7 @@ import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { overlayMac } from "../../src/addresses/overlay.ts";
+import { PEER_MASK } from "../../src/planning/mark.ts";
 import { vxlanName } from "../../src/planning/names.ts";
 import type { Forgery } from "./support/forger.ts";
 import { type Pair, startPair } from "./support/pair.ts";
@@ -217,6 +218,28 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
   });
 
+  /** After a request from this port, the server sends a datagram to the same port of an address. */
+  const sendAfterRequest = async (address: string, port: number) => {
+    await datagram("10.71.1.2", "10.71.3.2", PORT, `from-${port}`, port);
+    expect(await arrives(`from-${port}`)).toBe(true);
+    await pair.world.inside("server", "bash", "-c", `echo private > /dev/udp/${address}/${port}`);
+  };
+
+  test("a request does not divert the server's datagrams for another host", async () => {
+    const nft = (text: string) => pair.world.inside("b", "nft", text);
+    const untouched = `ip daddr 192.0.2.9 meta mark & ${PEER_MASK} == 0 counter`;
+    await nft(`table ip third { chain seen { type filter hook prerouting priority 0; ${untouched}; }; }`);
+    await sendAfterRequest("192.0.2.9", 7200);
+    await expect.poll(() => nft("list table ip third")).toContain("packets 1 ");
+  });
+
+  test("a request does not divert the server's datagrams for a program on the exit's host", async () => {
+    const receiver = pair.world.start("b", process.execPath, LISTENERS, "7201");
+    await receiver.waitFor(/listening/);
+    await sendAfterRequest("10.71.3.1", 7201);
+    await expect.poll(receiver.output).toContain("udp private");
+  });
+
   test("in turn, a compromised exit can answer only the client that asked", async () => {
     const { world } = pair;
     const onEntry = world.start("a", process.execPath, LISTENERS, "7100");
@@ -306,6 +329,11 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     ["10.71.3.77", "10.71.3.2"],
     ["fd71:3::77", "fd71:3::2"],
   ] as const;
+
+  test("the server of a transparent service may answer from another port, too", async () => {
+    await applyTransparent();
+    expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
+  });
 
   test("a datagram that poses as a server's answer does not bypass the exit's checks", async () => {
     await applyTransparent();
