@@ -47,8 +47,11 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
   const connected = connectedNetworksOf(context.links).map(({ network }) => network);
-  const predict = (source: IpAddress) =>
-    predictService(plan, { source, destination }, connected, context.pegasusPlan.services);
+  // A named service is traced although its exit is out of use, so that the trace shows why.
+  const exits = context.pegasusPlan.services.map((one) =>
+    one.serviceId === request.service_id ? { ...one, isOut: false } : one,
+  );
+  const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected, exits);
   const candidates = sourcesFor(request, destination, context.links);
   const source = candidates.find((one) => predict(one).type === "taken") ?? candidates[0];
   if (source === undefined)

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { NetworkPlan } from "../contract/plan.ts";
+import type { NetworkPlan, PlanService } from "../contract/plan.ts";
 import { MAX_PEER_INDEX, MAX_SERVICE_INDEX } from "./mark.ts";
 
 /**
@@ -33,11 +33,13 @@ export const NO_ALLOCATIONS: Allocations = {
 };
 
 /**
- * Returns `previous` itself if nothing changes. If the numbers run out, exits get none and carry nothing. Entries come first,
- * because without rules their traffic would take the host's ordinary routes, unencrypted.
+ * Returns `previous` itself if nothing changes. If the numbers run out, a new exit gets none, and the kernel has no rules for it.
+ * A new entry takes an exit's number, because without rules its traffic would take the host's ordinary routes, unencrypted.
  */
 export function allocate(previous: Allocations, plan: NetworkPlan): Allocations {
-  const services = plan.services.toSorted((a, b) => Number(a.role === "exit") - Number(b.role === "exit"));
+  const rank = ({ role, service_id, peer_id }: PlanService) =>
+    role === "entry" ? 0 : service_id in previous.services.taken && peer_id in previous.peers.taken ? 1 : 2;
+  const services = plan.services.toSorted((a, b) => rank(a) - rank(b));
   const withInterface = plan.services.filter((service) => service.role === "entry" && service.interface !== undefined);
   const next = {
     peers: assign(

@@ -98,4 +98,5 @@ test("an entry gets its numbers although other peers' services have used up all 
   const next = allocate(full, plan([...exits, service("svc_own", "entry", { peer_id: "peer_new" })]));
   expect([next.services.taken.svc_own, next.peers.taken.peer_new]).toEqual([expect.any(Number), expect.any(Number)]);
   expect(new Set(Object.values(next.services.taken)).size).toBe(65_535);
+  expect(allocate(full, plan([service("svc_other", "exit", { peer_id: "peer_new" }), ...exits])) === full).toBe(true);
 });

@@ -19,19 +19,19 @@ type Verdict =
   /** `service` is set if the plan has it as an exit, so that the refusal can be counted. `reason` is for people. */
   | { readonly type: "denied"; readonly service?: PegasusService; readonly reason: string };
 
-/** What the checks need to know about one service that ends here. */
+/** One service that ends here, with the plan and the host. */
 interface ExitContext {
   readonly plan: PegasusPlan;
   readonly host: HostAddresses;
   readonly service: PegasusService;
-  /** Returns the routes of this service that match. */
-  readonly match: (packet: Packet) => readonly RouteMatch<PegasusService>[];
+  /** Returns the routes of this service that match. Built at its first flow, because other peers decide how many routes a plan has. */
+  match?: (packet: Packet) => readonly RouteMatch<PegasusService>[];
 }
 
 export function createFlowFilter(plan: PegasusPlan, host: HostAddresses): FlowFilter {
   const exits = plan.services.filter(({ role }) => role === "exit");
   const contextsById = new Map<string, ExitContext>(
-    exits.map((service) => [service.serviceId, { plan, host, service, match: createMatcher([service]) }]),
+    exits.map((service) => [service.serviceId, { plan, host, service }]),
   );
   return (request, linkFingerprint) => {
     const context = contextsById.get(request.serviceId);
@@ -83,10 +83,12 @@ function checkExitPolicy(request: OpenRequest, context: ExitContext): string | u
 }
 
 /** Checks that the service covers the source and the destination. */
-function checkRoutes(request: OpenRequest, { service, match }: ExitContext): string | undefined {
+function checkRoutes(request: OpenRequest, context: ExitContext): string | undefined {
+  const { service } = context;
   const { source, destination } = request;
   if (request.byInterface) return checkInterface(source.address, service);
-  if (match({ source: source.address, destination: destination.address }).length > 0) return undefined;
+  context.match ??= createMatcher([service]);
+  if (context.match({ source: source.address, destination: destination.address }).length > 0) return undefined;
   return `no route of ${service.serviceId} leads from ${formatAddress(source.address)} to ${formatAddress(destination.address)}`;
 }
 
