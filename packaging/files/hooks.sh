@@ -59,7 +59,7 @@ first_start() {
   systemctl start $services || echo "arctic: a service did not start. See: journalctl -u arctic-dataplane -u arctic-agent" >&2
 }
 
-# After an upgrade, and after an installation that follows a removal. What the owner has disabled does not start.
+# After an upgrade, and after an installation that follows a removal. Units that the owner has disabled do not start.
 start_again() {
   systemd_runs || return 0
   systemctl daemon-reload

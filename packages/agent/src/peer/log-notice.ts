@@ -73,7 +73,7 @@ export function logNotice(log: Log, notice: Notice): void {
       log.error("identity.duplicate", {
         reason:
           "another running host uses this peer's key: stop one of the two, or delete this peer if its key was stolen",
-        told_by: notice.reportedBy,
+        reported_by: notice.reportedBy,
         record: notice.record === undefined ? undefined : recordKey(notice.record),
       });
       return;

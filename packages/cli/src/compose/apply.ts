@@ -326,7 +326,7 @@ async function waitUntil(
         "NOT_SETTLED",
         `${what} took longer than ${CONVERGE_TIMEOUT_MS / 1000} s: ${left.join("; ")}.`,
         {
-          next: "PlanRunner the same command again to continue from here.",
+          next: "Run the same command again to continue from here.",
           details: { missing: left },
         },
       );

@@ -1,5 +1,5 @@
 /**
- * A client's rights. `admin` includes all others. `peers.own` allows to admit peers that agree to belong to the client, and to
+ * A client's rights. `admin` includes all others. `peers.own` lets a client admit peers that agree to belong to the client, and
  * revoke these.
  */
 export const SCOPES = [

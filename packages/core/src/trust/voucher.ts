@@ -85,11 +85,11 @@ export function checkVoucher(
   if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it lives longer than 24 hours");
   if (issuedAt > now + LIMITS.clockToleranceMs) return err("voucher_invalid", "issued in the future");
   if (expiresAt < now - LIMITS.clockToleranceMs) return err("voucher_invalid", "expired");
-  if (!isLicenseSignedBy(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
+  if (!isVoucherSignedBy(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
   return ok(voucher);
 }
 
-function isLicenseSignedBy(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {
+function isVoucherSignedBy(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {
   try {
     return isSignedBy(crypto, "voucher", signerKey, voucher as unknown as JsonObject);
   } catch {

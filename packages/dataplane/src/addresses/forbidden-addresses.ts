@@ -42,7 +42,7 @@ const IPV6: readonly (readonly [network: string, kind: string])[] = [
   [OVERLAY_NETWORK, "an address inside the tunnels"],
   ["::/128", "unspecified"],
   ["::1/128", "loopback"],
-  ["::/96", "an IPv4-mapped address"],
+  ["::/96", "an IPv4-compatible address"],
   ["fe80::/10", "link-local"],
   ["fec0::/10", "site-local"],
   ["ff00::/8", "multicast"],

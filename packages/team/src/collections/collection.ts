@@ -31,7 +31,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
   readonly until: (condition: (items: readonly Item<Output>[]) => boolean) => Promise<readonly Item<Output>[]>;
 }
 
-/** What a collection needs from its team. */
+/** A collection's dependencies on its team. */
 export interface CollectionHost {
   readonly me: string;
   memberOf(device: PeerId): string;

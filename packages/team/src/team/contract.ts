@@ -7,9 +7,9 @@ import type { Connection } from "../transport/pipe.ts";
 import type { Member } from "./members.ts";
 
 export interface TeamOptions<C extends Collections, Listen = never> {
-  /** What the team shares. Every device lists the same collections. */
+  /** The shared collections. Every device lists the same collections. */
   readonly collections: C;
-  /** Where this device keeps everything, its keys too: a file, or a database of the browser. Default: memory. */
+  /** The store for this device's items and keys: a file, or a database of the browser. Default: memory. */
   readonly store?: string | Backend;
   /** Another member's invite. Needed once: afterwards the store knows the team. Without it the first start founds a team. */
   readonly invite?: string;
@@ -26,7 +26,7 @@ export interface InviteOptions {
   readonly as?: "member" | "admin" | "device";
 }
 
-/** What a team does besides its collections. */
+/** A team's methods and properties, without its collections. */
 export interface TeamMethods {
   /** This member's id. */
   readonly me: string;

@@ -3,7 +3,7 @@ import type { Clock, Log } from "@arctic/core/host";
 import type { Backend } from "../store/backend.ts";
 import type { Pipe } from "../transport/pipe.ts";
 
-/** What differs between the runtimes. */
+/** The functions that differ between runtimes. */
 export interface Platform<Listen = never> {
   readonly crypto: Crypto;
   /** Opens the store with this name: a file or a database. */

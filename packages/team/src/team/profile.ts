@@ -22,7 +22,7 @@ import {
 } from "@arctic/core";
 import type { Invite } from "./invite.ts";
 
-/** What a device keeps about itself and its team. It contains the device's secrets. */
+/** A device's stored data about itself and its team. It contains the device's secrets. */
 export interface Profile {
   readonly device: { readonly peerId: PeerId; readonly secretKey: string };
   /** The person: a client of the cluster. The secret is this device's own. */

@@ -55,7 +55,7 @@ describe("the recipes, in the same project", () => {
 });
 
 describeInBrowser("in a page", () => {
-  /** What the page has printed, as Node would print it. */
+  /** The page's output, as Node would print it. */
   const said: Promise<string>[] = [];
   const lines = () => Promise.all(said);
   let browser: Browser;

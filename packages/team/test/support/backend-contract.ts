@@ -3,7 +3,7 @@ import type { Backend } from "../../src/store/backend.ts";
 /** Opens the backend under test. The same one each time. */
 export type OpenBackend = () => Promise<Backend>;
 
-/** What every backend of a store does, by name. Without a test library, so that it also runs in a page. Each rejects if it fails. */
+/** The contract tests of a backend, by name. Without a test library, so that it also runs in a page. Each rejects if it fails. */
 export const backendContract: Readonly<Record<string, (open: OpenBackend) => Promise<void>>> = {
   async "is empty at first"(open) {
     const backend = await open();

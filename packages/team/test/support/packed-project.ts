@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PACKAGES = ["--workspace=packages/core", "--workspace=packages/team"];
-/** What a user installs beside our packages, or npm with them. */
+/** The packages that a user or npm installs beside ours. */
 const LIBRARIES = ["@noble/ciphers", "@noble/ed25519", "@noble/hashes", "@standard-schema/spec", "ulid", "ws", "zod"];
 
 /** A project of somebody else's, outside this repository. */

@@ -18,7 +18,7 @@ export interface RawReply {
   readonly setCookie: string;
 }
 
-/** Sends a request over TLS as it is, and trusts whoever answers. */
+/** Sends a request over TLS as it is, and trusts any certificate. */
 export function sendRaw(
   agent: Pick<TestAgent, "address">,
   { method, path, body, token, headers }: RawRequest,

@@ -40,7 +40,7 @@ export interface PeerView {
   readonly lastHandshakeAt: Millis | undefined;
   /** Its clock minus ours, as of its last heartbeat. */
   readonly skewMs: number | undefined;
-  /** As it last told them on the present link. A new object with each time. */
+  /** The hashes that it last sent on the present link. Each message gives a new object. */
   readonly hashes: RegistryHashes | undefined;
   /**
    * How many members report that they reach it, this one included. In a cluster of more than 32 each reports on a few.

@@ -73,7 +73,7 @@ export class Heartbeats {
     return true;
   }
 
-  /** Answers a ping. A member gets this peer's hashes too, if they have changed since it was told, or it sent a heartbeat. */
+  /** Answers a ping. A member gets this peer's hashes too, if they have changed since they were last sent, or if it sent a heartbeat. */
   handlePing(link: Link, { nonce }: MessageOf<"ping">): void {
     const { registry, outbox } = this.#state;
     const sent = this.#sent.of(link);

@@ -4,7 +4,7 @@
  * that path then waits, or is dropped. So each link sends a little slower while its round trip is too long.
  */
 
-/** What the kernel has measured on one link. */
+/** The kernel's measurements of one link. */
 export interface DrainSample {
   /** Smoothed round-trip time. */
   readonly roundTripMs: number;

@@ -155,7 +155,7 @@ export function resetSocket(socket: net.Socket): void {
   socket.destroy();
 }
 
-/** What the kernel has measured on a connection. */
+/** The kernel's measurements of a connection. */
 export interface PathMeasure extends DrainSample {
   /** The segments that were sent, and how many of them were sent again. */
   readonly segments: { readonly sent: number; readonly resent: number };

@@ -178,7 +178,7 @@ describe("the exit denies", () => {
     ["ff02::1", "multicast"],
     ["255.255.255.255", "broadcast"],
     ["240.0.0.1", "reserved"],
-    ["::7f00:1", "an IPv4-mapped address"],
+    ["::7f00:1", "an IPv4-compatible address"],
     ["64:ff9b::127.0.0.1", "loopback, wrapped in IPv6"],
     ["64:ff9b::169.254.169.254", "a metadata address, wrapped in IPv6"],
     ["64:ff9b::168.63.129.16", "a metadata address, wrapped in IPv6"],
