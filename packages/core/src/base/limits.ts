@@ -1,6 +1,6 @@
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./time.ts";
 
-// Every limit that core enforces, read as `LIMITS.name`. Units are in the names. Exported one by one, so that bundlers
+// Core's limits and timeouts, read as `LIMITS.name`. Units are in the names. Exported one by one, so that bundlers
 // drop unused ones.
 
 // Formats and records. These must be equal on all peers: they never converge on a record that one accepts and another refuses.
@@ -83,7 +83,7 @@ export const pingEveryMs = 3 * SECOND_MS;
 /** An unanswered ping is repeated after this time. The failure detector gives up after `pingTries` pings. */
 export const pingTimeoutMs = 500;
 export const pingTries = 4;
-/** A slow peer gets four times as long as its last answer took. Longer answers count as this. */
+/** A slow peer gets four times as long as its last answer took. That time is capped at this value. */
 export const slowestAnswerMs = 1.5 * SECOND_MS;
 /** How many members must suspect a peer before it counts as dead. */
 export const suspicionThreshold = 3;

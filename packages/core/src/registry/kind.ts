@@ -3,7 +3,7 @@ import type { OwnerId } from "../identity/id.ts";
 
 /** Which of the three registry hashes a kind counts into. */
 export type DigestGroup = "peers" | "services" | "others";
-/** Decisions are among the others. They come first, because the rest depends on them. */
+/** `others` comes first, because it contains the decisions, on which the rest depends. */
 export const DIGEST_GROUPS: readonly DigestGroup[] = ["others", "peers", "services"];
 
 /** The definition of a kind. Merging treats all kinds alike. */
@@ -14,7 +14,8 @@ export interface KindDefinition {
   readonly group: DigestGroup;
   /**
    * How long a record is kept. `window`: for 30 days after its last renewal, and while its owner belongs to the cluster.
-   * `durable`: longer than both. `durable_tombstone`: only its tombstone is. `ephemeral`: neither stored nor hashed.
+   * `durable`: permanently. `durable_tombstone`: as `window`, but its tombstone is durable.
+   * `ephemeral`: neither stored nor hashed.
    */
   readonly retention: "window" | "durable" | "durable_tombstone" | "ephemeral";
   readonly isDeletable: boolean;

@@ -10,7 +10,7 @@ import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { dialPeer } from "../../src/pegasus/link/dial.ts";
 import { Session } from "../../src/pegasus/link/session.ts";
-import { PeerPaths } from "../../src/pegasus/paths/peer-paths.ts";
+import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
 import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
@@ -31,7 +31,7 @@ const REQUEST: OpenRequest = {
 interface Host {
   readonly peer: PegasusPeer;
   readonly identity: TlsIdentity;
-  readonly workers: readonly PeerPaths[];
+  readonly workers: readonly PeerNetwork[];
   readonly refusals: string[];
   apply(plan: PegasusPlan): void;
   close(): void;
@@ -45,9 +45,9 @@ async function startHost(letter: string, count = 1, predecessor?: Host): Promise
   const identity = predecessor?.identity ?? createTlsIdentity();
   const linkPort = predecessor?.peer.port ?? (await freePort());
   const refusals: string[] = [];
-  const workers: PeerPaths[] = [];
+  const workers: PeerNetwork[] = [];
   for (let worker = 0; worker < count; worker += 1) {
-    const paths = await PeerPaths.listen({
+    const paths = await PeerNetwork.listen({
       ...{ identity, linkPort, worker, workers: count, memory: new MemoryBudget() },
       hasFormerWorkers: () => false,
       onConnection: echo,

@@ -7,7 +7,7 @@ import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { AcceptedEndpoints } from "../link/socket.ts";
-import { type FirstPacket, readFirstPacket, sendPacket } from "./first-packet.ts";
+import { type FirstPacket, readFirstPacket, sendPacket } from "./syn-packet.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and

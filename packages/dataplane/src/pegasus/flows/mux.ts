@@ -300,7 +300,7 @@ export class Mux {
     if (this.#queueControl(frame, "urgent")) this.#schedule(this.#first);
   }
 
-  /** Sends a frame that the receiver does not wait for: with the next write, or alone a few milliseconds later. */
+  /** Sends a frame that may be batched: with the next write, or alone a few milliseconds later. */
   #sendDelayed(frame: Buffer): void {
     if (this.#queueControl(frame, "delayed")) this.#scheduleDelayed();
   }

@@ -14,7 +14,7 @@ import { ExitWatch } from "../link/exit-watch.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
-import { PeerPaths } from "../paths/peer-paths.ts";
+import { PeerNetwork } from "../paths/peer-network.ts";
 import { Limiter } from "../splice/limiter.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
@@ -47,7 +47,7 @@ export class DataPath {
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
   readonly #memory = new MemoryBudget();
-  #paths: PeerPaths | undefined;
+  #network: PeerNetwork | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
   #useTakenAt = performance.now();
@@ -58,7 +58,7 @@ export class DataPath {
     this.#flowLog = options.flowLog ? new FlowLog() : undefined;
     this.#exitWatch = new ExitWatch({
       nowMs: () => performance.now(),
-      sessionWith: (peerId) => this.#paths?.linksTo(peerId)?.session,
+      sessionWith: (peerId) => this.#network?.linksTo(peerId)?.session,
       onReports: options.onExits,
     });
     this.#entry = new Entry({
@@ -66,7 +66,7 @@ export class DataPath {
       packetLog: options.packetLog,
       metrics: this.#metrics,
       flowLog: this.#flowLog,
-      linksOf: (peerId) => this.#paths?.linksTo(peerId),
+      linksOf: (peerId) => this.#network?.linksTo(peerId),
       limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
@@ -79,7 +79,7 @@ export class DataPath {
   /** Starts to listen on the link port and the capture ports of the plan. @throws the system's error. */
   static async start(options: DataPathOptions, plan: PegasusPlan): Promise<DataPath> {
     const path = new DataPath(options);
-    path.#paths = await PeerPaths.listen({
+    path.#network = await PeerNetwork.listen({
       ...options,
       memory: path.#memory,
       onConnection: (flow, request, fingerprint) => path.#exit.open(flow, request, fingerprint),
@@ -94,7 +94,7 @@ export class DataPath {
   async apply(plan: PegasusPlan): Promise<void> {
     this.#exit.apply(plan);
     for (const service of plan.services) this.#limitOf(service).setRate(service.limitBps);
-    this.#paths?.apply(plan);
+    this.#network?.apply(plan);
     this.#watchExits(plan);
     await this.#entry.apply(plan);
   }
@@ -102,7 +102,7 @@ export class DataPath {
   get counts(): WorkerCounts {
     return {
       services: this.#metrics.services,
-      links: this.#paths?.counts ?? [],
+      links: this.#network?.counts ?? [],
       unmatched: this.#metrics.unmatched,
     };
   }
@@ -134,7 +134,7 @@ export class DataPath {
 
   /** Opens a test flow to the peer and returns its outcome. */
   probe(peerId: string, request: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
-    return probeFlow(this.#paths?.linksTo(peerId), request, limitMs);
+    return probeFlow(this.#network?.linksTo(peerId), request, limitMs);
   }
 
   /**
@@ -143,7 +143,7 @@ export class DataPath {
    */
   async retire(limitMs: number): Promise<void> {
     this.#entry.stopListening();
-    this.#paths?.retire();
+    this.#network?.retire();
     const until = performance.now() + limitMs;
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
@@ -158,7 +158,7 @@ export class DataPath {
     this.#exitWatch.stop();
     this.#entry.stopListening();
     this.#exit.stopAccepting();
-    this.#paths?.stopListening();
+    this.#network?.stopListening();
     const until = performance.now() + drainMs;
     while (this.#flowCount > 0 && performance.now() < until) {
       await sleep(DRAIN_POLL_MS);
@@ -167,7 +167,7 @@ export class DataPath {
     this.#exit.resetAll();
     // Wait, so that the resets are still sent.
     await sleep(DRAIN_POLL_MS);
-    this.#paths?.close("this host is stopping");
+    this.#network?.close("this host is stopping");
   }
 
   get #flowCount(): number {

@@ -15,7 +15,7 @@ import { RelayClient } from "./relay-client.ts";
 
 /** The links of one worker to other hosts, whichever side dials them, and the relays between hosts. */
 
-export interface PeerPathsOptions {
+export interface PeerNetworkOptions {
   readonly identity: TlsIdentity;
   readonly linkPort: number;
   /** The number of this worker, from 0, and the number of all workers. */
@@ -30,8 +30,8 @@ export interface PeerPathsOptions {
   onRefused(reason: string): void;
 }
 
-export class PeerPaths {
-  readonly #options: PeerPathsOptions;
+export class PeerNetwork {
+  readonly #options: PeerNetworkOptions;
   readonly #relay: LinkRelay;
   /** To the targets of entries. */
   readonly #links: LinksByPeer;
@@ -48,7 +48,7 @@ export class PeerPaths {
   #peersByFingerprint: ReadonlyMap<string, PegasusPeer> = new Map();
   #peerAddresses: ReadonlySet<string> = new Set();
 
-  private constructor(options: PeerPathsOptions) {
+  private constructor(options: PeerNetworkOptions) {
     this.#options = options;
     const { identity, worker, memory } = options;
     this.#links = new LinksByPeer({
@@ -70,8 +70,8 @@ export class PeerPaths {
   }
 
   /** Listens on the link port. @throws the system's error. */
-  static async listen(options: PeerPathsOptions): Promise<PeerPaths> {
-    const paths = new PeerPaths(options);
+  static async listen(options: PeerNetworkOptions): Promise<PeerNetwork> {
+    const paths = new PeerNetwork(options);
     const { identity, linkPort: port, worker, workers, memory } = options;
     paths.#server = await LinkServer.listen({
       ...{ identity, port, worker, workers, memory },
