@@ -18,7 +18,7 @@ export async function referenceText(): Promise<string> {
 const HEAD = `# The \`arctic\` command
 
 This page is generated from the commands. After a change, write it again with
-\`npm test -- --project unit -u packages/cli/test/unit/reference.test.ts\`. [operations.md](operations.md) shows how to run a cluster.
+\`npm test -- packages/cli/test/unit/reference.test.ts -u\`. [operations.md](operations.md) shows how to run a cluster.
 
 \`arctic TOPIC VERB [ARGUMENTS] [FLAGS]\`. Data goes to stdout, everything else to stderr. You can use names instead of ids.`;
 
