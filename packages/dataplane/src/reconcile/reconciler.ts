@@ -47,6 +47,9 @@ export interface HostAccess {
   readonly host: HostConfig;
 }
 
+/** wireguard-go listens to the events of all links, and exits if a burst of them overflows its netlink socket. */
+const LINK_CHANGES_AT_ONCE = 16;
+
 export interface ReconcilerOptions extends HostAccess {
   readonly tunnel: TunnelController;
   /** Installation advice if the host has no WireGuard. */
@@ -283,7 +286,8 @@ export class Reconciler {
     const lines = changes.map(({ line }) => line);
     const byFamily = Map.groupBy(lines, (line) => FAMILY_FLAG.exec(line)?.[0].trim());
     // Links and addresses have no family. Routes need them, but the families are independent.
-    await this.#runLines(["ip"], byFamily.get(undefined) ?? []);
+    const linkLines = byFamily.get(undefined) ?? [];
+    while (linkLines.length > 0) await this.#runLines(["ip"], linkLines.splice(0, LINK_CHANGES_AT_ONCE));
     await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
   }
 

@@ -47,19 +47,21 @@ export class UserspaceWireguard implements Wireguard {
         LOG_LEVEL: "error",
         WG_PROCESS_FOREGROUND: "1",
       },
-      stdio: ["ignore", "ignore", "pipe"],
+      stdio: ["ignore", "pipe", "pipe"],
     });
     let errorOutput = "";
-    child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
-      errorOutput = (errorOutput + chunk).slice(-2_000);
-    });
+    // It logs its errors to standard output.
+    for (const output of [child.stdout, child.stderr])
+      output?.setEncoding("utf8").on("data", (chunk: string) => {
+        errorOutput = (errorOutput + chunk).slice(-2_000);
+      });
     child.on("error", (error) => {
       errorOutput += error.message;
     });
-    child.on("exit", () => {
+    child.on("exit", (code, signal) => {
       if (this.#child !== child) return;
       this.#child = undefined;
-      this.#options.onLost(errorOutput.trim());
+      this.#options.onLost(`wireguard-go ended (${signal ?? code}): ${errorOutput.trim() || "no message"}`);
     });
     if (!(await this.#answers(child))) {
       child.kill("SIGKILL");

@@ -10,7 +10,7 @@ import { openStateDir } from "../../src/linux/state-dir.ts";
 import type { PegasusPlan, StartPegasus } from "../../src/pegasus/contract.ts";
 import { createMemoryRunner, type MemoryRunner } from "../support/memory-runner.ts";
 import { memorySysctls } from "../support/memory-sysctls.ts";
-import { CONFIG, onLan, plan, ROUTED, routed } from "./support/example.ts";
+import { CONFIG, onLan, peer, plan, ROUTED, routed, service } from "./support/example.ts";
 
 /** A host without WireGuard. Its kernel accepts all changes and reports nothing. */
 function blindHost(): MemoryRunner {
@@ -180,4 +180,27 @@ test("a plan that Pegasus refuses is reported", async () => {
   const { services } = await running.apply(plan([routed("entry")]));
   expect(services[0]?.reason).toContain("the nftables table");
   expect(services[0]?.state).toBe("inactive");
+});
+
+test("links change in small batches, because a burst of their events ends wireguard-go", async () => {
+  const blind = blindHost();
+  const running = await start(
+    {
+      ...blind,
+      run: async (argv, stdin) =>
+        argv.includes("wireguard") ? { code: 0, stdout: "", stderr: "" } : blind.run(argv, stdin),
+    },
+    { sysctls: memorySysctls({ "net/ipv6/conf/all/disable_ipv6": "0" }) },
+  );
+  const ids = Array.from({ length: 40 }, (_, at) => String(at).padStart(26, "0"));
+  const peers = ids.map((id) => peer(`peer_${id}`, id, { tunnel: { public_key: id.padEnd(43, "A"), port: 51_840 } }));
+  await running.apply(
+    plan(
+      ids.map((id) => service(`svc_${id}`, "entry", { peer_id: `peer_${id}` })),
+      { peers },
+    ),
+  );
+  const countsOf = (pattern: RegExp) => blind.recorded.map(({ stdin }) => stdin.match(pattern)?.length ?? 0);
+  expect(countsOf(/^link add/gm).reduce((a, b) => a + b)).toBeGreaterThanOrEqual(40);
+  expect(Math.max(...countsOf(/^link /gm))).toBeLessThanOrEqual(16);
 });

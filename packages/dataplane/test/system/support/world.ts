@@ -252,7 +252,7 @@ function startChild(command: string, args: string[]): Child {
     end: async (signal, limitMs = 60_000) => {
       if (hasEnded()) return;
       child.kill(signal);
-      await Promise.race([ended, sleep(limitMs)]);
+      await Promise.race([ended, sleep(limitMs, undefined, { ref: false })]);
       if (!hasEnded()) {
         child.kill("SIGKILL");
         throw new Error(`the process did not end within ${limitMs} ms of ${signal}:\n${text}`);
