@@ -32,5 +32,5 @@ test("the pool keeps a few megabytes, however many buffers are returned", () => 
   for (const { giveBack } of returned) giveBack();
   const known = new Set(returned.map(({ bytes }) => bytes.buffer));
   const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
-  expect(reused * LARGE).toBe(2 * 1024 * 1024);
+  expect(reused * LARGE).toBe(8 * 1024 * 1024);
 });
