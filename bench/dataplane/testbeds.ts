@@ -302,12 +302,12 @@ async function innerNetwork(world: World): Promise<void> {
   for (const host of ["client", "server"] as const) {
     const [local, remote, address] = ends[host];
     const link = `ip link add inner0 type vxlan id 5 local ${local} remote ${remote} dstport 4789 srcport 4789 4790`;
-    // Fits both tunnels, so that both carry packets of the same size.
+    // With its 50 bytes of headers it fits the MTU of Tempest, 1280. So neither tunnel has to fragment.
     await world.inside(
       host,
       "sh",
       "-c",
-      `${link} && ip addr add ${address}/24 dev inner0 && ip link set inner0 mtu 1280 up`,
+      `${link} && ip addr add ${address}/24 dev inner0 && ip link set inner0 mtu 1230 up`,
     );
   }
 }
