@@ -101,7 +101,7 @@ function ended(child: ChildProcess, signal: "SIGKILL" | "SIGTERM"): Promise<numb
       resolve(child.exitCode);
       return;
     }
-    child.once("exit", (code) => resolve(code));
+    child.once("close", (code) => resolve(code));
     child.kill(signal);
   });
 }
