@@ -2,6 +2,7 @@
 const coreOrder = [
   "base",
   "encoding",
+  "readers",
   "crypto",
   "identity",
   "license",
@@ -62,10 +63,10 @@ module.exports = {
     {
       name: "dataplane-knows-no-cluster",
       comment:
-        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser.",
+        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser and the readers.",
       severity: "error",
       from: { path: "^packages/dataplane/src" },
-      to: { path: "^packages/(core|agent|cli)/", pathNot: "/encoding/cidr\\.ts$" },
+      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|readers)\\.ts$" },
     },
     {
       name: "cli-speaks-to-the-api",
@@ -87,7 +88,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|encoding/cidr\\.ts|api/client/index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|encoding/cidr\\.ts|api/client/index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

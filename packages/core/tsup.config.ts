@@ -1,7 +1,7 @@
 import { defineConfig } from "tsup";
 
 export default defineConfig({
-  entry: ["src/index.ts", "src/verify.ts", "src/host.ts", "src/channel.ts", "src/encoding/cidr.ts"],
+  entry: ["src/index.ts", "src/verify.ts", "src/host.ts", "src/channel.ts", "src/readers.ts", "src/encoding/cidr.ts"],
   format: "esm",
   target: "es2023",
   platform: "neutral",

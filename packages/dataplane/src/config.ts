@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
-import { parseAddress, parseCidr } from "./addresses/cidr.ts";
+import { foldedWord, integerReader, listReader, type Reading, readBoolean, readNetwork } from "@arctic/core/readers";
 import type { ExitPolicy } from "./contract/plan.ts";
+import { readLogFormat, readLogLevel } from "./linux/log.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 
 /** All settings of `arctic-dataplane`. A flag wins over the environment, and that over the default. `--help` prints this table. */
@@ -146,9 +147,10 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
   const given = parseFlags(argv);
   const text = (flag: Flag): string => {
     const setting = SETTINGS.find((one) => one.flag === flag);
-    return String(given.values[flag] ?? (setting && (env[setting.env] ?? setting.fallback)));
+    return String(given.values[flag] ?? (setting && (env[setting.env]?.trim() || setting.fallback)));
   };
-  const integer = (flag: Flag, least: number, most: number) => integerIn(flag, text(flag), least, most);
+  const read = <T>(flag: Flag, reader: (text: string) => Reading<T>): T => settingFrom(`--${flag}`, text(flag), reader);
+  const integer = (flag: Flag, least: number, most: number) => read(flag, integerReader(least, most));
   return {
     stateDir: text("state-dir"),
     controlSocket: text("control-socket"),
@@ -159,21 +161,23 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     capturePort: integer("capture-port", 1, 65_535),
     workers: integer("workers", 1, 64),
     exitPolicy: {
-      allowHost: list(text("exit-allow-host")).map(hostAllowance),
-      allow: list(text("exit-allow")).map((cidr) => network("exit-allow", cidr)),
-      sources: list(text("exit-sources")).map((cidr) => network("exit-sources", cidr)),
+      allowHost: read("exit-allow-host", listReader(readHostAllowance)),
+      allow: read("exit-allow", listReader(readNetwork)),
+      sources: read("exit-sources", listReader(readNetwork)),
     },
-    capturesOwnTraffic: oneOf("own-traffic", text("own-traffic"), ["on", "off"]) === "on",
+    capturesOwnTraffic: read("own-traffic", readBoolean),
     reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
     agentSilenceLimitMs: integer("agent-silence-limit", 1, 8_760) * 3_600_000,
     drainLimitMs: integer("drain-limit", 0, 8_760) * 3_600_000,
     tunnelKeyLifetimeMs: integer("tunnel-key-lifetime", 0, 3_650) * 86_400_000 || undefined,
     tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
-    flowLog: oneOf("flow-log", text("flow-log"), ["on", "off"]) === "on",
-    logFormat: oneOf("log-format", text("log-format"), ["json", "text"]),
-    logLevel: oneOf("log-level", text("log-level"), ["debug", "info", "warn", "error"]),
+    flowLog: read("flow-log", readBoolean),
+    logFormat: read("log-format", readLogFormat),
+    logLevel: read("log-level", readLogLevel),
     action: actionFrom(given),
-    removeOnStop: given.values["remove-on-stop"] === true || env.ARCTIC_REMOVE_ON_STOP === "1",
+    removeOnStop:
+      given.values["remove-on-stop"] === true ||
+      settingFrom("ARCTIC_REMOVE_ON_STOP", env.ARCTIC_REMOVE_ON_STOP || "0", readBoolean),
     notifySocket: env.NOTIFY_SOCKET || undefined,
   };
 }
@@ -223,44 +227,28 @@ function parseFlags(argv: readonly string[]) {
   }
 }
 
-const list = (text: string): string[] =>
-  text
-    .split(",")
-    .map((part) => part.trim())
-    .filter((part) => part !== "");
-
-function network(flag: string, text: string): string {
-  if (parseCidr(text) === undefined)
-    throw new Error(`--${flag}: ${text} is not a canonical network such as 10.0.0.0/8`);
-  return text;
+function settingFrom<T>(name: string, text: string, reader: (text: string) => Reading<T>): T {
+  const read = reader(text);
+  if (read.ok) return read.value;
+  throw new Error(`${name}: ${text} ${read.problem}`);
 }
 
-function hostAllowance(text: string): ExitPolicy["allowHost"][number] {
-  const [cidr = "", protocol, portText] = text.split("@");
-  if (protocol !== undefined && !/^(tcp|udp|icmp|ipv6-icmp|[0-9]{1,3})$/.test(protocol)) {
-    throw new Error(`--exit-allow-host: ${protocol} is not a protocol; use tcp, udp, icmp, ipv6-icmp or a number`);
-  }
-  return {
-    cidr:
-      parseAddress(cidr) === undefined ? network("exit-allow-host", cidr) : `${cidr}/${cidr.includes(":") ? 128 : 32}`,
-    ...(protocol === undefined ? {} : { protocol }),
-    ...(portText === undefined ? {} : { port: integerIn("exit-allow-host", portText, 1, 65_535) }),
-  };
-}
-
-function integerIn(flag: string, text: string, least: number, most: number): number {
-  const value = Number(text);
-  if (/^[0-9]+$/.test(text) && value >= least && value <= most) return value;
-  throw new Error(`--${flag}: ${text} is not a whole number from ${least} to ${most}`);
+/** Reads `CIDR[@PROTOCOL[@PORT]]`. */
+function readHostAllowance(given: unknown): Reading<ExitPolicy["allowHost"][number]> {
+  const [network, protocolText, ...portText] = String(given).split("@");
+  const cidr = readNetwork(network);
+  if (!cidr.ok) return cidr;
+  if (protocolText === undefined) return { ok: true, value: { cidr: cidr.value } };
+  const protocol = foldedWord(protocolText).replace("_", "-");
+  if (!/^(tcp|udp|icmp|ipv6-icmp|[0-9]{1,3})$/.test(protocol))
+    return { ok: false, problem: "has a protocol that is not tcp, udp, icmp, ipv6-icmp or a number" };
+  if (portText.length === 0) return { ok: true, value: { cidr: cidr.value, protocol } };
+  const port = integerReader(1, 65_535)(portText.join("@"));
+  if (!port.ok) return { ok: false, problem: `has a port that ${port.problem}` };
+  return { ok: true, value: { cidr: cidr.value, protocol, port: port.value } };
 }
 
 function linkName(text: string): string {
   if (/^[a-zA-Z][a-zA-Z0-9_-]{0,14}$/.test(text)) return text;
   throw new Error(`--tunnel-interface: ${text} is not a valid link name; use up to 15 letters, digits, - and _`);
-}
-
-function oneOf<const T extends string>(flag: string, text: string, values: readonly T[]): T {
-  const found = values.find((value) => value === text);
-  if (found !== undefined) return found;
-  throw new Error(`--${flag}: ${text} is none of ${values.join(", ")}`);
 }

@@ -1,3 +1,6 @@
+import { parseArgs } from "node:util";
+import { messageOf } from "../host/log.ts";
+
 /** A command of `arctic-agent`. */
 export type Command =
   | { readonly type: "run"; readonly configPath: string | undefined }
@@ -6,25 +9,32 @@ export type Command =
   /** The problem, as one sentence for the operator. */
   | { readonly type: "wrong"; readonly problem: string };
 
+const OPTIONS = {
+  config: { type: "string", multiple: true },
+  help: { type: "boolean", short: "h" },
+  version: { type: "boolean" },
+} as const;
+
 /** Parses the arguments after the program's name. */
 export function commandFromArguments(args: readonly string[]): Command {
-  const [only] = args;
-  if (only === "--help" && args.length === 1) return { type: "help" };
-  if (only === "--version" && args.length === 1) return { type: "version" };
-  const words: string[] = [];
-  let configPath: string | undefined;
-  const rest = [...args];
-  for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
-    if (argument === "--config" || argument.startsWith("--config=")) {
-      const value = argument === "--config" ? rest.shift() : argument.slice("--config=".length);
-      if (value === undefined || value === "" || value.startsWith("-")) return wrong("--config needs a file");
-      if (configPath !== undefined) return wrong("--config is given twice");
-      configPath = value;
-    } else if (argument === "--help" || argument === "--version") return wrong(`${argument} must be the only argument`);
-    else if (argument.startsWith("-")) return wrong(`arctic-agent has no option ${argument}`);
-    else words.push(argument);
+  try {
+    return commandFrom(parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true }));
+  } catch (error) {
+    // Node's further sentences are about arguments that begin with a dash.
+    return wrong(messageOf(error).split(/\.\s/)[0] ?? "");
   }
-  const [verb, file, ...more] = words;
+}
+
+function commandFrom({
+  values,
+  positionals,
+}: ReturnType<typeof parseArgs<{ options: typeof OPTIONS; allowPositionals: true }>>): Command {
+  if (values.help) return { type: "help" };
+  if (values.version) return { type: "version" };
+  const [configPath, another] = values.config ?? [];
+  if (configPath === "") return wrong("--config needs a file");
+  if (another !== undefined) return wrong("--config is given twice");
+  const [verb, file, ...more] = positionals;
   if (verb === undefined) return { type: "run", configPath };
   if (verb !== "backup" && verb !== "restore") return wrong(`arctic-agent has no command ${verb}`);
   if (file === undefined || more.length > 0) return wrong(`${verb} needs one file: arctic-agent ${verb} FILE`);

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
-import { isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
+import { foldedWord, textFromFile, withPlainSpaces } from "@arctic/core/readers";
+import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
 import { messageOf } from "../host/log.ts";
 
 /** The settings in a configuration file, before validation. */
@@ -10,13 +11,17 @@ export interface SettingsFile {
   readonly problems: readonly string[];
 }
 
+const FILE_BYTES = 64 * 1024;
+
 /** Reads `key: value` lines of YAML. Reports keys that are not in `keys`, and a file that other users can write. */
 export function readSettingsFile(path: string, keys: ReadonlySet<string>): SettingsFile {
   try {
-    const { uid, mode } = statSync(path);
+    const { uid, mode, size } = statSync(path);
     if (uid !== 0 && uid !== process.getuid?.()) return problem(`${path} must belong to root or to the agent's user`);
     if ((mode & 0o022) !== 0) return problem(`other users can write ${path}: run chmod 644 ${path}`);
-    return parseSettings(path, readFileSync(path, "utf8"), keys);
+    if (size > FILE_BYTES) return problem(`${path} is larger than ${FILE_BYTES / 1024} KiB`);
+    const text = textFromFile(readFileSync(path));
+    return text.ok ? parseSettings(path, withPlainSpaces(text.value), keys) : problem(`${path} ${text.problem}`);
   } catch (error) {
     return problem(`${path} cannot be read: ${messageOf(error)}`);
   }
@@ -37,17 +42,19 @@ function parseSettings(path: string, text: string, keys: ReadonlySet<string>): S
   const entries = new Map<string, { text: string; place: string }>();
   const problems: string[] = [];
   for (const { key, value } of contents.items) {
-    const name = isScalar(key) ? String(key.value) : "";
+    const name = isScalar(key) ? foldedWord(key.value).replace(/^arctic_/, "") : "";
     const place = placeAt((isScalar(key) ? key.range?.[0] : undefined) ?? 0);
-    const given = textOf(value);
+    const given = textOf(isAlias(value) ? value.resolve(document) : value);
     if (!keys.has(name)) problems.push(`${place}: ${name.slice(0, 64)} is not a setting: see arctic-agent --help`);
     else if (given === undefined) problems.push(`${place}: ${name} must be a single value or a list of values`);
+    else if (entries.has(name)) problems.push(`${place}: ${name} is given twice`);
+    else if (given.includes("\ufffd")) problems.push(`${place}: ${name} is not UTF-8: save the file as UTF-8`);
     else entries.set(name, { text: given, place });
   }
   return { entries, problems };
 }
 
-/** The value as written in the file, so that YAML does not turn `08080` into another number. */
+/** The value as written in the file, so that YAML does not turn `1.000` into another number. */
 function textOf(node: unknown): string | undefined {
   if (node === null) return "";
   if (isScalar(node)) return node.value === null ? "" : typeof node.value === "string" ? node.value : node.source;

@@ -1,5 +1,5 @@
 import { readSettingsFile, type SettingsFile } from "./config-file.ts";
-import { ABSENT, type AgentConfig, FIELDS, fileKeyOf, ROWS, SETTINGS, type Setting } from "./settings.ts";
+import { type AgentConfig, FIELDS, fileKeyOf, ROWS, SETTINGS, type Setting } from "./settings.ts";
 
 /** The configuration file without `--config`. If it does not exist, only the environment counts. */
 export const DEFAULT_CONFIG_PATH = "/etc/arctic/agent.yaml";
@@ -10,7 +10,7 @@ export type ConfigResult =
   /** One line for each wrong value. It starts with the variable, or with the line of the file. */
   | { readonly ok: false; readonly problems: readonly string[] };
 
-/** Reads the settings from the environment only. A wrong value is a problem and is never corrected. */
+/** Reads the settings from the environment only. */
 export function configFromEnvironment(environment: Environment = process.env): ConfigResult {
   return configFrom(environment, { entries: new Map(), problems: [] });
 }
@@ -43,16 +43,15 @@ function configFrom(environment: Environment, file: SettingsFile): ConfigResult 
   const problems = [...misspelt(environment), ...file.problems];
   const config: Record<string, unknown> = {};
   for (const field of FIELDS) {
-    const { fallback, expected, parse } = ROWS[field];
-    let value = parse(fallback);
+    const { name, fallback, read } = ROWS[field];
     // Validate a value in the file even if the environment overrides it, because the variable may go away.
-    for (const { text, place } of givenFor(ROWS[field], environment, file)) {
-      value = parse(text);
-      if (value === undefined) problems.push(`${place}=${text} is not ${expected}`);
+    for (const { text, place } of [{ text: fallback, place: name }, ...givenFor(ROWS[field], environment, file)]) {
+      const reading = read(text, config);
+      if (reading.ok) config[field] = reading.value;
+      else problems.push(`${place}=${text} ${reading.problem}`);
     }
-    config[field] = value === ABSENT ? undefined : value;
   }
-  // If there is no problem, each field's own parser has accepted it.
+  // If there is no problem, each field's own reader has accepted it.
   return problems.length > 0 ? { ok: false, problems } : { ok: true, config: config as unknown as AgentConfig };
 }
 
@@ -62,7 +61,7 @@ function givenFor(setting: Setting, environment: Environment, file: SettingsFile
   const entry = file.entries.get(key);
   return [
     { text: entry?.text ?? "", place: `${entry?.place}: ${key}` },
-    { text: environment[setting.name] ?? "", place: setting.name },
+    { text: environment[setting.name]?.trim() ?? "", place: setting.name },
   ].filter(({ text }) => text !== "");
 }
 

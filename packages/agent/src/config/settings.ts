@@ -1,5 +1,13 @@
+import {
+  choiceReader,
+  hostPortReader,
+  integerReader,
+  listReader,
+  type Reading,
+  readBoolean,
+  readHost,
+} from "@arctic/core/readers";
 import type { LogLevel } from "../host/log.ts";
-import { parseHostPort } from "../transport/address.ts";
 
 /** The configuration of an agent. */
 export interface AgentConfig {
@@ -30,26 +38,26 @@ export interface Setting {
   /** The default. An empty text means none. */
   readonly fallback: string;
   readonly text: string;
-  /** Completes the message for a wrong value: "… is not EXPECTED". */
+  /** The values that it takes, such as "a port, 0 to 65535". */
   readonly expected: string;
   /** `reload`: SIGHUP applies a change. `restart`: a change needs a restart. */
   readonly appliesAt: "reload" | "restart";
 }
 
 interface Row<T> extends Setting {
-  /** Returns the value, or `undefined` if the text is not valid. */
-  readonly parse: (text: string) => T | undefined;
+  /** `earlier` has the settings of the rows above. */
+  readonly read: (text: string, earlier: Partial<AgentConfig>) => Reading<T>;
 }
 
 /** The table of settings, by field of the configuration. */
-export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefined> | Absent> } = {
+export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
   apiPort: {
     name: "API_PORT",
     fallback: "8080",
     text: "port of API and gossip; 0 takes any free one",
     expected: "a port, 0 to 65535",
     appliesAt: "restart",
-    parse: (text) => integer(text, 0, 65535),
+    read: integerReader(0, 65535),
   },
   apiHost: {
     name: "API_HOST",
@@ -57,7 +65,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "address to listen on; all if empty",
     expected: "an address",
     appliesAt: "restart",
-    parse: orAbsent,
+    read: (text) => (text === "" ? { ok: true, value: undefined } : readHost(text)),
   },
   stateDir: {
     name: "ARCTIC_STATE_DIR",
@@ -65,7 +73,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "directory of key, database and certificate",
     expected: "an absolute path",
     appliesAt: "restart",
-    parse: absolutePath,
+    read: readAbsolutePath,
   },
   licenseRootsPath: {
     name: "ARCTIC_LICENSE_ROOTS",
@@ -73,7 +81,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "JSON file with the roots that may sign licenses",
     expected: "a path",
     appliesAt: "restart",
-    parse: orAbsent,
+    read: (text) => ({ ok: true, value: text || undefined }),
   },
   dataplaneSocket: {
     name: "ARCTIC_DATAPLANE_SOCKET",
@@ -81,7 +89,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "control socket of arctic-dataplane",
     expected: "an absolute path",
     appliesAt: "restart",
-    parse: absolutePath,
+    read: readAbsolutePath,
   },
   advertise: {
     name: "ARCTIC_ADVERTISE",
@@ -89,7 +97,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "host:port,… to announce; the interfaces' addresses if empty",
     expected: "a list of host:port, separated by commas",
     appliesAt: "reload",
-    parse: addressList,
+    read: readAddresses,
   },
   heartbeatEveryMs: {
     name: "CLUSTER_HEARTBEAT_INTERVAL_SECONDS",
@@ -97,7 +105,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "seconds between heartbeats, 1 to 3600",
     expected: "a number of seconds, 1 to 3600",
     appliesAt: "restart",
-    parse: seconds,
+    read: readSeconds,
   },
   logFormat: {
     name: "LOG_FORMAT",
@@ -105,7 +113,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "json or text",
     expected: "json or text",
     appliesAt: "restart",
-    parse: oneOf("json", "text"),
+    read: choiceReader(["json", "text"]),
   },
   logLevel: {
     name: "LOG_LEVEL",
@@ -113,7 +121,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "debug, info, warn or error",
     expected: "debug, info, warn or error",
     appliesAt: "reload",
-    parse: oneOf("debug", "info", "warn", "error"),
+    read: choiceReader(["debug", "info", "warn", "error"], { warning: "warn" }),
   },
   allowLoopbackPeers: {
     name: "ALLOW_LOOPBACK_PEERS",
@@ -121,7 +129,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "true: dial peers on loopback (several agents on one host)",
     expected: "true or false",
     appliesAt: "restart",
-    parse: flag,
+    read: readBoolean,
   },
   plainHttp: {
     name: "API_PLAIN_HTTP",
@@ -129,7 +137,7 @@ export const ROWS: { readonly [F in Field]: Row<Exclude<AgentConfig[F], undefine
     text: "true: answer plain HTTP from other hosts too",
     expected: "true or false",
     appliesAt: "restart",
-    parse: flag,
+    read: readBoolean,
   },
 };
 
@@ -150,38 +158,17 @@ export function settingsForNextStart(running: AgentConfig, next: AgentConfig): s
   ).map((field) => ROWS[field].name);
 }
 
-/** The parsed value of an optional setting that is not set. */
-export const ABSENT = Symbol("absent");
-type Absent = typeof ABSENT;
-
-function orAbsent(text: string): string | Absent {
-  return text === "" ? ABSENT : text;
+function readSeconds(text: string): Reading<number> {
+  const seconds = integerReader(1, 3600)(text.replace(/(?<=\d) ?s$/i, ""));
+  return seconds.ok ? { ok: true, value: seconds.value * 1000 } : seconds;
 }
 
-function integer(text: string, min: number, max: number): number | undefined {
-  if (!/^(0|[1-9]\d{0,8})$/.test(text)) return undefined;
-  const value = Number(text);
-  return value >= min && value <= max ? value : undefined;
+function readAbsolutePath(text: string): Reading<string> {
+  return text.startsWith("/") ? { ok: true, value: text } : { ok: false, problem: "is not an absolute path" };
 }
 
-function seconds(text: string): number | undefined {
-  const value = integer(text, 1, 3600);
-  return value === undefined ? undefined : value * 1000;
-}
-
-function absolutePath(text: string): string | undefined {
-  return text.startsWith("/") ? text : undefined;
-}
-
-function addressList(text: string): string[] | undefined {
-  const addresses = text.split(",").filter((part) => part !== "");
-  return addresses.length <= 16 && addresses.every((part) => parseHostPort(part) !== undefined) ? addresses : undefined;
-}
-
-function flag(text: string): boolean | undefined {
-  return text === "true" ? true : text === "false" ? false : undefined;
-}
-
-function oneOf<const T extends string>(...allowed: readonly T[]): (text: string) => T | undefined {
-  return (text) => allowed.find((value) => value === text);
+/** An address without a port has the agent's own. */
+function readAddresses(text: string, { apiPort }: Partial<AgentConfig>): Reading<string[]> {
+  const addresses = listReader(hostPortReader(apiPort || undefined))(text);
+  return addresses.ok && addresses.value.length > 16 ? { ok: false, problem: "has more than 16 addresses" } : addresses;
 }

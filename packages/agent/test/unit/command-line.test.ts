@@ -8,20 +8,21 @@ describe("the command line of arctic-agent", () => {
     [["--config=a.yaml", "backup", "b"], { type: "backup", file: "b", configPath: "a.yaml" }],
     [["restore", "b", "--config", "a.yaml"], { type: "restore", file: "b", configPath: "a.yaml" }],
     [["--help"], { type: "help" }],
+    [["backup", "-h"], { type: "help" }],
     [["--version"], { type: "version" }],
   ])("understands %j", (args, command) => {
     expect(commandFromArguments(args)).toEqual(command);
   });
 
   it.each([
-    [["--help", "x"], "--help must be the only argument"],
-    [["--config"], "--config needs a file"],
-    [["--config", "--version"], "--config needs a file"],
+    [["--config"], "Option '--config <value>' argument missing"],
+    [["--config="], "--config needs a file"],
+    [["--config", "--version"], "Option '--config' argument is ambiguous"],
     [["--config", "a", "--config", "b"], "--config is given twice"],
     [["backup"], "backup needs one file: arctic-agent backup FILE"],
     [["restore", "a", "b"], "restore needs one file: arctic-agent restore FILE"],
     [["start"], "arctic-agent has no command start"],
-    [["-v"], "arctic-agent has no option -v"],
+    [["-v"], "Unknown option '-v'"],
   ])("refuses %j and says why", (args, problem) => {
     expect(commandFromArguments(args)).toEqual({ type: "wrong", problem: `${problem}: see arctic-agent --help` });
   });

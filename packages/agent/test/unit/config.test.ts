@@ -44,17 +44,14 @@ describe("the configuration", () => {
 
   it.each([
     ["API_PORT", "65536"],
-    ["API_PORT", "08080"],
-    ["API_PORT", "8080 "],
     ["ARCTIC_STATE_DIR", "relative"],
-    ["ARCTIC_ADVERTISE", "192.0.2.1"],
-    ["ARCTIC_ADVERTISE", "192.0.2.1:0"],
+    ["ARCTIC_ADVERTISE", "192.0.2:1"],
     ["CLUSTER_HEARTBEAT_INTERVAL_SECONDS", "0"],
     ["CLUSTER_HEARTBEAT_INTERVAL_SECONDS", "1.5"],
     ["LOG_FORMAT", "xml"],
     ["LOG_LEVEL", "trace"],
-    ["ALLOW_LOOPBACK_PEERS", "yes"],
-    ["API_PLAIN_HTTP", "1"],
+    ["ALLOW_LOOPBACK_PEERS", "maybe"],
+    ["API_PLAIN_HTTP", "2"],
   ])("refuses %s=%s and names it", (name, value) => {
     const result = configFromEnvironment({ [name]: value });
     expect(result.ok).toBe(false);
@@ -108,7 +105,7 @@ describe("the configuration file", () => {
   const directory = mkdtempSync(join(tmpdir(), "arctic-config-"));
   const path = join(directory, "agent.yaml");
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
-  const read = (text: string, environment: Record<string, string> = {}) => {
+  const read = (text: string | Buffer, environment: Record<string, string> = {}) => {
     writeFileSync(path, text);
     chmodSync(path, 0o644);
     return configFromFile(path, environment);
@@ -123,13 +120,30 @@ describe("the configuration file", () => {
     expect(read("")).toEqual(configFromEnvironment({}));
   });
 
+  it("is read as people write and save it", () => {
+    const text =
+      "API-Port:\u00a0'9000'\r\nlog_level: INFO\r\nallow_loopback_peers: Yes\r\nadvertise: FD00:0::1; A.example\r\n";
+    const config = {
+      apiPort: 9000,
+      logLevel: "info",
+      allowLoopbackPeers: true,
+      advertise: ["[fd00::1]:9000", "a.example:9000"],
+    };
+    for (const bytes of [
+      Buffer.from(`\ufeff${text}`, "utf16le"),
+      Buffer.from(text.replace("\u00a0", " ").concat("# Büro"), "latin1"),
+    ])
+      expect(read(bytes)).toMatchObject({ ok: true, config });
+  });
+
   it("takes every setting by its own key", () => {
     const text = SETTINGS.map((setting) => `${fileKeyOf(setting)}: ${setting.fallback}\n`).join("");
     expect(read(text)).toEqual(configFromEnvironment({}));
   });
 
   it.each([
-    ["api_port: 08080\n", "1: api_port=08080 is not a port, 0 to 65535"],
+    ["api_port: 8.000\n", "1: api_port=8.000 can mean 8 or 8000: write one of them"],
+    ["api_port: 1\nAPI_PORT: 2\n", "2: api_port is given twice"],
     ["\nlog_level: loud # why\n", "2: log_level=loud is not debug, info, warn or error"],
     ["plain_http: true\n", "1: plain_http is not a setting: see arctic-agent --help"],
     ["api_port:\n  a: 1\n", "1: api_port must be a single value or a list of values"],

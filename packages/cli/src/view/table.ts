@@ -1,3 +1,4 @@
+import widthOf from "fast-string-width";
 import { type Color, type Paint, unpainted } from "./color.ts";
 
 export interface Column<Row> {
@@ -49,20 +50,4 @@ function pad(text: string, width: number, align: "left" | "right"): string {
 function oneLine(text: string): string {
   if (/^[ -~]*$/.test(text)) return text;
   return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, "\u{fffd}");
-}
-
-/** The width on a terminal. East Asian characters and emoji take two columns. */
-function widthOf(text: string): number {
-  if (/^[ -~]*$/.test(text)) return text.length;
-  let width = 0;
-  for (const char of text) {
-    if (/\p{Mn}/u.test(char)) continue;
-    width +=
-      /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Emoji_Presentation}/u.test(
-        char,
-      )
-        ? 2
-        : 1;
-  }
-  return width;
 }

@@ -1,3 +1,4 @@
+import { choiceReader } from "@arctic/core/readers";
 import pino from "pino";
 
 export type Log = pino.Logger;
@@ -9,7 +10,10 @@ export interface LogOptions {
   readonly write?: (line: string) => void;
 }
 
-/** Creates the log. Each line is an event with its name as the message. Never pass keys to it. */
+export const readLogFormat = choiceReader(["json", "text"]);
+export const readLogLevel = choiceReader(["debug", "info", "warn", "error"], { warning: "warn" });
+
+/** Creates the log of the agent or the data plane. Each line is an event with its name as the message. Never pass keys to it. */
 export function createLog({ format, level, write = writeToStdout }: LogOptions): Log {
   const settings: pino.LoggerOptions = {
     level,
@@ -17,22 +21,26 @@ export function createLog({ format, level, write = writeToStdout }: LogOptions):
     messageKey: "event",
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
+    // The last line of defence: fields with these names hold secrets.
+    redact: { paths: SECRET_NAMES.flatMap((name) => [name, `*.${name}`]), censor: "[hidden]" },
   };
   return pino(settings, { write: (line) => write(format === "json" ? line : textLine(line)) });
 }
+
+const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
 
 const writeToStdout = (line: string): void => {
   process.stdout.write(line);
 };
 
-/** `12:00:00.000Z info plan_applied services=2 peers=1` */
+/** `2026-03-01T12:00:00.000Z INFO  plan_applied services=2 reason="a b"`. A text is quoted unless it is one word. */
 function textLine(json: string): string {
   const { time, level, event, ...rest } = JSON.parse(json) as Record<string, unknown>;
   const fields = Object.entries(rest).map(
     ([key, value]) =>
-      `${key}=${typeof value === "string" || typeof value === "object" ? JSON.stringify(value) : String(value)}`,
+      `${key}=${typeof value === "string" && /^[^\s"\p{C}]+$/u.test(value) ? value : JSON.stringify(value)}`,
   );
-  return `${[String(time).slice(11), level, event, ...fields].join(" ")}\n`;
+  return `${[time, String(level).toUpperCase().padEnd(5), event, ...fields].join(" ")}\n`;
 }
 
 /** Logs a command that changed the kernel, or its error. */

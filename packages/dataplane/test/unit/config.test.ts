@@ -45,12 +45,24 @@ test("the host owner's restrictions are parsed", () => {
   });
 });
 
+test("settings are read as people write them", () => {
+  const env = { LOG_LEVEL: "WARNING", ARCTIC_FLOW_LOG: "True", ARCTIC_TUNNEL_PORT: "1000\r", ARCTIC_CAPTURE_PORT: "" };
+  const flags = ["--exit-allow", "10.0.0.0/255.0.0.0; FD00:0::9", "--exit-allow-host", "10.0.0.5@UDP@53"];
+  expect(readConfig(flags, env)).toMatchObject({
+    logLevel: "warn",
+    flowLog: true,
+    tunnelPort: 1000,
+    capturePort: 61_001,
+    exitPolicy: { allow: ["10.0.0.0/8", "fd00::9/128"], allowHost: [{ protocol: "udp", port: 53 }] },
+  });
+});
+
 test.each([
   [["--tunnel-port", "0"], "--tunnel-port: 0 is not a whole number from 1 to 65535"],
   [["--tunnel-interface", "a b"], "--tunnel-interface: a b is not a valid link name"],
-  [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 is not a canonical network"],
-  [["--exit-allow-host", "10.0.0.1@tcp; drop"], "--exit-allow-host: tcp; drop is not a protocol"],
-  [["--log-format", "xml"], "--log-format: xml is none of json, text"],
+  [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 can mean the network 10.0.0.0/8 or the host 10.0.0.1/32"],
+  [["--exit-allow-host", "10.0.0.1@tcp drop"], "--exit-allow-host: 10.0.0.1@tcp drop has a protocol that is not"],
+  [["--log-format", "xml"], "--log-format: xml is not json or text"],
   [["--surprise"], "Unknown option '--surprise': see arctic-dataplane --help"],
 ])("%j is refused by name", (argv, message) => {
   expect(() => readConfig(argv, {})).toThrow(message);

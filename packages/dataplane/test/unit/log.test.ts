@@ -19,7 +19,9 @@ test("a JSON line contains time, level, event and fields", () => {
 });
 
 test("a text line contains the same", () => {
-  expect(linesOf("text")[0]).toMatch(/^\d\d:\d\d:\d\d\.\d{3}Z info plan_applied services=2 reason="a b"\n$/);
+  expect(linesOf("text")[0]).toMatch(
+    /^[\d-]{10}T\d\d:\d\d:\d\d\.\d{3}Z INFO {2}plan_applied services=2 reason="a b"\n$/,
+  );
 });
 
 test("lines below the level are left out", () => {
