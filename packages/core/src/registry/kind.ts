@@ -1,3 +1,4 @@
+import * as LIMITS from "../base/limits.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import type { OwnerId } from "../identity/id.ts";
 
@@ -27,5 +28,8 @@ export interface KindDefinition {
   /** The reason why the body does not have the kind's shape, or `undefined`. */
   checkBody(body: JsonObject, owner: OwnerId): string | undefined;
 }
+
+/** The default limits for records of kinds that a peer does not know. */
+export const UNKNOWN_KINDS = { limitPerOwner: LIMITS.unknownKindPerOwner, recordBytes: LIMITS.recordBytes };
 
 export type KindTable = ReadonlyMap<string, KindDefinition>;

@@ -2,6 +2,7 @@ import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts"
 import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
 import { checkQuota } from "../../../../packages/core/src/node/replication/quota.ts";
 import type { KindDefinition } from "../../../../packages/core/src/registry/kind.ts";
+import { UNKNOWN_KINDS } from "../../../../packages/core/src/registry/kind.ts";
 import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 import { Registry } from "../../../../packages/core/src/registry/registry.ts";
 import { crypto, hashed, identityOf, recordOf } from "../../../../packages/core/test/support/fixtures.ts";
@@ -114,7 +115,7 @@ function quota(name: string, retention: "window" | "durable", isDead: boolean, h
     recordOf(alice, kind.name, id, isDead ? { deleted: true } : { body: {} as JsonObject }, { version });
   const registry = new Registry(crypto, kindTable([kind]));
   for (const head of held) registry.put(record(head), hashed(record(head)).hash);
-  const quota = checkQuota(registry, record(incoming), kind);
+  const quota = checkQuota({ registry, unknownKinds: UNKNOWN_KINDS }, record(incoming), kind);
   return {
     name,
     durable: retention === "durable",

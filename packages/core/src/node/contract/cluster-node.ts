@@ -29,6 +29,8 @@ export interface NodeOptions {
     readonly flags: NodeFlags;
   };
   readonly kinds?: readonly KindDefinition[];
+  /** The limits for records of kinds that this node does not know. Without it: 256 of one owner, of 8 KiB each. */
+  readonly unknownKinds?: { readonly limitPerOwner: number; readonly recordBytes: number };
   /**
    * Accepts writes from the start, for people who do not want to wait. Without it, a peer that knows other members first learns which
    * of its records they hold, because its disk may be an old copy. A write on an old copy replaces what the copy lacks.

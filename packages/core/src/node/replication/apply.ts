@@ -163,12 +163,12 @@ export class Apply {
     if (!owner.ok) return owner;
     const head = kind === undefined ? ok(record) : checkHead(kind, record);
     if (!head.ok) return head;
-    const signed = checkSignedBytes(record, kind?.recordBytes);
+    const signed = checkSignedBytes(record, (kind ?? this.#state.unknownKinds).recordBytes);
     if (!signed.ok) return signed;
     const hash = crypto.sha256(signed.value);
     if (held !== undefined && compareRecords({ record, hash }, held) === 0) return err("record_held");
     const isFirstOfItsState = held === undefined || (isTombstone(record) && !isTombstone(held.record));
-    const quota: QuotaResult = isFirstOfItsState ? checkQuota(registry, record, kind) : { type: "free" };
+    const quota: QuotaResult = isFirstOfItsState ? checkQuota(this.#state, record, kind) : { type: "free" };
     if (quota.type === "full" && held === undefined) return err("record_quota", `${record.kind}: ${quota.limit}`);
     if (!isSignedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value))
       return err("record_signature_invalid");

@@ -80,7 +80,7 @@ export class OwnRecords {
     if (held === undefined || isTombstone(held))
       return err("write_refused", `${kind} ${id} is not a live record of this peer`);
     if (kinds.get(kind)?.isDeletable === false) return err("record_not_deletable", kind);
-    const limit = limitOf(kinds.get(kind), true);
+    const limit = limitOf(kinds.get(kind) ?? this.#state.unknownKinds, true);
     if (registry.countOf(kind, self, true) >= limit)
       return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
     return this.#issue(kind, id, { deleted: true });

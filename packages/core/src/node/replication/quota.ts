@@ -1,8 +1,9 @@
 import * as LIMITS from "../../base/limits.ts";
 import type { KindDefinition } from "../../registry/kind.ts";
 import { isTombstone, type SignedRecord } from "../../registry/record.ts";
-import type { Registry, RegistryEntry } from "../../registry/registry.ts";
+import type { RegistryEntry } from "../../registry/registry.ts";
 import { isDurable } from "../../registry/retention.ts";
+import type { NodeState } from "../state/state.ts";
 
 /** Whether an owner may have another record of a kind, and which record it evicts. */
 export type QuotaResult =
@@ -15,9 +16,13 @@ export type QuotaResult =
  * same ones, whatever the order of arrival. Tombstones have a limit of their own. All unknown kinds share one, and
  * there equal ids are ordered by kind.
  */
-export function checkQuota(registry: Registry, record: SignedRecord, kind: KindDefinition | undefined): QuotaResult {
+export function checkQuota(
+  { registry, unknownKinds }: Pick<NodeState, "registry" | "unknownKinds">,
+  record: SignedRecord,
+  kind: KindDefinition | undefined,
+): QuotaResult {
   const isDead = isTombstone(record);
-  const limit = limitOf(kind, isDead);
+  const limit = limitOf(kind ?? unknownKinds, isDead);
   if (registry.countOf(record.kind, record.owner, isDead) < limit) return { type: "free" };
   const isLower = isDurable(kind, record) ? isLowerByVersion : isLowerById;
   const quota = registry.quotaOf(record.kind);
@@ -29,8 +34,8 @@ export function checkQuota(registry: Registry, record: SignedRecord, kind: KindD
 }
 
 /** The number of live records, or tombstones, that one owner may have of a kind. */
-export function limitOf(kind: KindDefinition | undefined, isDead: boolean): number {
-  return (kind?.limitPerOwner ?? LIMITS.unknownKindPerOwner) * (isDead ? LIMITS.tombstonesPerLive : 1);
+export function limitOf({ limitPerOwner }: Pick<KindDefinition, "limitPerOwner">, isDead: boolean): number {
+  return limitPerOwner * (isDead ? LIMITS.tombstonesPerLive : 1);
 }
 
 function isLowerByVersion(a: SignedRecord, b: SignedRecord): boolean {

@@ -6,7 +6,7 @@ import type { Identity } from "../../identity/identity.ts";
 import { kindTable } from "../../kinds/kinds.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
-import type { KindTable } from "../../registry/kind.ts";
+import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
 import { contentHash, isTombstone, type SignedRecord } from "../../registry/record.ts";
 import { Registry } from "../../registry/registry.ts";
 import { Authority, isOwnAdmission, type Standing } from "../../trust/authority.ts";
@@ -31,6 +31,7 @@ export class NodeState {
   readonly writesAtOnce: boolean;
   readonly heartbeatEveryMs: number;
   readonly kinds: KindTable;
+  readonly unknownKinds: NonNullable<NodeOptions["unknownKinds"]>;
   readonly registry: Registry;
   readonly timers: Timers;
   readonly outbox = new Outbox();
@@ -81,6 +82,7 @@ export class NodeState {
     this.licenseProgress = this.flags.license ?? { state, behindMs: 0 };
     this.cluster = this.flags.cluster ?? options.cluster;
     this.kinds = kindTable(options.kinds);
+    this.unknownKinds = options.unknownKinds ?? UNKNOWN_KINDS;
     this.registry = new Registry(options.crypto, this.kinds, ({ key, record }) => {
       this.outbox.drop(key);
       if (touchesTrust(record)) this.#authority = undefined;
