@@ -129,7 +129,7 @@ export interface RunSettings {
   readonly tunnelKeyOverlapMs: number;
 }
 
-export interface Config extends RunSettings, HostConfig {
+export interface Config extends RunSettings, Omit<HostConfig, "isInPlace"> {
   readonly stateDir: string;
   readonly controlSocket: string;
   /** Name or number. If undefined, only the owner may use the socket. */

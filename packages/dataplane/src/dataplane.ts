@@ -5,8 +5,10 @@ import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/pla
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
 import { messageOf } from "./linux/log.ts";
+import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
+import { hasWorkersInPlace } from "./pegasus/workers/former-workers.ts";
 import { type ExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { usesDhcp } from "./planning/macvlan.ts";
@@ -14,8 +16,9 @@ import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.t
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
 import { observeKernel } from "./reconcile/observed.ts";
 import { type HostAccess, type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
-import { EMPTY_PLAN, PEGASUS_FOLDER, PLAN_FILE, readPlan } from "./reconcile/state-files.ts";
-import { observationFrom } from "./report/observation.ts";
+import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
+import { StoredPlan } from "./reconcile/stored-plan.ts";
+import { noObservation, observationFrom } from "./report/observation.ts";
 import type { PegasusReport } from "./report/service-state.ts";
 import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
@@ -54,6 +57,8 @@ export class Dataplane {
   readonly #guard: KernelGuard;
   readonly #conflictMonitor: ConflictMonitor;
   readonly exits: ExitStates = { reports: new Map(), lostServiceIds: new Set() };
+  readonly #stored: StoredPlan;
+  /** The plan in force. */
   #plan = EMPTY_PLAN;
   #queue: Promise<unknown> = Promise.resolve();
   /** The number of queued and running operations. */
@@ -64,29 +69,32 @@ export class Dataplane {
   #isStopping = false;
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
-    const { state, runner, host, log } = options;
+    const { state, runner, inner, host, log } = options;
+    this.#stored = new StoredPlan(state, log);
     this.#options = options;
     this.#wireguard = found;
     const wireguard = openWireguard(found, {
       name: host.tunnelInterface,
       runner,
-      configPath: join(state.path, "wireguard.conf"),
+      inner,
       onLost: (reason) => {
         log.error({ reason }, "tunnel_process_lost");
         if (!this.#isStopping) void this.#tick();
       },
     });
-    this.#tunnel = new TunnelController({ wireguard, state, tunnelKey: () => this.#rotation.current });
+    const within = inner?.within ?? HERE;
+    this.#tunnel = new TunnelController({ wireguard, state, within, tunnelKey: () => this.#rotation.current });
     this.#reconciler = new Reconciler({
       ...options,
       tunnel: this.#tunnel,
       missingWireguard: found.missing,
       leasedCidrs: () => this.#leases.cidrs,
       exitReports: () => this.exits.reports,
+      hasWorkersInPlace: () => hasWorkersInPlace(join(state.path, PEGASUS_FOLDER)),
     });
     this.#conflictMonitor = new ConflictMonitor(options);
     this.#leases = new LeasedAddresses({
-      folder: state.path,
+      state,
       log,
       onChange: () => void this.#enqueue(() => this.#makeCurrent(this.#plan)).catch(() => {}),
     });
@@ -97,7 +105,7 @@ export class Dataplane {
       repair: () => this.#tick(),
     });
     this.#limits = new BandwidthAllocator({
-      htbCounters: options.htbCounters,
+      htbCounters: (inner ?? options).htbCounters,
       takeTcpUse: () => this.#pegasus?.takeUse() ?? [],
       setTcpRate: (service, bitsPerSecond) => this.#pegasus?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
@@ -118,39 +126,42 @@ export class Dataplane {
     };
   }
 
+  get plan(): NetworkPlan {
+    return this.#plan;
+  }
+
   async start(): Promise<void> {
-    const { state, runner, host, log, startPegasus, pegasusPort, workers, flowLog } = this.#options;
+    const { runner, log } = this.#options;
     const { backend, missing } = this.#wireguard;
     this.#rotation = await this.#openRotation();
     if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
-    this.#plan = (await readPlan(state)) ?? EMPTY_PLAN;
-    const { links } = await observeKernel(runner);
-    await this.#leases.open(addressesByService(links));
-    const report = await this.#reconciler.apply(this.#plan);
-    this.#startDhcp(report);
-    if (report.observed.forwardBlocks === undefined)
-      log.warn(
-        { reason: "this kernel has no XFRM: only nftables keeps services' traffic from leaving unencrypted" },
-        "xfrm_missing",
-      );
-    log.info({ services: this.#plan.services.length, tunnel_backend: backend }, "kernel_ready");
-    this.#options.onKernelReady?.();
-    this.#pegasus = await startPegasus({
+    const plan = await this.#stored.open();
+    const found = addressesByService((await observeKernel(runner)).links);
+    const leased = plan?.services.filter(usesDhcp).map(({ service_id }) => service_id);
+    await this.#leases.open(new Map([...found].filter(([serviceId]) => leased?.includes(serviceId) !== false)));
+    const startPegasus = async (): Promise<void> => {
+      log.info({ services: plan?.services.length, tunnel_backend: backend }, "kernel_ready");
+      this.#options.onKernelReady?.();
+      this.#pegasus = await this.#startPegasus();
+    };
+    // Without a readable plan, the kernel keeps its safeguards until the agent sends one.
+    if (plan === undefined) await startPegasus();
+    else await this.#enqueue(() => this.#makeCurrent(plan, startPegasus));
+    this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
+    this.#guard.start();
+  }
+
+  #startPegasus(): Promise<Pegasus> {
+    const { state, host, log, startPegasus, pegasusPort, workers, flowLog, drainLimitMs, packetLog } = this.#options;
+    return startPegasus({
+      ...{ workers, drainLimitMs, flowLog, log, ...(packetLog === undefined ? {} : { packetLog }) },
       stateDir: join(state.path, PEGASUS_FOLDER),
       linkPort: pegasusPort,
       capturePort: host.capturePort,
-      workers,
-      drainLimitMs: this.#options.drainLimitMs,
-      flowLog,
-      log,
-      ...(this.#options.packetLog === undefined ? {} : { packetLog: this.#options.packetLog }),
+      namespacePath: host.namespacePath,
       onExits: (reports) => void this.#applyExitReports(reports),
+      onFormerWorkerEnded: () => void this.#tick(),
     });
-    this.#updateLostExits(report);
-    await this.#applyPegasus(this.#plan);
-    this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
-    this.#pollTunnel();
-    this.#guard.start();
   }
 
   get #isIdle(): boolean {
@@ -161,8 +172,7 @@ export class Dataplane {
     this.agentSeen();
     return this.#enqueue(async () => {
       this.#isSilenced = false;
-      // On disk first: if that fails, the previous plan stays.
-      await this.#options.state.write(PLAN_FILE, plan);
+      await this.#stored.set(plan);
       return this.#makeCurrent(plan);
     });
   }
@@ -196,19 +206,23 @@ export class Dataplane {
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
-    if (remove) await this.#reconciler.apply(EMPTY_PLAN);
-    else await this.#tunnel.stop();
+    if (!remove) return this.#tunnel.stop();
+    await this.#reconciler.apply(EMPTY_PLAN);
+    await releaseInnerNamespace(this.#options.state.path);
   }
 
-  async #makeCurrent(plan: NetworkPlan): Promise<Observation> {
+  /** @param startPegasus at the start: runs as soon as the host has its safeguards. */
+  async #makeCurrent(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
     await this.#applyPegasus(plan);
     this.#plan = plan;
     // The interface still needs its address while the client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
-    const report = await this.#applyKernel(plan);
+    const report = await this.#applyKernel(
+      plan,
+      startPegasus && (() => startPegasus().then(() => this.#applyPegasus(plan))),
+    );
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
-    this.#startDhcp(report);
     this.#pollTunnel();
     const observation = await this.#observationOf(report);
     this.#options.log.info(
@@ -222,8 +236,9 @@ export class Dataplane {
     return observation;
   }
 
-  async #applyKernel(plan: NetworkPlan): Promise<KernelReport> {
-    const report = await this.#reconciler.apply(plan);
+  async #applyKernel(plan: NetworkPlan, onProtected?: () => Promise<void>): Promise<KernelReport> {
+    const report = await this.#reconciler.apply(plan, onProtected);
+    this.#startDhcp(report);
     if (this.#updateLostExits(report)) await this.#applyPegasus(plan);
     return report;
   }
@@ -246,8 +261,9 @@ export class Dataplane {
   }
 
   async #observe(): Promise<Observation> {
+    if (this.#stored.plan === undefined) return noObservation(Date.now());
     const report = await this.#reconciler.report();
-    await this.#conflictMonitor.update({ plan: this.#plan, desired: report.desired, links: report.observed.links });
+    await this.#conflictMonitor.update({ plan: this.#plan, ...report });
     return this.#observationOf(report);
   }
 
@@ -262,16 +278,12 @@ export class Dataplane {
   }
 
   /** Starts a DHCP client on each interface that needs one and is up. */
-  #startDhcp({ desired, observed }: KernelReport): void {
-    const serviceIds = new Set(this.#plan.services.filter(usesDhcp).map((service) => service.service_id));
-    const up = new Set(observed.links.filter((link) => link.isUp).map((link) => link.name));
-    this.#leases.start(
-      desired.links.flatMap((link) =>
-        link.kind === "macvlan" && serviceIds.has(link.owner) && up.has(link.name)
-          ? [{ serviceId: link.owner, link: link.name }]
-          : [],
-      ),
+  #startDhcp({ desired, pending }: KernelReport): void {
+    const incomplete = new Set(pending.map(({ owner }) => owner));
+    const links = desired.interfaces.filter(
+      ({ numbered: { service } }) => usesDhcp(service) && !incomplete.has(service.service_id),
     );
+    this.#leases.start(links.map(({ numbered, link }) => ({ serviceId: numbered.service.service_id, link })));
   }
 
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
@@ -312,6 +324,8 @@ export class Dataplane {
   }
 
   async #repair(): Promise<void> {
+    if (this.#stored.plan === undefined) return;
+    await this.#stored.retry();
     this.#reconciler.forgetObserved();
     const { restored } = await this.#applyKernel(this.#plan);
     if (restored.length === 0) return;
@@ -320,7 +334,7 @@ export class Dataplane {
   }
 
   async #silence(isSilent: boolean): Promise<void> {
-    const stored = await readPlan(this.#options.state);
+    const stored = this.#stored.plan;
     if (stored === undefined) return;
     const refuse = "the agent of this host has been silent for too long: start arctic-agent";
     const services = stored.services.map((service) => ({ ...service, refuse: service.refuse ?? refuse }));
@@ -342,13 +356,16 @@ export class Dataplane {
     });
   }
 
-  /** While a peer has two keys or does not answer, checks which key and which endpoint work. */
+  /** Checks which key, which endpoint and which MTU work for each peer. */
   #pollTunnel(): void {
     clearTimeout(this.#pollTimer);
     const delayMs = this.#tunnel.pollDelayMs;
     if (this.#isStopping || delayMs === undefined) return;
     this.#pollTimer = setTimeout(() => {
-      this.#enqueue(() => this.#tunnel.poll())
+      this.#enqueue(async () => {
+        await this.#tunnel.poll();
+        if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
+      })
         .catch(this.#failed("tunnel_key_failed"))
         .finally(() => this.#pollTunnel());
     }, delayMs);

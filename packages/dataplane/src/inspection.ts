@@ -1,19 +1,23 @@
 import type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
-import { findMissingDhcpClient } from "./dhcp/dhcp-client.ts";
-import { findConflicts } from "./diagnose/find-conflicts.ts";
+import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
+import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
 import { traceHere } from "./diagnose/trace.ts";
+import { desiredState } from "./gateway/desired-state.ts";
 import type { RecentLines } from "./linux/log.ts";
+import type { Runner } from "./linux/runner.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
 import { pegasusPlanFrom } from "./pegasus-plan.ts";
+import { allocate } from "./planning/allocation.ts";
 import type { ServiceFault } from "./planning/desired.ts";
-import { desiredFromPlan } from "./planning/desired-from-plan.ts";
+import type { HostInfo } from "./planning/host-info.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { NFT_TABLE } from "./planning/names.ts";
-import { observeKernel, readBaseSysctls, readDefaultLink } from "./reconcile/observed.ts";
-import { EMPTY_PLAN, readAllocations, readPlan, readSysctlJournal } from "./reconcile/state-files.ts";
+import { readHost } from "./reconcile/host-reading.ts";
+import { observeKernel } from "./reconcile/observed.ts";
+import { readAllocations, readExitNetworks, readPlan, readSysctlJournal } from "./reconcile/state-files.ts";
 import { findWireguard } from "./tempest/find-wireguard.ts";
 
 /** Answers questions about a data plane and its host. Changes nothing. */
@@ -29,18 +33,20 @@ export async function traceHost(
   dataplane: Dataplane,
   options: DataplaneOptions,
 ): Promise<Trace> {
-  const { state, runner } = options;
-  const [plan = EMPTY_PLAN, { links }, observation, findings] = await Promise.all([
-    readPlan(state),
-    observeKernel(runner),
+  const { runner } = options;
+  const { plan } = dataplane;
+  const [host, observation, chains] = await Promise.all([
+    hostState(plan, options),
     dataplane.observe(),
-    checkHost(options),
+    readForeignChains(runner),
   ]);
+  const { links, routes, allocations } = host.hostInfo;
+  // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
+  const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
+  const findings = [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...conflicts];
   return traceHere(request, {
-    plan,
-    pegasusPlan: pegasusPlanFrom(plan, await readAllocations(state), dataplane.exits, options),
-    links,
-    observation,
+    ...{ plan, links, routes, chains, observation, hasVeth: !options.host.isInPlace },
+    pegasusPlan: pegasusPlanFrom(plan, allocations, dataplane.exits, options),
     faults: ({ service_id }, part) => faultsOf(findings, service_id, part),
     probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
     host: createHostAddresses(() => performance.now()),
@@ -51,16 +57,17 @@ export async function traceHost(
 /** Reports the problems of this host. With texts: also its plan, its rules and its log. */
 export async function inspectHost(
   withTexts: boolean,
+  { plan }: Dataplane,
   options: DataplaneOptions,
   log: RecentLines,
 ): Promise<Inspection> {
   const { state, runner, sysctls } = options;
-  const problems = await checkHost(options);
+  const problems = await findingsOf(plan, options);
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
   const findings = [...problems, ...health].map(({ part, text }) => ({ part, text }));
   if (!withTexts) return { findings, texts: [] };
-  const plan = { name: "plan", text: cut(JSON.stringify((await readPlan(state)) ?? EMPTY_PLAN, null, 1)) };
-  return { findings, texts: [plan, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
+  const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
+  return { findings, texts: [planText, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
 }
 
 /** A problem that blocks services now or soon, and its remedy. */
@@ -77,29 +84,28 @@ export interface HostFinding {
  * this host. Changes nothing, and works with or without a running data plane.
  */
 export async function checkHost(options: DataplaneOptions): Promise<HostFinding[]> {
-  const { state, runner, sysctls, host } = options;
-  const plan = await readPlan(state);
+  const plan = await readPlan(options.state);
   if (plan === undefined) return [{ part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
-  const { links } = await observeKernel(runner);
-  const allocations = await readAllocations(state);
-  const journal = await readSysctlJournal(state);
-  const desired = desiredFromPlan(
-    plan,
-    {
-      links,
-      allocations,
-      leasedCidrs: addressesByService(links),
-      missingDhcpClient: await findMissingDhcpClient(runner),
-      missingWireguard: (await findWireguard(runner)).missing,
-      addressOwners: new Map(),
-      exitReports: new Map(),
-      defaultLink: await readDefaultLink(runner),
-      baseSysctl: await readBaseSysctls(sysctls, journal, links),
-    },
-    host,
-  );
-  const conflicts = await findConflicts(options, { plan, desired, links });
-  return [...desired.faults.map((fault) => findingFrom(fault, plan)), ...conflicts];
+  return findingsOf(plan, options);
+}
+
+async function findingsOf(plan: NetworkPlan, options: DataplaneOptions): Promise<HostFinding[]> {
+  const host = await hostState(plan, options);
+  return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
+}
+
+async function hostState(plan: NetworkPlan, options: DataplaneOptions): Promise<HostState> {
+  const { state, runner } = options;
+  const reading = await readHost(plan, await observeKernel(runner), await readSysctlJournal(state), options);
+  const hostInfo: HostInfo = {
+    ...reading,
+    allocations: allocate(await readAllocations(state), plan),
+    exitNetworks: await readExitNetworks(state),
+    leasedCidrs: addressesByService(reading.links),
+    missingWireguard: (await findWireguard(runner)).missing,
+    ...{ addressOwners: new Map(), exitReports: new Map(), pathMtus: new Map(), hasWorkersInPlace: false },
+  };
+  return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };
 }
 
 function findingFrom({ serviceId, part, reason }: ServiceFault, plan: NetworkPlan): HostFinding {
@@ -107,14 +113,14 @@ function findingFrom({ serviceId, part, reason }: ServiceFault, plan: NetworkPla
   return { part, serviceId, text: `service ${name}: ${reason}` };
 }
 
-function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tcp" | "tunnel"): string[] {
+function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tcp" | "tunnel" | "exit"): string[] {
   return findings
-    .filter((one) => (one.part === "all" || one.part === part) && (one.serviceId ?? serviceId) === serviceId)
+    .filter((one) => ["all", "exit", part].includes(one.part) && (one.serviceId ?? serviceId) === serviceId)
     .map(({ text }) => text);
 }
 
 /** None of these commands prints a key. */
-async function kernelTexts({ runner, host, pegasusPort }: DataplaneOptions): Promise<Inspection["texts"]> {
+async function kernelTexts({ runner, inner, host, pegasusPort }: DataplaneOptions): Promise<Inspection["texts"]> {
   const commands = [
     ["uname", "-a"],
     ["ip", "-d", "address"],
@@ -122,17 +128,22 @@ async function kernelTexts({ runner, host, pegasusPort }: DataplaneOptions): Pro
     ["ip", "-6", "rule"],
     ["ip", "route", "show", "table", "all"],
     ["ip", "-6", "route", "show", "table", "all"],
-    ["ip", "-s", "link", "show", "dev", host.tunnelInterface],
     ["nft", "list", "table", "inet", NFT_TABLE],
     ["nft", "-t", "list", "ruleset"],
     ["ss", "-tin", `( sport = :${pegasusPort} or dport = :${pegasusPort} )`],
   ];
-  return Promise.all(
-    commands.map(async (argv) => {
-      const { stdout, stderr } = await runner.run(argv);
-      return { name: argv.join(" "), text: cut(stdout + stderr) };
-    }),
-  );
+  const inside = [
+    ["ip", "-s", "link", "show", "dev", host.tunnelInterface],
+    ...(inner === undefined ? [] : commands.slice(1, 7)),
+  ];
+  const textOf = async (argv: readonly string[], place: Runner, prefix = "") => {
+    const { stdout, stderr } = await place.run(argv);
+    return { name: prefix + argv.join(" "), text: cut(stdout + stderr) };
+  };
+  return Promise.all([
+    ...commands.map((argv) => textOf(argv, runner)),
+    ...inside.map((argv) => textOf(argv, inner?.runner ?? runner, "inside: ")),
+  ]);
 }
 
 function cut(text: string): string {

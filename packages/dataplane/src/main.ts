@@ -1,26 +1,22 @@
 #!/usr/bin/env node
 import { readFile } from "node:fs/promises";
 import { release } from "node:os";
-import { join } from "node:path";
+import { removeEverything } from "./cleanup.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
 import { checkHost, inspectHost, traceHost } from "./inspection.ts";
+import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
-import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
-import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
-import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
+import { HERE, type InnerNamespace, openInnerNamespace } from "./linux/namespace.ts";
 import { openPacketLog } from "./linux/netlink/packet-log.ts";
-import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
-import { createRunner } from "./linux/runner.ts";
+import { runOrThrow } from "./linux/runner.ts";
 import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
-import { procSysctls } from "./linux/sysctl.ts";
-import { endWorkers, startPegasus } from "./pegasus/workers/start-pegasus.ts";
-import { removeEverything } from "./reconcile/reconciler.ts";
-import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
+import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
+import { wayBackKeeper } from "./reconcile/way-back-keeper.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
 async function main(): Promise<void> {
@@ -51,7 +47,7 @@ async function main(): Promise<void> {
 
 async function check(config: Config): Promise<number> {
   const log = createLog({ format: "text", level: "error" });
-  const findings = await checkHost(withPacketLog(await optionsFrom(config, log)));
+  const findings = await checkHost(await optionsFrom(config, log));
   for (const { text } of findings) process.stdout.write(`${text}\n`);
   if (findings.length === 0) process.stdout.write("nothing on this host stands in the way of its services\n");
   return findings.length === 0 ? 0 : 1;
@@ -60,7 +56,6 @@ async function check(config: Config): Promise<number> {
 async function cleanUp(config: Config): Promise<void> {
   await requireNotRunning(config.controlSocket);
   const options = await optionsFrom(config, createLog({ format: config.logFormat, level: config.logLevel }));
-  await endWorkers(join(config.stateDir, PEGASUS_FOLDER), options.log);
   await removeEverything(options);
 }
 
@@ -91,6 +86,7 @@ async function run(config: Config): Promise<void> {
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
   const options = withPacketLog(await optionsFrom(config, log));
+  options.inner?.keep();
   const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
   const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
@@ -124,13 +120,13 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
     trace: (request) => traceHost(request, dataplane, options),
-    inspect: (withTexts) => inspectHost(withTexts, options, recent),
+    inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };
 }
 
 /** Without the log, connections are accepted before the exit has connected. */
 function withPacketLog(options: DataplaneOptions): DataplaneOptions {
-  const packetLog = openPacketLog();
+  const packetLog = (options.inner?.within ?? HERE)(openPacketLog);
   if (packetLog === undefined) {
     const reason =
       "this kernel has no NFLOG: clients are accepted before their server, and reset if it does not answer";
@@ -141,20 +137,26 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
 }
 
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {
+  const state = await openStateDir(config.stateDir);
+  const namespace = openInnerNamespace(state.path);
+  const place = { isInPlace: namespace === undefined, namespacePath: namespace?.path };
   return {
     ...config,
+    ...kernelAccess(),
+    inner: namespace && (await innerAccess(namespace)),
+    wayBack: wayBackKeeper(),
     version: await ownVersion(),
-    state: await openStateDir(config.stateDir),
-    runner: createRunner(),
-    generation: kernelGeneration(),
-    changeWatch: kernelChangeWatch(),
-    htbCounters: kernelHtbCounters(),
-    sysctls: procSysctls(),
-    udpGro: kernelUdpGro(),
+    state,
     startPegasus,
     log,
-    host: { ...config, cannotRewritePorts: isInUserNamespace() },
+    host: { ...config, ...place, cannotRewritePorts: isInUserNamespace() },
   };
+}
+
+async function innerAccess(namespace: InnerNamespace): Promise<DataplaneOptions["inner"]> {
+  const access = { ...kernelAccess(namespace), ...namespace };
+  await runOrThrow(access.runner, ["ip", "link", "set", "dev", "lo", "up"]);
+  return access;
 }
 
 async function ownVersion(): Promise<string> {

@@ -70,12 +70,13 @@ const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "ex
 
 /**
  * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
- * `exit`. The entry's trace is preferred for the others, because the entry has tested the whole path.
+ * `exit`, unless the connection has passed it. The entry's trace is preferred for the others, because the entry has tested the whole path.
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
   const hops = ORDER.flatMap((name) => {
     const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
-    const first = name === "exit" ? (far ?? near) : (near ?? far);
+    const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
+    const first = name === "exit" && !isThrough ? (far ?? near) : (near ?? far);
     return first === undefined ? [] : [first];
   });
   const end = hops.findIndex(({ status }) => status === "failing");

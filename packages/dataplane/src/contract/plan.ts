@@ -119,6 +119,8 @@ export const observationSchema = z.strictObject({
       state: z.enum(["active", "degraded", "inactive"]),
       /** Present unless the service is active: what is wrong and what to do, for a person. */
       reason: z.string().optional(),
+      /** When a probe last crossed the tunnel to the other end and came back. Absent if the later ones were lost. */
+      probed_at: z.string().optional(),
       /** Flows and bytes that Pegasus relayed. `in` is from the client, `out` is toward it. */
       pegasus: z.strictObject({ flows_open: count, flows_total: count, bytes_in: count, bytes_out: count }),
       /** TCP connections by outcome. Outcomes that never occurred are absent. */
@@ -142,6 +144,8 @@ export const observationSchema = z.strictObject({
           handshake_at: z.string().optional(),
           bytes_in: count,
           bytes_out: count,
+          /** The largest packet that passes whole. */
+          mtu: count.optional(),
           /** Whether the links carry its packets, because UDP does not pass. Absent if not. */
           over_links: z.literal(true).optional(),
         })

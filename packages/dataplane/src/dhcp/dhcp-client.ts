@@ -1,5 +1,6 @@
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 
 /**
@@ -13,8 +14,8 @@ export interface DhcpClientOptions {
   readonly script: string;
   /** The address that the link had before, without its prefix length. The client asks for it first. */
   readonly address: string | undefined;
-  /** Called for each new or renewed lease, and with `undefined` when the lease is lost or no server answers. */
-  readonly onLease: (cidr: string | undefined) => void;
+  /** Called for each new or renewed lease, and with `undefined` when the server refuses the address or the lease has ended. */
+  readonly onLease: (lease: { readonly cidr: string; readonly seconds: number } | undefined) => void;
   /** Called for each line that the client logs. */
   readonly onMessage: (text: string) => void;
   /** Called when the process ends by itself, with its last message. */
@@ -29,7 +30,7 @@ export interface DhcpClient {
 }
 
 /** `udhcpc` runs this script for each event and passes the lease in variables. The script prints one line. */
-export const EVENT_SCRIPT = '#!/bin/sh\necho "$1 $ip/$mask"\n';
+export const EVENT_SCRIPT = '#!/bin/sh\necho "$1 $ip/$mask $lease"\n';
 
 const RELEASE_LIMIT_MS = 3_000;
 const OPTIONS = ["-f", "-R", "-a", ...["-t", "3"], ...["-T", "2"], ...["-A", "5"]];
@@ -37,7 +38,7 @@ const OPTIONS = ["-f", "-R", "-a", ...["-t", "3"], ...["-T", "2"], ...["-A", "5"
 export function startDhcpClient({ link, script, address, onLease, onMessage, onEnd }: DhcpClientOptions): DhcpClient {
   const request = address === undefined ? [] : ["-r", address];
   const udhcpc = ["busybox", "udhcpc", ...OPTIONS, "-i", link, "-s", script, ...request];
-  const child = startProcess("setpriv", ["--pdeathsig", "KILL", ...udhcpc]);
+  const child = startProcess("setpriv", [...confinement(), ...udhcpc]);
   let isOurEnd = false;
   let lastError = "";
   let hasStarted = false;
@@ -46,10 +47,10 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
     lastError = line;
   });
   onLines(child.stdout, (line) => {
-    const [event, cidr] = line.split(" ");
-    if (event === "bound" || event === "renew") onLease(cidr);
-    // The first event asks for a link without addresses. The previous address stays until the server has answered.
-    else if (event === "leasefail" || (event === "deconfig" && hasStarted)) onLease(undefined);
+    const [event, cidr = "", seconds] = line.split(" ");
+    if (event === "bound" || event === "renew") onLease({ cidr, seconds: Number(seconds) });
+    // The first event asks for a link without addresses. The previous address stays until its lease ends.
+    else if (event === "nak" || (event === "deconfig" && hasStarted)) onLease(undefined);
     hasStarted = true;
   });
   const ended = (reason: string): void => {

@@ -1,6 +1,9 @@
-import { writeFile } from "node:fs/promises";
+import { chmod } from "node:fs/promises";
 import { join } from "node:path";
+import * as z from "zod";
 import type { Log } from "../linux/log.ts";
+import type { StateDir } from "../linux/state-dir.ts";
+import { serviceLinkName } from "../planning/names.ts";
 import { type DhcpClient, EVENT_SCRIPT, startDhcpClient } from "./dhcp-client.ts";
 
 /** A service's own interface that gets its address by DHCP. */
@@ -10,20 +13,32 @@ export interface LeasedLink {
 }
 
 export interface LeasedAddressesOptions {
-  /** The folder for the event script. Its file system must allow programs. */
-  readonly folder: string;
+  /** For the leases and the event script. Its file system must allow programs. */
+  readonly state: StateDir;
   readonly log: Log;
   /** Called when an address was added, changed or lost. */
   readonly onChange: () => void;
 }
 
+export const LEASES_FILE = "leases.json";
+/** By service id. `ends_at` is in milliseconds since the epoch. */
+const leasesSchema = z.record(z.string(), z.object({ cidr: z.string(), ends_at: z.number() }));
+
+const SCRIPT_FILE = "dhcp-event";
 const RESTART_AFTER_MS = 1_000;
+/** The remaining time of an address whose lease is not stored. */
+const UNKNOWN_LEASE_MS = 3_600_000;
+const CHECK_EVERY_MS = 1_000;
 
 /** Runs a DHCP client for each service interface that needs one, and stores the addresses that they got. */
 export class LeasedAddresses {
   readonly #options: LeasedAddressesOptions;
   readonly #clientByService = new Map<string, DhcpClient>();
   readonly #cidrByService = new Map<string, string>();
+  readonly #endByService = new Map<string, number>();
+  /** Services whose running client has heard from a server. */
+  readonly #renewed = new Set<string>();
+  #expiry: NodeJS.Timeout | undefined;
   readonly #restartByService = new Map<string, NodeJS.Timeout>();
 
   constructor(options: LeasedAddressesOptions) {
@@ -35,10 +50,24 @@ export class LeasedAddresses {
     return this.#cidrByService;
   }
 
-  /** @param found addresses that are still on the interfaces, by service id. Their clients ask for them again. */
+  /**
+   * Continues the stored leases. Their clients ask for the same addresses again.
+   * @param found addresses that are still on the interfaces, by service id.
+   */
   async open(found: ReadonlyMap<string, string>): Promise<void> {
-    for (const [serviceId, cidr] of found) this.#cidrByService.set(serviceId, cidr);
-    await writeFile(this.#script, EVENT_SCRIPT, { mode: 0o700 });
+    const unknown = [...found].map(
+      ([serviceId, cidr]) => [serviceId, { cidr, ends_at: Date.now() + UNKNOWN_LEASE_MS }] as const,
+    );
+    const stored = (await this.#options.state.recall(LEASES_FILE, leasesSchema)) ?? {};
+    for (const [serviceId, { cidr, ends_at }] of new Map([...unknown, ...Object.entries(stored)])) {
+      if (ends_at <= Date.now()) continue;
+      this.#cidrByService.set(serviceId, cidr);
+      this.#endByService.set(serviceId, ends_at);
+    }
+    this.#expiry = setInterval(() => this.#expire(), CHECK_EVERY_MS).unref();
+    // On a full disk the last script stays.
+    await this.#options.state.save(SCRIPT_FILE, EVENT_SCRIPT);
+    await chmod(this.#script, 0o700).catch(() => {});
   }
 
   /** Starts a client on each link that has none. */
@@ -56,27 +85,37 @@ export class LeasedAddresses {
       .filter((serviceId) => !serviceIds.has(serviceId))
       .map((serviceId) => this.#release(serviceId));
     await Promise.all(releases);
+    await this.#store();
   }
 
   /** Ends all clients. The interfaces keep their addresses, and the next start reuses them. */
   stop(): void {
+    clearInterval(this.#expiry);
     for (const timer of this.#restartByService.values()) clearTimeout(timer);
     for (const client of this.#clientByService.values()) client.kill();
     this.#clientByService.clear();
   }
 
   get #script(): string {
-    return join(this.#options.folder, "dhcp-event");
+    return join(this.#options.state.path, SCRIPT_FILE);
   }
 
   #startClient(leased: LeasedLink): void {
     const { serviceId, link } = leased;
+    this.#renewed.delete(serviceId);
     const client = startDhcpClient({
       link,
       script: this.#script,
       address: this.#cidrByService.get(serviceId)?.split("/")[0],
       onMessage: (text) => this.#options.log.debug({ link, text }, "dhcp_client"),
-      onLease: (cidr) => this.#setAddress(leased, cidr),
+      onLease: (lease) => {
+        // The client reports the end of a lease that it got itself. This time matters after a restart.
+        if (lease !== undefined)
+          this.#endByService.set(serviceId, Date.now() + (lease.seconds * 1000 || UNKNOWN_LEASE_MS));
+        this.#renewed.add(serviceId);
+        this.#setAddress(leased, lease?.cidr);
+        void this.#store();
+      },
       onEnd: (reason) => {
         this.#options.log.warn({ link, reason }, "dhcp_client_ended");
         this.#clientByService.delete(serviceId);
@@ -96,7 +135,25 @@ export class LeasedAddresses {
     const client = this.#clientByService.get(serviceId);
     this.#clientByService.delete(serviceId);
     this.#cidrByService.delete(serviceId);
+    this.#endByService.delete(serviceId);
     await client?.release();
+  }
+
+  #expire(): void {
+    for (const [serviceId, endsAt] of this.#endByService)
+      if (endsAt <= Date.now() && !this.#renewed.has(serviceId))
+        this.#setAddress({ serviceId, link: serviceLinkName(serviceId) }, undefined);
+  }
+
+  #store(): Promise<void> {
+    const leases = [...this.#cidrByService].map(([serviceId, cidr]) => [
+      serviceId,
+      { cidr, ends_at: this.#endByService.get(serviceId) },
+    ]);
+    return this.#options.state.save(
+      LEASES_FILE,
+      leases.length === 0 ? undefined : JSON.stringify(Object.fromEntries(leases)),
+    );
   }
 
   #setAddress({ serviceId, link }: LeasedLink, cidr: string | undefined): void {

@@ -1,37 +1,35 @@
-import { TPROXY_MARK } from "../planning/mark.ts";
-import { VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import { droppingChain, type Probe } from "./firewall-walk.ts";
-import type { ForeignChain } from "./foreign-ruleset.ts";
+import { type Cidr, formatCidr, networkOf } from "../addresses/cidr.ts";
+import { rankRoutes } from "../contract/match.ts";
+import type { PlanService } from "../contract/plan.ts";
+import { contains, everything } from "../gateway/captures.ts";
+import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
+import { mayLeadOutward } from "../planning/host-links.ts";
+import type { ServiceInterface } from "../planning/macvlan.ts";
+import { VETH } from "../planning/veth.ts";
+import { chainText, dropText, forwardOpenings } from "./firewall-advice.ts";
+import { type Probe, passageOf } from "./firewall-walk.ts";
+import type { ForeignChain } from "./foreign-chain.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export interface Finding {
-  /** The affected traffic: TCP or everything except TCP. `speed`: it only slows TCP down. `nothing`: for information only. */
-  readonly part: "tcp" | "tunnel" | "speed" | "nothing";
+  /** The affected traffic. `tunnel`: everything except TCP. `speed`: it only slows TCP down. `nothing`: it stops no traffic. */
+  readonly part: "all" | "tcp" | "tunnel" | "route" | "speed" | "nothing";
+  /** Absent if it concerns all services. */
+  readonly serviceId?: string;
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
 }
 
-export interface ConflictInput {
+export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   readonly chains: readonly ForeignChain[];
-  /** Links of the host by which clients and servers may be reached. */
-  readonly links: readonly string[];
-  /** Those of them that are bridges. */
-  readonly bridges: readonly string[];
-  /** Active settings that send bridged packets through the firewall, such as `net.bridge.bridge-nf-call-iptables`. */
-  readonly bridgeFilters: readonly string[];
+  /** The services that do not refuse their traffic. */
+  readonly services: readonly PlanService[];
+  readonly interfaces: readonly ServiceInterface[];
+  /** Whether the services' traffic crosses the veth. */
+  readonly hasVeth: boolean;
   readonly pegasusPort: number;
-  readonly tunnelPort: number;
-  /** The WireGuard interface, on which the tunnels' frames arrive at the host. */
-  readonly tunnelInterface: string;
-  /** The VXLAN devices of the peers. */
-  readonly tunnels: readonly string[];
-  readonly hasExit: boolean;
-  readonly hasEntry: boolean;
-  /** `net.ipv4.conf.all.rp_filter`. */
-  readonly reversePathFilter: string | undefined;
-  readonly hasDefaultRoute: boolean;
-  /** The place where a setting is made, as `FILE, line N`. Undefined if no file contains it. */
-  settingIn(name: string): string | undefined;
+  /** Undefined without a tunnel. */
+  readonly tunnelPort: number | undefined;
   /** Whether Pegasus' links can use BBR. */
   readonly hasBbr: boolean;
   /** Peers whose route leads through another program's tunnel. */
@@ -40,11 +38,14 @@ export interface ConflictInput {
 
 /** Pure; the same input gives the same findings in the same order. */
 export function findingsFrom(input: ConflictInput): Finding[] {
+  const { services, pegasusPort, tunnelPort } = input;
+  const isFiltered = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
   return [
-    ...(input.hasEntry ? [...capturedFindings(input), ...bridgeFindings(input)] : []),
-    ...(input.hasExit ? linkFindings(input) : []),
-    ...(input.tunnels.length > 0 ? tunnelFindings(input) : []),
-    ...reversePathFindings(input),
+    ...(isFiltered
+      ? [...services.flatMap((service) => forwardFindings(service, input)), ...uplinkFindings(input)]
+      : []),
+    ...(services.some(({ role }) => role === "exit") ? portFindings(input, "tcp", pegasusPort) : []),
+    ...(tunnelPort === undefined ? [] : portFindings(input, "udp", tunnelPort)),
     ...(input.hasBbr ? [] : [NO_BBR]),
     ...vpnFindings(input),
   ];
@@ -55,137 +56,120 @@ const NO_BBR: Finding = {
   text: "TCP over long or lossy paths is slow, because this kernel has no BBR: install a kernel with the module tcp_bbr (Debian's has it) and restart arctic-dataplane",
 };
 
-/** TPROXY delivers connections to the host itself, so its input rules apply to them. */
-function capturedFindings(input: ConflictInput): Finding[] {
-  return dropFindings(input, "input", "tcp", { protocol: "tcp", mark: TPROXY_MARK }, "captured TCP connections", [
-    {
-      nft: `meta mark and 0xf == 0x${TPROXY_MARK.toString(16)} accept`,
-      iptables: `-m mark --mark 0x${TPROXY_MARK.toString(16)}/0xf -j ACCEPT`,
-    },
-  ]);
+/** The links by which the host reaches a network or parts of it. For all addresses, they are those of its LANs. */
+function linksTo(
+  network: Cidr,
+  { routes, links }: Pick<ConflictInput, "routes" | "links">,
+  isClient: boolean,
+): string[] {
+  const foreign = new Set(links.filter(({ isOurs }) => !isOurs).map(({ name }) => name));
+  const ways = routes.filter(
+    (route) => route.network.family === network.family && route.links.some((link) => foreign.has(link)),
+  );
+  if (isClient && network.prefix === 0) {
+    const all = links.filter(mayLeadOutward).map(({ name }) => name);
+    const lans = all.filter((name) => !uplinksOf({ routes }).has(name));
+    return lans.length > 0 ? lans : all;
+  }
+  const [around] = ways
+    .filter((route) => contains(route.network, network))
+    .sort((a, b) => b.network.prefix - a.network.prefix);
+  const inside = ways.filter((route) => contains(network, route.network));
+  // The default route leads to no client if the network has routes of its own.
+  const isDefaultIdle = isClient && inside.length > 0 && around?.network.prefix === 0;
+  return [
+    ...new Set([...inside, ...(around === undefined || isDefaultIdle ? [] : [around])].flatMap((route) => route.links)),
+  ];
 }
 
-/** With such a setting, TPROXY assigns a connection to Pegasus while its packets are in the bridge. The kernel then loses the assignment. */
-function bridgeFindings(input: ConflictInput): Finding[] {
-  if (input.bridges.length === 0) return [];
-  return input.bridgeFilters.map((name) => ({
-    part: "tcp",
-    text: `${name} is 1, so connections from clients behind the bridge ${input.bridges.join(", ")} cannot be captured; ${changeText(input, name, "0")}`,
+/** The packets of each route of a service, for each link that they may take on this host. */
+function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
+  const isEntry = service.role === "entry";
+  const way = (source: Cidr, destination: Cidr, links: readonly string[]): Probe[] =>
+    links.map((link) => ({
+      ...{ source, destination, protocol: "tcp", state: "new" },
+      ...(isEntry ? { inLink: link, outLink: VETH.host.name } : { inLink: VETH.host.name, outLink: link }),
+    }));
+  const byRoutes = rankRoutes([{ serviceId: service.service_id, routes: service.routes }]).map(
+    ({ family, source = everything(family), destination = everything(family) }) =>
+      way(source, destination, linksTo(isEntry ? source : destination, input, isEntry)),
+  );
+  const own = input.interfaces.find(({ numbered }) => numbered.service.service_id === service.service_id);
+  const byInterface = (own?.cidrs ?? []).flatMap((cidr) => {
+    const network = networkOf(cidr);
+    return network === undefined || own === undefined ? [] : [way(network, everything(network.family), [own.link])];
+  });
+  return [...byRoutes, ...byInterface].filter((probes) => probes.length > 0);
+}
+
+/** Reports routes of which the firewall drops all TCP. A firewall that lets some of it pass does what its owner wants. */
+function forwardFindings(service: PlanService, input: ConflictInput): Finding[] {
+  const { chains } = input;
+  const ways = waysOf(service, input);
+  const dropperOf = (probes: readonly Probe[]): ForeignChain | undefined => {
+    const passages = probes.map((probe) => passageOf(chains, probe));
+    const [first] = passages;
+    return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
+  };
+  const blocked = ways.flatMap((probes) => {
+    const replies = probes.map(
+      (probe): Probe => ({
+        ...{ ...probe, inLink: probe.outLink, outLink: probe.inLink, state: "established" },
+        ...{ source: probe.destination, destination: probe.source },
+      }),
+    );
+    const chain = dropperOf(probes) ?? dropperOf(replies);
+    return chain === undefined ? [] : [{ probes, chain }];
+  });
+  const dropsUdp = blocked.every(({ probes }) => dropperOf(probes.map((probe) => ({ ...probe, protocol: "udp" }))));
+  const part = blocked.length < ways.length ? "route" : dropsUdp ? "all" : "tcp";
+  return blocked.map(({ probes, chain }) => {
+    const links = [...new Set(probes.map(({ inLink }) => inLink))].join(" and ");
+    const what = `the packets of ${service.name} from ${links} to ${formatCidr(probes[0]?.destination ?? everything(4))}`;
+    const openings = probes.flatMap((probe) => forwardOpenings(probe, chains));
+    return { part, serviceId: service.service_id, text: dropText(chain, chains, what, openings) };
+  });
+}
+
+/** A rule for the veth that names no incoming link lets the uplink's other machines into the far site. */
+function uplinkFindings(input: ConflictInput): Finding[] {
+  const { chains, services } = input;
+  const entries = services.filter(({ role }) => role === "entry").flatMap((service) => waysOf(service, input).flat());
+  const open = [...uplinksOf(input)].flatMap((uplink) => {
+    const fromUplink = entries
+      .filter(({ inLink }) => inLink !== uplink)
+      .map((way) => ({ way, probe: { ...way, inLink: uplink } }));
+    const found = fromUplink.flatMap(({ way, probe }) => {
+      if (passageOf(chains, probe).type !== "passes") return [];
+      const toLan = passageOf(chains, { ...probe, outLink: way.inLink, destination: way.source });
+      return toLan.type === "dropped" ? [{ uplink, lan: way.inLink, chain: toLan.chain }] : [];
+    });
+    return found.slice(0, 1);
+  });
+  return open.map(({ uplink, lan, chain }) => ({
+    part: "nothing",
+    text: `${chainText(chain)} keeps machines on the uplink ${uplink} out of ${lan}, but lets them into ${VETH.host.name} and so to the far site: in the rule that accepts packets to arx-*, name the incoming link ${lan}`,
   }));
 }
 
-function linkFindings(input: ConflictInput): Finding[] {
-  const { pegasusPort: port } = input;
-  const probe = { protocol: "tcp", mark: 0, port } as const;
-  return dropFindings(input, "input", "tcp", probe, `the links of other hosts on TCP port ${port}`, [
-    { nft: `tcp dport ${port} accept`, iptables: `-p tcp --dport ${port} -j ACCEPT` },
-  ]);
-}
-
-function tunnelFindings(input: ConflictInput): Finding[] {
-  const { tunnelPort: port } = input;
-  const tunnel = input.tunnels[0] ?? "";
-  const rules = [
-    { nft: `iifname "${VXLAN_PREFIX}*" accept`, iptables: `-i ${VXLAN_PREFIX}+ -j ACCEPT` },
-    { nft: `oifname "${VXLAN_PREFIX}*" accept`, iptables: `-o ${VXLAN_PREFIX}+ -j ACCEPT` },
-  ];
-  const what = "packets into and out of the tunnels";
-  return [
-    ...dropFindings(
-      input,
-      "input",
-      "tunnel",
-      { protocol: "udp", mark: 0, port },
-      `the tunnel's packets on UDP port ${port}`,
-      [{ nft: `udp dport ${port} accept`, iptables: `-p udp --dport ${port} -j ACCEPT` }],
-    ),
-    ...dropFindings(
-      input,
-      "input",
-      "tunnel",
-      { protocol: "udp", mark: 0, port: VXLAN_PORT, inLink: input.tunnelInterface },
-      `packets from WireGuard on ${input.tunnelInterface}`,
-      [{ nft: `iifname "${input.tunnelInterface}" accept`, iptables: `-i ${input.tunnelInterface} -j ACCEPT` }],
-    ),
-    ...(input.hasEntry
-      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, outLink: tunnel }, what, rules)
-      : []),
-    ...(input.hasExit && !input.hasEntry
-      ? dropFindings(input, "forward", "tunnel", { protocol: "udp", mark: 0, inLink: tunnel }, what, rules)
-      : []),
-  ];
-}
-
-/** A rule that accepts something, in the syntax of both tools. */
-interface AcceptRule {
-  readonly nft: string;
-  readonly iptables: string;
-}
-
-type Pattern = Omit<Probe, "family" | "inLink"> & { readonly inLink?: string };
-
-/** Reports a chain that drops the probe on every link of the host, in either family. */
-function dropFindings(
-  input: ConflictInput,
-  hook: "input" | "forward",
-  part: Finding["part"],
-  pattern: Pattern,
-  what: string,
-  rules: readonly AcceptRule[],
-): Finding[] {
-  const droppers = ([4, 6] as const).flatMap((family): ForeignChain[] => {
-    const dropped = input.links.map((link) => {
-      const inLink = pattern.inLink ?? link;
-      const outLink = pattern.outLink ?? (hook === "forward" ? link : undefined);
-      return droppingChain(input.chains, hook, { ...pattern, family, inLink, outLink });
-    });
-    const first = dropped[0];
-    return first === undefined || dropped.includes(undefined) ? [] : [first];
+/** Reports a chain that drops the packets to one of the data plane's ports on every link of the host, in either family. */
+function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp", port: number): Finding[] {
+  const what =
+    protocol === "tcp" ? `the links of other hosts on TCP port ${port}` : `the tunnel's packets on UDP port ${port}`;
+  const texts = ([4, 6] as const).flatMap((family) => {
+    const anywhere = { source: everything(family), destination: everything(family) };
+    const passages = links
+      .filter(
+        (link) =>
+          mayLeadOutward(link) &&
+          link.addresses.some(({ cidr }) => !cidr.startsWith("fe80") && cidr.includes(":") === (family === 6)),
+      )
+      .map(({ name }) => passageOf(chains, { ...anywhere, inLink: name, protocol, port, state: "new" }));
+    const [first] = passages;
+    if (first?.type !== "dropped" || passages.some(({ type }) => type !== "dropped")) return [];
+    return [dropText(first.chain, chains, what, [{ family, protocol, port }])];
   });
-  const named = new Map(droppers.map((chain) => [`${chain.tool} ${chain.family} ${chain.table} ${chain.name}`, chain]));
-  return [...named.values()].map((chain) => ({ part, text: dropText(chain, input.chains, what, rules) }));
-}
-
-function dropText(
-  chain: ForeignChain,
-  chains: readonly ForeignChain[],
-  what: string,
-  rules: readonly AcceptRule[],
-): string {
-  const { tool, family, table, name } = chain;
-  // Docker reserves this chain for the host's owner and evaluates it first.
-  const isDocker = chains.some(
-    (one) => one.tool === tool && one.table === table && one.family === family && one.name === "DOCKER-USER",
-  );
-  const into = isDocker && chain.hook === "forward" ? "DOCKER-USER" : name;
-  const commands = rules.map(({ nft, iptables }) =>
-    tool === "nft"
-      ? `nft insert rule ${family} ${table} ${into} ${nft}`
-      : `${family === "ip" ? "iptables" : "ip6tables"}-legacy -I ${into} ${iptables}`,
-  );
-  const how = chain.dropsByPolicy ? "drops by its policy" : "drops at its end";
-  const listed = tool === "nft" ? "" : ", which iptables-legacy lists,";
-  return `the firewall's chain ${name} of table ${family} ${table}${listed} ${how} ${what}; add to its own configuration, so that it stays: ${commands.join("; ")}`;
-}
-
-/** The kernel uses the larger value of `all` and the link. Only 0 accepts a source without a route back. */
-function reversePathFindings(input: ConflictInput): Finding[] {
-  const name = "net.ipv4.conf.all.rp_filter";
-  if (input.tunnels.length === 0 || input.hasDefaultRoute) return [];
-  if (input.reversePathFilter === undefined || input.reversePathFilter === "0") return [];
-  return [
-    {
-      part: "tunnel",
-      text: `${name} is ${input.reversePathFilter} and this host has no default route, so it drops packets from a tunnel if it has no route to their source; ${changeText(input, name, "0")}`,
-    },
-  ];
-}
-
-function changeText(input: ConflictInput, name: string, value: string): string {
-  const place = input.settingIn(name);
-  return place === undefined
-    ? `put "${name} = ${value}" into /etc/sysctl.d/60-arctic.conf and run: sysctl -w ${name}=${value}`
-    : `it is set in ${place}: write "${name} = ${value}" there and run: sysctl -w ${name}=${value}`;
+  return [...new Set(texts)].map((text) => ({ part: protocol === "tcp" ? "tcp" : "tunnel", text }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {

@@ -1,62 +1,81 @@
+import { readFileSync } from "node:fs";
 import * as z from "zod";
+import { lenient, nftObjects } from "../contract/tool-json.ts";
+import type { Runner } from "../linux/runner.ts";
+import { NFT_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
+import type { Expression, ForeignChain } from "./foreign-chain.ts";
+import { chainsFromSave } from "./iptables-ruleset.ts";
 
-/** Reads other programs' nftables tables from `nft -j list table`, reduced to what decides about a packet. */
-
-export interface ForeignChain {
-  /** The program that lists and changes the chain. */
-  readonly tool: "nft" | "iptables-legacy";
-  readonly family: string;
-  readonly table: string;
-  readonly name: string;
-  /** Present for base chains. */
-  readonly hook: string | undefined;
-  readonly dropsByPolicy: boolean;
-  /** Each rule is a list of nft's JSON expressions. */
-  readonly rules: readonly (readonly Readonly<Record<string, unknown>>[])[];
-}
-
-const listingSchema = z.object({ nftables: z.array(z.record(z.string(), z.unknown())) });
-const chainSchema = z.looseObject({
-  family: z.string(),
-  table: z.string(),
-  name: z.string(),
-  type: z.string().optional(),
-  hook: z.string().optional(),
-  policy: z.string().optional(),
-});
-const ruleSchema = z.looseObject({
-  family: z.string(),
-  table: z.string(),
-  chain: z.string(),
-  expr: z.array(z.record(z.string(), z.unknown())),
-});
-const tableSchema = z.looseObject({ family: z.string(), name: z.string() });
-
-/** Parses one listing. Only filter chains keep their hook, because NAT chains drop nothing. */
-export function chainsFrom(json: string): ForeignChain[] {
-  const { nftables } = listingSchema.parse(JSON.parse(json));
-  const rules = nftables.flatMap((entry) => ("rule" in entry ? [ruleSchema.parse(entry.rule)] : []));
-  return nftables.flatMap((entry): ForeignChain[] => {
-    if (!("chain" in entry)) return [];
-    const { family, table, name, type, hook, policy } = chainSchema.parse(entry.chain);
-    return [
-      {
-        tool: "nft",
-        family,
-        table,
-        name,
-        hook: type === "filter" ? hook : undefined,
-        dropsByPolicy: policy === "drop",
-        rules: rules
-          .filter((rule) => rule.family === family && rule.table === table && rule.chain === name)
-          .map(({ expr }) => expr),
-      },
-    ];
+/** Reads other programs' firewall rules. Never throws: unreadable rules count as absent. */
+export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {
+  const tables = nftObjects(await listing(runner, ["list", "tables"]), "table", tableSchema).filter(
+    ({ family, name }) => family !== "inet" || (name !== NFT_TABLE && name !== WAY_BACK_TABLE),
+  );
+  const ofNft = tables.map(async ({ family, name }) => {
+    // nft does not show the matches of iptables in its JSON.
+    const saved = name === "filter" ? await savedChains(runner, "iptables-nft", family) : [];
+    return saved.length > 0 ? saved : chainsFrom(await listing(runner, ["-t", "list", "table", family, name]));
   });
+  // Listing a legacy table creates it, so this reads only tables that exist.
+  const ofLegacy = ["ip", "ip6"]
+    .filter(hasLegacyFilter)
+    .map((family) => savedChains(runner, "iptables-legacy", family));
+  return (await Promise.all([...ofNft, ...ofLegacy])).flat();
 }
 
-/** Parses `nft -j list tables`. */
-export function tablesFrom(json: string): { family: string; name: string }[] {
-  const { nftables } = listingSchema.parse(JSON.parse(json));
-  return nftables.flatMap((entry) => ("table" in entry ? [tableSchema.parse(entry.table)] : []));
+const tableSchema = z.object({ family: z.string(), name: z.string() });
+const text = lenient(z.string());
+const chainSchema = tableSchema.extend({ table: z.string(), type: text, hook: text, policy: text });
+const ruleSchema = z.object({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) });
+const vmapSchema = z.object({
+  key: z.unknown(),
+  data: z.object({ set: z.array(z.tuple([z.unknown(), z.record(z.string(), z.unknown())])) }),
+});
+
+/** Reads the listing of one table. Only filter chains keep their hook, because NAT chains drop nothing. */
+export function chainsFrom(table: unknown): ForeignChain[] {
+  const rulesByChain = Map.groupBy(nftObjects(table, "rule", ruleSchema), ({ chain }) => chain);
+  return nftObjects(table, "chain", chainSchema).map(({ family, table: tableName, name, type, hook, policy }) => ({
+    ...{ tool: "nft", family, table: tableName, name },
+    hook: type === "filter" ? hook : undefined,
+    dropsByPolicy: policy === "drop",
+    rules: (rulesByChain.get(name) ?? []).flatMap(({ expr }) => withoutVerdictMap(expr)),
+  }));
+}
+
+/** A rule that ends in a map of verdicts becomes one rule for each element. */
+function withoutVerdictMap(rule: readonly Expression[]): (readonly Expression[])[] {
+  const map = vmapSchema.safeParse(rule.at(-1)?.vmap).data;
+  if (map === undefined) return [rule];
+  return map.data.set.map(([right, verdict]) => [
+    ...rule.slice(0, -1),
+    { match: { op: "==", left: map.key, right } },
+    verdict,
+  ]);
+}
+
+async function listing(runner: Runner, command: readonly string[]): Promise<unknown> {
+  try {
+    return JSON.parse((await runner.run(["nft", "-j", ...command])).stdout);
+  } catch {
+    return undefined;
+  }
+}
+
+async function savedChains(
+  runner: Runner,
+  tool: "iptables-nft" | "iptables-legacy",
+  family: string,
+): Promise<ForeignChain[]> {
+  if (family !== "ip" && family !== "ip6") return [];
+  const { code, stdout } = await runner.run([`${tool.replace("ip", family)}-save`, "-t", "filter"]);
+  return code === 0 ? chainsFromSave(stdout, family, tool) : [];
+}
+
+function hasLegacyFilter(family: string): boolean {
+  try {
+    return readFileSync(`/proc/net/${family}_tables_names`, "utf8").split("\n").includes("filter");
+  } catch {
+    return false;
+  }
 }

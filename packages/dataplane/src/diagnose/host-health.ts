@@ -37,13 +37,13 @@ export function healthFindings(health: HostHealth): Finding[] {
       ? [
           {
             part: "nothing" as const,
-            text: `the disk with the data plane's state has only ${Math.floor(freeBytes / 1024 / 1024)} MiB left, and changes are refused when it is full: free some space`,
+            text: `the disk with the data plane's state has only ${Math.floor(freeBytes / 1024 / 1024)} MiB left, and a restart waits for the agent when it is full: free some space`,
           },
         ]
       : []),
     ...health.missingCapabilities.map(({ name, without }) => ({
       part: "nothing" as const,
-      text: `arctic-dataplane lacks ${name}, so ${without}: allow it in the unit's CapabilityBoundingSet`,
+      text: `arctic-dataplane lacks ${name}, so ${without}: allow it in the unit's CapabilityBoundingSet or the container's cap_add`,
     })),
   ];
 }

@@ -1,4 +1,4 @@
-import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
+import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import type { Runner } from "../linux/runner.ts";
@@ -6,27 +6,23 @@ import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
 import { createFlowFilter } from "../pegasus/ends/flow-filter.ts";
 import type { HostAddresses } from "../pegasus/ends/host-addresses.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
-import { connectedNetworksOf, type HostLink, isForeignLink } from "../planning/host-links.ts";
-import { vxlanName } from "../planning/names.ts";
+import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
+import { connectedNetworksOf, isForeignLink } from "../planning/host-links.ts";
+import { serviceLinkName } from "../planning/names.ts";
+import { type Client, type Connection, entryHop, exitHop, failing, type HostContext } from "./host-hops.ts";
 import { predictService, routeText } from "./predict-service.ts";
 
 /** The host's state and the probes that a trace uses. */
-export interface TraceContext {
+export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "routes"> {
   readonly plan: NetworkPlan;
   readonly pegasusPlan: PegasusPlan;
-  readonly links: readonly HostLink[];
+  /** Whether the services' traffic crosses the veth. */
+  readonly hasVeth: boolean;
   readonly observation: Observation;
   /** The reason why this host cannot carry the service's traffic of this kind. */
-  readonly faults: (service: PlanService, part: "tcp" | "tunnel") => readonly string[];
+  readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
   readonly host: HostAddresses;
-  readonly runner: Runner;
-}
-
-interface Connection extends Pick<TraceRequest, "protocol"> {
-  readonly source: IpAddress;
-  readonly destination: IpAddress;
-  readonly port: number;
 }
 
 /** Any port that a client could use. */
@@ -52,11 +48,12 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     one.serviceId === request.service_id ? { ...one, isOut: false } : one,
   );
   const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected, exits);
-  const candidates = sourcesFor(request, destination, context.links);
-  const source = candidates.find((one) => predict(one).type === "taken") ?? candidates[0];
-  if (source === undefined)
+  const candidates = clientsFor(request, destination, context);
+  const client = candidates.find((one) => predict(one.source).type === "taken") ?? candidates[0];
+  if (client === undefined)
     return { hops: [failing("service", "this host has no address of that family: give the client's address")] };
-  const connection = { ...request, source, destination, port: request.port ?? ANY_PORT };
+  const { source } = client;
+  const connection = { ...request, source, destination, port: request.protocol === "icmp" ? undefined : request.port };
   const from = { source: formatAddress(source) };
   if (named?.role === "exit")
     return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, context) };
@@ -67,7 +64,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     return {
       ...from,
       service_id: service.service_id,
-      hops: [taken, ...(await entryHops(service, connection, context))],
+      hops: [taken, ...(await entryHops(service, connection, client, context))],
     };
   }
   if (named?.interface !== undefined) {
@@ -78,26 +75,42 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     return {
       ...from,
       service_id: named.service_id,
-      hops: [taken, ...(await entryHops(named, connection, context, true))],
+      hops: [
+        taken,
+        ...(await entryHops(named, connection, { ...client, link: serviceLinkName(named.service_id) }, context, true)),
+      ],
     };
   }
   const reason = prediction.type === "ignored" ? prediction.reason : `${prediction.service.name} takes it instead`;
   return { ...from, hops: [failing("service", reason)] };
 }
 
-/** The given client, or this host's own addresses. */
-function sourcesFor(request: TraceRequest, destination: IpAddress, links: readonly HostLink[]): IpAddress[] {
+/** The given client, or this host's own addresses, those in its LANs first. */
+function clientsFor(
+  request: TraceRequest,
+  destination: IpAddress,
+  context: TraceContext,
+): (Client & { source: IpAddress })[] {
   const given = request.source === undefined ? undefined : parseAddress(request.source);
-  if (given !== undefined) return [given];
-  return links
+  if (given !== undefined) return [{ source: given }];
+  const uplinks = uplinksOf(context);
+  return context.links
     .filter((link) => link.isUp && isForeignLink(link))
-    .flatMap(({ addresses }) => addresses.flatMap(({ cidr }) => parseAddress(cidr.split("/")[0] ?? "") ?? []))
-    .filter(({ family }) => family === destination.family);
+    .sort((a, b) => Number(uplinks.has(a.name)) - Number(uplinks.has(b.name)))
+    .flatMap(({ name: link, addresses }) =>
+      addresses.flatMap(({ cidr }) => {
+        const source = cidr.startsWith("fe80") ? undefined : parseAddress(cidr.split("/")[0] ?? "");
+        return source?.family === destination.family ? [{ source, link, network: networkOf(cidr) }] : [];
+      }),
+    );
 }
+
+const IN_PLACE = "this host's routing and firewall were not tested, because the data plane has no namespace of its own";
 
 async function entryHops(
   service: PlanService,
   connection: Connection,
+  client: Client,
   context: TraceContext,
   byInterface = false,
 ): Promise<Hop[]> {
@@ -105,9 +118,10 @@ async function entryHops(
   if (service.refuse !== undefined) return [failing("entry", service.refuse)];
   const [fault] = context.faults(service, isTcp ? "tcp" : "tunnel");
   if (fault !== undefined) return [failing("entry", fault)];
-  const captured = ok("entry", "the kernel has the rules that capture it");
+  const captured = context.hasVeth ? await entryHop(connection, client, context) : unknown("entry", IN_PLACE);
+  if (captured.status === "failing") return [captured];
   if (!isTcp) return [captured, tunnelHop(service, context)];
-  const { source, destination, port } = connection;
+  const { source, destination, port = ANY_PORT } = connection;
   const outcome = await context.probe(service.peer_id, {
     serviceId: service.service_id,
     source: { address: source, port: CLIENT_PORT },
@@ -135,7 +149,7 @@ export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Connec
   if (outcome.type === "silent")
     return [
       link,
-      { name: "exit", status: "unknown", text: `${exit} has not refused it` },
+      unknown("exit", `${exit} has not refused it`),
       failing(
         "destination",
         `${to} did not answer within ${Math.round(outcome.afterMs / 1000)} s: is the host up, and do its answers lead back to ${exit}?`,
@@ -156,22 +170,19 @@ const CONNECT_FAILURES: Readonly<Record<Extract<ResetCode, `connect_${string}`>,
   connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
 };
 
-/** WireGuard renews its handshake every two minutes while there is traffic. */
-function tunnelHop(service: PlanService, { plan, observation, links }: TraceContext): Hop {
+function tunnelHop(service: PlanService, { plan, observation }: TraceContext): Hop {
   const peer = peerName(service, plan);
-  const at = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.handshake_at;
-  const mtu = links.find(({ name }) => name === vxlanName(service.peer_id))?.mtu;
-  if (at === undefined)
-    return failing(
-      "tunnel",
-      `no tunnel handshake with ${peer} yet: UDP must pass between the two hosts (port 51840 by default)`,
-    );
-  return ok("tunnel", `the last handshake with ${peer} was at ${at}; packets of up to ${mtu} bytes pass whole`);
+  const { probed_at: at, reason } =
+    observation.services.find(({ service_id }) => service_id === service.service_id) ?? {};
+  const mtu = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.mtu;
+  if (at === undefined) return failing("tunnel", reason ?? `no probe has come back from ${peer} yet`);
+  const seconds = Math.round((Date.parse(observation.observed_at) - Date.parse(at)) / 1000);
+  return ok("tunnel", `a probe came back from ${peer} ${seconds} s ago; packets of up to ${mtu} bytes pass whole`);
 }
 
 async function exitHops(service: PlanService, connection: Connection, context: TraceContext): Promise<Hop[]> {
-  const { source, destination, port, protocol } = connection;
-  const [fault] = protocol === "tcp" ? [] : context.faults(service, "tunnel");
+  const { source, destination, port = ANY_PORT, protocol } = connection;
+  const [fault] = context.faults(service, protocol === "tcp" ? "exit" : "tunnel");
   if (fault !== undefined) return [failing("exit", fault)];
   const { pegasusPlan, host } = context;
   const policy = pegasusPlan.exitPolicy;
@@ -193,12 +204,10 @@ async function exitHops(service: PlanService, connection: Connection, context: T
   const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
   if (verdict.type === "denied")
     return [failing("exit", `${verdict.reason}: change the service, or this host's exit policy`)];
-  const allowed = ok("exit", "the service and this host's exit policy allow it");
-  const to = formatAddress(destination);
-  const route = await context.runner.run(["ip", "route", "get", to]);
-  if (route.code !== 0)
-    return [allowed, failing("destination", `this host has no route to ${to}: ${route.stderr.trim()}`)];
-  return protocol === "icmp" ? [allowed, await echoHop(to, context.runner)] : [allowed];
+  const exit = context.hasVeth ? await exitHop(connection, context) : unknown("exit", IN_PLACE);
+  if (exit.status === "failing" || protocol === "tcp") return [exit];
+  if (protocol === "icmp") return [exit, await echoHop(formatAddress(destination), context.runner)];
+  return [exit, unknown("destination", "not tested: a UDP server answers only the requests of its own protocol")];
 }
 
 /** Pegasus' policy names TCP ports. For another protocol, its own allowances count. */
@@ -213,7 +222,7 @@ function policyFor(protocol: Connection["protocol"], policy: ExitPolicy): ExitPo
 async function echoHop(to: string, runner: Runner): Promise<Hop> {
   const { code, stdout } = await runner.run(["ping", "-n", "-c", "2", "-i", "0.2", "-W", "1", to]);
   if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
-  if (code === 127) return { name: "destination", status: "unknown", text: "the exit has no program ping to try it" };
+  if (code === 127) return unknown("destination", "not tested: the exit has no program ping");
   const lost = /(\d+)% packet loss/.exec(stdout)?.[1] ?? "100";
   return failing("destination", `${to} does not answer the exit's echo requests (${lost} % lost): is the host up?`);
 }
@@ -226,6 +235,6 @@ function ok(name: Hop["name"], text: string): Hop {
   return { name, status: "ok", text };
 }
 
-function failing(name: Hop["name"], text: string): Hop {
-  return { name, status: "failing", text };
+function unknown(name: Hop["name"], text: string): Hop {
+  return { name, status: "unknown", text };
 }

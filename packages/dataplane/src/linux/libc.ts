@@ -1,8 +1,11 @@
 import koffi from "koffi";
 
-/** Socket functions of the C library, for socket types that Node does not offer. See their manual pages. */
+/** Functions of the C library that Node does not offer. See their manual pages. */
 export interface Libc {
-  socket(domain: number, type: number, protocol: number): number;
+  /** `async` makes the call on a thread of libuv's pool. */
+  readonly socket: ((domain: number, type: number, protocol: number) => number) & {
+    async(domain: number, type: number, protocol: number, done: (error: unknown, fd: number) => void): void;
+  };
   setsockopt(fd: number, level: number, name: number, value: Uint8Array, length: number): number;
   getsockopt(fd: number, level: number, name: number, value: Uint8Array, length: Uint8Array): number;
   bind(fd: number, address: Uint8Array, length: number): number;
@@ -14,6 +17,16 @@ export interface Libc {
   recv(fd: number, into: Uint8Array, length: number, flags: number): number | bigint;
   fcntl(fd: number, command: number, argument: number): number;
   close(fd: number): number;
+  pipe2(fds: Int32Array, flags: number): number;
+  setns(fd: number, type: number): number;
+  unshare(flags: number): number;
+  prctl(option: number, value: number, zero3: 0, zero4: 0, zero5: 0): number;
+  capset(header: Uint32Array, data: Uint32Array): number;
+  if_nametoindex(name: string): number;
+  /** For calls that older C libraries lack. */
+  syscall(number: number, first: number, second: number, third: 0, fourth: 0, fifth: 0): number;
+  /** The descriptor is closed on exec. */
+  fsopen(name: string): number;
 }
 
 export const SOCK_STREAM = 1;
@@ -22,6 +35,10 @@ export const SOCK_RAW = 3;
 export const SOCK_NONBLOCK = 0o4000;
 export const SOCK_CLOEXEC = 0o2000000;
 export const SOL_SOCKET = 1;
+export const CLONE_NEWNET = 0x40000000;
+
+/** The same number on all architectures. */
+const FSOPEN = 430;
 
 let loaded: Libc | undefined;
 
@@ -44,6 +61,14 @@ export function libc(): Libc {
     recv: library.func("long recv(int fd, void *into, size_t length, int flags)"),
     fcntl: library.func("int fcntl(int fd, int command, int argument)"),
     close: library.func("int close(int fd)"),
+    pipe2: library.func("int pipe2(void *fds, int flags)"),
+    setns: library.func("int setns(int fd, int type)"),
+    unshare: library.func("int unshare(int flags)"),
+    prctl: library.func("int prctl(int option, long value, long zero3, long zero4, long zero5)"),
+    capset: library.func("int capset(void *header, const void *data)"),
+    if_nametoindex: library.func("uint32_t if_nametoindex(const char *name)"),
+    syscall: library.func("int syscall(long number, long first, long second, long third, long fourth, long fifth)"),
+    fsopen: (name) => library.func("int syscall(long number, const char *name, long flags)")(FSOPEN, name, 1),
   };
   return loaded;
 }

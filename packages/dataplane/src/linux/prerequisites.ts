@@ -13,6 +13,12 @@ const NEEDED = [
   { name: "CAP_NET_BIND_SERVICE", bit: 10, without: "leased addresses are neither renewed in time nor released" },
   { name: "CAP_NET_ADMIN", bit: 12, without: "the kernel's network cannot be changed" },
   { name: "CAP_NET_RAW", bit: 13, without: "clients' addresses cannot be kept, and DHCP does not work" },
+  {
+    name: "CAP_SYS_ADMIN",
+    bit: 21,
+    without:
+      "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use services, and TFTP needs Transparent Mode",
+  },
 ] as const;
 
 export interface MissingCapability {
@@ -32,13 +38,25 @@ export async function missingCapabilities(statusPath = "/proc/self/status"): Pro
   }));
 }
 
+/** Options of `setpriv` for a child that reads the network's input. It ends with this process and cannot enter namespaces. */
+export function confinement(): string[] {
+  const mask = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
+  const mayDrop = (BigInt(`0x${mask}`) & (1n << 8n)) !== 0n;
+  return ["--pdeathsig", "KILL", ...(mayDrop ? ["--bounding-set=-sys_admin"] : [])];
+}
+
+/** @param release as `uname -r` prints it. */
+export function isKernelAtLeast(release: string, [leastMajor, leastMinor]: readonly [number, number]): boolean {
+  const [major = 0, minor = 0] = release.split(/[.-]/).map(Number);
+  return major > leastMajor || (major === leastMajor && minor >= leastMinor);
+}
+
 /** The oldest kernel that has all that the data plane uses. */
 const MIN_KERNEL = [5, 10] as const;
 
 /** @param release as `uname -r` prints it. @throws Error if the kernel is too old. */
 export function requireKernel(release: string): void {
-  const [major = 0, minor = 0] = release.split(/[.-]/).map(Number);
-  if (major > MIN_KERNEL[0] || (major === MIN_KERNEL[0] && minor >= MIN_KERNEL[1])) return;
+  if (isKernelAtLeast(release, MIN_KERNEL)) return;
   throw new Error(
     `this host runs Linux ${release}, and Arctic needs ${MIN_KERNEL.join(".")} or later: upgrade the kernel, and restart the host`,
   );

@@ -1,5 +1,8 @@
-import { type ChildProcess, execFile, type StdioOptions, spawn } from "node:child_process";
+import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
+import { closeSync } from "node:fs";
+import { Socket } from "node:net";
+import { lastError, libc, SOCK_CLOEXEC } from "./libc.ts";
 
 /** Starts all processes of the data plane, without a shell. Input goes through standard input. */
 
@@ -21,12 +24,15 @@ export interface StartOptions {
   readonly stdio?: StdioOptions;
   /** Adds an IPC channel as file descriptor 3. */
   readonly ipc?: boolean;
+  /** Starts it in a session of its own, so that Ctrl-C does not reach it. */
+  readonly isDetached?: boolean;
 }
 
 /** Starts a long-running process. The caller handles `error` and `exit`, and ends it. */
 export function startProcess(command: string, args: readonly string[], options: StartOptions = {}): ChildProcess {
   return spawn(command, [...args], {
     env: options.env,
+    detached: options.isDetached === true,
     stdio: stdioWithIpc(options.stdio ?? ["ignore", "pipe", "pipe"], options.ipc === true),
     ...(options.ipc === true ? { serialization: "advanced" as const } : {}),
   });
@@ -51,21 +57,49 @@ export function createRunner(limitMs: number = DEFAULT_LIMIT_MS): Runner {
   return {
     run: ([command, ...args], stdin) => {
       if (command === undefined) return Promise.resolve({ code: 127, stdout: "", stderr: "no program was named" });
-      return new Promise((resolve) => {
-        const limits = { timeout: limitMs, maxBuffer: MAX_OUTPUT_BYTES, killSignal: "SIGKILL" } as const;
-        const child = execFile(command, args, limits, (error, stdout, stderr) => {
-          const finish = (code: number, note = "") => resolve({ code, stdout, stderr: stderr + note });
-          if (error === null) finish(0);
-          else if (error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") finish(124, "ended: too much output");
-          else if (error.killed === true) finish(124, `ended after ${limitMs} ms`);
-          else if (typeof error.code === "string") finish(127, error.message);
-          else finish(error.code ?? 1);
-        });
-        // A program may exit without reading its input. Its exit code decides.
-        child.stdin?.on("error", () => {}).end(stdin ?? "");
-      });
+      return runProgram(command, args, stdin, limitMs);
     },
   };
+}
+
+/** Runs the programs of another runner in a network namespace. @param path a file that names the namespace. */
+export function runnerInside(runner: Runner, path: string): Runner {
+  return { run: (argv, stdin) => runner.run(["nsenter", `--net=${path}`, ...argv], stdin) };
+}
+
+/** Returns the ends for reading and for writing. @throws SocketError */
+export function openPipe(): readonly [read: number, write: number] {
+  const fds = new Int32Array(2);
+  if (libc().pipe2(fds, SOCK_CLOEXEC) !== 0) throw lastError("pipe2", "a program's input");
+  return [fds[0] ?? -1, fds[1] ?? -1];
+}
+
+function runProgram(command: string, args: string[], stdin: string | undefined, limitMs: number): Promise<RunResult> {
+  // Node would give the program a socket. nft 1.0.9 refuses one as its input, and /dev/stdin cannot open one.
+  const pipe = stdin === undefined ? undefined : openPipe();
+  const child = spawn(command, args, { stdio: [pipe?.[0] ?? "ignore", "pipe", "pipe"] });
+  if (pipe !== undefined) {
+    closeSync(pipe[0]);
+    // A program may exit without reading its input. Its exit code decides.
+    const input = new Socket({ fd: pipe[1], readable: false }).on("error", () => {});
+    input.write(stdin ?? "", () => input.destroy());
+  }
+  return new Promise((resolve) => {
+    const output = { stdout: "", stderr: "" };
+    const finish = (code: number, note = ""): void => {
+      clearTimeout(timer);
+      child.kill("SIGKILL");
+      resolve({ code, stdout: output.stdout, stderr: output.stderr + note });
+    };
+    const timer = setTimeout(() => finish(124, `ended after ${limitMs} ms`), limitMs);
+    for (const name of ["stdout", "stderr"] as const)
+      child[name]?.setEncoding("utf8").on("data", (text: string) => {
+        output[name] += text;
+        if (output[name].length > MAX_OUTPUT_BYTES) finish(124, "ended: too much output");
+      });
+    child.on("error", (error) => finish(127, error.message));
+    child.on("close", (code) => finish(code ?? 1));
+  });
 }
 
 /** Runs a program and throws an error with its message if it fails. */

@@ -9,7 +9,15 @@ export interface StateDir {
   read<T extends z.ZodType>(name: string, schema: T): Promise<z.infer<T> | undefined>;
   /** Replaces the file atomically: after a crash it holds the old or the new text. */
   write(name: string, value: unknown): Promise<void>;
-  writeText(name: string, text: string): Promise<void>;
+  /** Reads a file that the data plane can rebuild. Returns undefined if it is missing or damaged. */
+  recall<T extends z.ZodType>(name: string, schema: T): Promise<z.infer<T> | undefined>;
+  /**
+   * Replaces a file that the data plane can rebuild, unless it has this text already. `undefined` removes it. If the disk is
+   * full, the old text stays, and the next call tries again.
+   */
+  save(name: string, text: string | undefined): Promise<void>;
+  /** Leaves an empty file, which works on a full disk, too. */
+  empty(name: string): Promise<void>;
   remove(name: string): Promise<void>;
 }
 
@@ -21,7 +29,8 @@ export async function openStateDir(path: string): Promise<StateDir> {
     await writeFile(`${target}.new`, text, { mode: 0o600, flush: true });
     await rename(`${target}.new`, target);
   };
-  return {
+  const savedByName = new Map<string, string | undefined>();
+  const state: StateDir = {
     path,
     read: async (name, schema) => {
       const text = await readFile(join(path, name), "utf8").catch((error: NodeJS.ErrnoException) => {
@@ -31,13 +40,23 @@ export async function openStateDir(path: string): Promise<StateDir> {
       return text === undefined ? undefined : parse(join(path, name), text, schema);
     },
     write: (name, value) => writeText(name, `${JSON.stringify(value)}\n`),
-    writeText,
+    recall: (name, schema) => state.read(name, schema).catch(() => undefined),
+    save: async (name, text) => {
+      if (savedByName.has(name) && savedByName.get(name) === text) return;
+      await (text === undefined ? state.remove(name) : writeText(name, `${text}\n`)).then(
+        () => savedByName.set(name, text),
+        () => savedByName.delete(name),
+      );
+    },
+    empty: (name) => writeFile(join(path, name), "", { mode: 0o600 }),
     remove: (name) => rm(join(path, name), { force: true }),
   };
+  return state;
 }
 
 function parse<T extends z.ZodType>(path: string, text: string, schema: T): z.infer<T> {
-  const fail = (why: string) => new Error(`${path} cannot be read (${why}): move it away and start again`);
+  const fail = (why: string) =>
+    new Error(`${path} cannot be read (${why}): arctic-agent writes it again when it connects`);
   let value: unknown;
   try {
     value = JSON.parse(text);

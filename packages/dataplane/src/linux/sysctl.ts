@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { readFileSync, writeFileSync } from "node:fs";
 import * as z from "zod";
 import type { DesiredSysctl } from "../planning/desired.ts";
+import { HERE, type Within } from "./namespace.ts";
 
 /** Kernel settings by their path below /proc/sys. */
 export interface Sysctls {
@@ -10,18 +10,18 @@ export interface Sysctls {
   write(path: string, value: string): Promise<void>;
 }
 
-export function procSysctls(): Sysctls {
+export function procSysctls(within: Within = HERE): Sysctls {
   return {
     read: async (path) => {
       try {
         // Synchronous, because the kernel answers at once and there are hundreds of settings.
-        return readFileSync(`/proc/sys/${path}`, "utf8").trim();
+        return within(() => readFileSync(`/proc/sys/${path}`, "utf8")).trim();
       } catch (error) {
         if (isMissing(error)) return undefined;
         throw error;
       }
     },
-    write: (path, value) => writeFile(`/proc/sys/${path}`, `${value}\n`),
+    write: async (path, value) => within(() => writeFileSync(`/proc/sys/${path}`, `${value}\n`)),
   };
 }
 

@@ -1,10 +1,10 @@
 import { OVERLAY_NETWORK } from "../addresses/overlay.ts";
 import { SHARE_SEED } from "../contract/client-shares.ts";
-import { STUN_PORT } from "../planning/allocation.ts";
 import {
-  CHECKED_MARK,
   ENTRY_ROLE,
   EXIT_ROLE,
+  MASQUERADE_LABEL,
+  MASQUERADE_MARK,
   markText,
   PEER_MASK,
   peerMark,
@@ -13,6 +13,8 @@ import {
 } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
+import { VETH } from "../planning/veth.ts";
+import { hiddenHopChains } from "./hidden-hop.ts";
 import {
   type Chain,
   entryLookup,
@@ -23,11 +25,11 @@ import {
   keyExpression,
   mapName,
 } from "./nft-objects.ts";
-import { ownAnswerRule, ownConnectionRule, ownTrafficChain, ownTrafficRules } from "./own-traffic.ts";
 import {
   connectedChain,
   connectResultRules,
   serviceLinkRules,
+  TAKE_OPEN_CONNECTIONS,
   toConnected,
   tproxyRules,
   untrackedRules,
@@ -42,7 +44,7 @@ import {
 } from "./udp-answers.ts";
 
 /**
- * The chains of the table. Start reading at `capture`, in the prerouting hook:
+ * The chains of the inner table. Start reading at `capture`, in the prerouting hook:
  *
  *     entry: capture → captured → to_pegasus (TCP), to_tunnel (other protocols) or refused
  *     exit:  capture → from_tunnel → exit_lookup → exit_allowed or exit_denied
@@ -54,8 +56,7 @@ import {
 const ICMP_ERRORS_PER_SECOND = 20;
 
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
-/** Routing is done here, and other programs' rules expect no mark. */
-const CLEAR_CHECKED_MARK = `meta mark ${markText(CHECKED_MARK)} meta mark set 0x00000000`;
+const TO_HOST = `{ "${VETH.inner.name}", "${VETH.masqueraded.name}" }`;
 
 /** Returns all chains of the table. A chain precedes those that jump to it. */
 export function chains(ruleset: Ruleset): Chain[] {
@@ -73,6 +74,7 @@ export function chains(ruleset: Ruleset): Chain[] {
     ...exitChains(ruleset),
     ...prerouting(ruleset),
     ...afterRouting(ruleset),
+    ...(ruleset.hidesHop ? hiddenHopChains() : []),
   ];
 }
 
@@ -91,7 +93,6 @@ function entryChains(ruleset: Ruleset): Chain[] {
         "goto to_tunnel",
       ],
     },
-    ...ownTrafficChain(ruleset),
     {
       name: "to_tunnel",
       rules: [
@@ -141,6 +142,8 @@ function exitChains(ruleset: Ruleset): Chain[] {
           : FAMILIES.map(
               (family) => `${FAMILY[family].ip} saddr @connected${family} ct mark != @masqueraded goto exit_denied`,
             )),
+        // The mark tells the host across the veth. The label does so if this part runs in place.
+        `ct mark @masqueraded meta mark set ${markText(MASQUERADE_MARK)} ct label set ${MASQUERADE_LABEL}`,
         "accept",
       ],
     },
@@ -162,7 +165,6 @@ function exitChains(ruleset: Ruleset): Chain[] {
     {
       name: "from_tunnel",
       rules: [
-        `meta mark set ${markText(CHECKED_MARK)}`,
         "ct direction reply iifname . ct mark @tunnel_flows accept",
         "ct direction reply drop",
         "meta l4proto tcp drop",
@@ -171,9 +173,11 @@ function exitChains(ruleset: Ruleset): Chain[] {
           `${FAMILY[family].ip} saddr @forbidden${family} drop`,
           `${FAMILY[family].ip} daddr @forbidden${family} goto exit_denied`,
         ]),
-        // A packet that this host sent itself and that returned. The kernel detects this only for IPv4.
-        "meta nfproto ipv6 ct state new fib saddr type local drop",
-        "fib daddr type vmap { local : goto to_host, broadcast : drop, anycast : drop, multicast : drop }",
+        ...FAMILIES.flatMap((family) => [
+          `${FAMILY[family].ip} saddr @host${family} drop`,
+          `${FAMILY[family].ip} daddr @host${family} goto to_host`,
+        ]),
+        "fib daddr type local drop",
         ...FAMILIES.map(
           (family) => `meta l4proto udp ${FAMILY[family].ip} daddr . udp dport @cluster${family} goto exit_denied`,
         ),
@@ -224,6 +228,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
         "type filter hook prerouting priority raw; policy accept;",
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
         `iifname "${ruleset.tunnelInterface}" notrack accept`,
+        // TCP ends at a socket on either side.
+        `iifname "${VETH.inner.name}" meta l4proto tcp notrack accept`,
         // The original direction only: replies arrive on another link, and NAT tells them apart.
         ...(zones.length === 0
           ? []
@@ -245,17 +251,14 @@ function prerouting(ruleset: Ruleset): Chain[] {
         "type filter hook prerouting priority mangle; policy accept;",
         `iifname "${ruleset.tunnelInterface}" return`,
         `iifname ${VXLAN_LINKS} goto from_tunnel`,
-        // A new connection may follow another one of the same client, whose socket still exists.
-        `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`,
+        TAKE_OPEN_CONNECTIONS,
+        `meta l4proto { icmp, ipv6-icmp } socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`,
         ...toConnected(ruleset),
-        ...ownConnectionRule(ruleset),
         'iifname "lo" return',
-        `meta mark 0x00000000 meta mark set ${markText(CHECKED_MARK)}`,
         ...(captures.length === 0 ? [] : [`iifname vmap { ${captures.join(", ")} }`]),
         `meta mark & 0x0000000f == ${markText(TPROXY_MARK)} return`,
         "ct direction reply goto replies",
         ...returnAnswers(ruleset),
-        `udp dport ${ruleset.tunnelPort} fib daddr type local return`,
         ...FAMILIES.map(
           (family) => `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} return`,
         ),
@@ -267,14 +270,14 @@ function prerouting(ruleset: Ruleset): Chain[] {
 }
 
 function afterRouting(ruleset: Ruleset): Chain[] {
-  const { tunnelInterface, tunnelPort } = ruleset;
+  const { tunnelInterface } = ruleset;
   const peers = ruleset.tunnels.map(({ overlayAddress, peerIndex }) => `${overlayAddress} : goto vni_${peerIndex}`);
   return [
     {
       name: "untracked",
       rules: [
         "type filter hook output priority raw; policy accept;",
-        ...(ruleset.cannotRewritePorts ? [] : [`udp sport ${STUN_PORT} udp sport set ${tunnelPort}`]),
+        `oifname ${TO_HOST} meta l4proto tcp notrack`,
         `oifname "${tunnelInterface}" notrack`,
         ...untrackedRules(ruleset),
       ],
@@ -294,7 +297,6 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         `udp dport ${VXLAN_PORT} drop`,
         "ct direction original ct direction . ct mark @counted",
         "ct mark @exit_flows accept",
-        ...ownAnswerRule(ruleset),
         "drop",
       ],
     },
@@ -302,21 +304,10 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "input",
       rules: [
         "type filter hook input priority filter - 1; policy accept;",
-        CLEAR_CHECKED_MARK,
         `iifname "${tunnelInterface}" goto from_wireguard`,
         `iifname ${VXLAN_LINKS} goto tunnel_input`,
         `ip6 daddr ${OVERLAY_NETWORK} iifname != "lo" drop`,
         `udp dport ${VXLAN_PORT} iifname != "lo" drop`,
-      ],
-    },
-    {
-      // After the rules of firewalls, which see a packet for the tunnel's port. STUN's first bytes are never WireGuard's.
-      name: "stun",
-      rules: [
-        "type filter hook input priority security; policy accept;",
-        ...(ruleset.cannotRewritePorts ? [] : [1, 257]).map(
-          (type) => `udp dport ${tunnelPort} @th,64,16 ${type} @th,96,32 0x2112a442 udp dport set ${STUN_PORT}`,
-        ),
       ],
     },
     {
@@ -337,7 +328,6 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "forward",
       rules: [
         "type filter hook forward priority mangle; policy accept;",
-        CLEAR_CHECKED_MARK,
         `iifname "${tunnelInterface}" drop`,
         `oifname "${tunnelInterface}" drop`,
         `iifname ${VXLAN_LINKS} goto leaves_tunnel`,
@@ -345,14 +335,12 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         // Packets of a tunnel never leave by another link.
         `meta mark & ${markText(ENTRY_ROLE)} != 0 meta mark & ${markText(PEER_MASK)} != 0 drop`,
         `ct direction reply ct mark & ${markText(EXIT_ROLE)} != 0 drop`,
-        ...FAMILIES.map((family) => {
-          const links = ruleset.openedLinks[family] === "all" ? "" : ` iifname @opened${family}`;
-          return `meta nfproto ${FAMILY[family].nf}${links} meta mark & ${markText(PEER_MASK)} == 0 drop`;
-        }),
+        // No service takes it.
+        `oifname ${TO_HOST} goto refused`,
       ],
     },
     {
-      // The host's own replies to requests that an exit service allowed.
+      // The ICMP errors of this namespace and, if it is the host's, the replies of the host's programs.
       name: "host_replies",
       rules: ["ct direction . ct mark @counted", "meta mark set ct mark", "meta priority set ct mark map @limited"],
     },
@@ -367,21 +355,12 @@ function afterRouting(ruleset: Ruleset): Chain[] {
           return `${answer} meta mark set ${ip} daddr map @refused${family} delete @refused${family} { ${ip} daddr : ${markText(0)} } accept`;
         }),
         "ct direction reply ct mark @exit_flows goto host_replies",
-        ...ownTrafficRules(ruleset),
       ],
     },
     ...exitAnswerChains(ruleset),
-    // With a chain of this type the kernel looks up NAT for every packet of the host.
-    ...(ruleset.masqueraded.length === 0
+    // With a chain of this type, the kernel changes a client's port if a client of another site has the same address and port.
+    ...(ruleset.exitFlows.length === 0
       ? []
-      : [
-          {
-            name: "masquerade_exit",
-            rules: [
-              "type nat hook postrouting priority srcnat; policy accept;",
-              `oifname != ${VXLAN_LINKS} ct mark @masqueraded masquerade`,
-            ],
-          },
-        ]),
+      : [{ name: "distinct_ports", rules: ["type nat hook postrouting priority srcnat; policy accept;"] }]),
   ];
 }

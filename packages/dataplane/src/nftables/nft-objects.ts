@@ -31,6 +31,15 @@ export interface NftElement {
   readonly value?: string;
 }
 
+export const setOf = (name: string, type: string, keys: readonly string[]): NftSet => ({
+  kind: "set",
+  name,
+  type: `type ${type}`,
+  elements: keys.map((key) => ({ key })),
+});
+
+type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength">;
+
 /**
  * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
  * looks it up directly. Maps of intervals become slower to change as they grow.
@@ -72,7 +81,7 @@ export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): stri
 }
 
 /** The expression that a rule looks up in the map. */
-export function keyExpression(map: MatchMap): string {
+export function keyExpression(map: MapShape): string {
   return [
     ...(map.sourceLength === undefined ? [] : [maskedAddress(map.family, "saddr", map.sourceLength)]),
     ...(map.destinationLength === undefined ? [] : [maskedAddress(map.family, "daddr", map.destinationLength)]),
@@ -86,7 +95,7 @@ function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): 
   return `(${ip} ${side} & ${formatAddress({ family, value: mask })})`;
 }
 
-export function mapName(prefix: string, map: MatchMap): string {
+export function mapName(prefix: string, map: MapShape): string {
   const source = map.sourceLength === undefined ? "" : `_s${map.sourceLength}`;
   const destination = map.destinationLength === undefined ? "" : `_d${map.destinationLength}`;
   return `${prefix}${map.family}${source}${destination}`;

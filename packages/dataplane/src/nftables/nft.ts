@@ -13,6 +13,7 @@ import {
   type NftElement,
   type NftSet,
   outermostOf,
+  setOf as set,
   setText,
 } from "./nft-objects.ts";
 import { ANSWERED_EXPIRY } from "./pegasus-chains.ts";
@@ -46,10 +47,9 @@ export type CountedDirection = "original" | "reply";
 export const countKey = (direction: CountedDirection, mark: number): string => `${direction} ${mark}`;
 
 /**
- * Builds one transaction for `nft -f -` that replaces the table's contents by the ruleset. Counters continue from `counts` for
- * marks that remain.
+ * Builds one transaction for `nft -f -` that replaces the table's contents by these parts.
  */
-export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts?: Counts): string {
+export function nftTransaction(parts: TableParts, observed: ObservedTable): string {
   return [
     `add table inet ${NFT_TABLE}`,
     `flush table inet ${NFT_TABLE}`,
@@ -57,7 +57,7 @@ export function nftTransaction(ruleset: Ruleset, observed: ObservedTable, counts
     ...observed.sets.map((name) => `delete set inet ${NFT_TABLE} ${name}`),
     ...observed.chains.map((name) => `delete chain inet ${NFT_TABLE} ${name}`),
     ...observed.counters.map((name) => `delete counter inet ${NFT_TABLE} ${name}`),
-    nftTable(ruleset, counts),
+    nftTable(parts),
     "",
   ].join("\n");
 }
@@ -77,8 +77,7 @@ export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
 }
 
 /** The table as text. */
-export function nftTable(ruleset: Ruleset, counts?: Counts): string {
-  const parts = tableParts(ruleset, counts);
+export function nftTable(parts: TableParts): string {
   return [
     `table inet ${NFT_TABLE} {`,
     ...parts.sets.map((set) => `  ${setText(set)}`),
@@ -97,16 +96,7 @@ function countedElements({ countedMarks }: Ruleset, counts: Counts | undefined):
   );
 }
 
-const openedLinks = ({ openedLinks: opened }: Ruleset, family: 4 | 6): readonly string[] =>
-  opened[family] === "all" ? [] : opened[family];
-
 function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
-  const set = (name: string, type: string, keys: readonly string[]): NftSet => ({
-    kind: "set",
-    name,
-    type: `type ${type}`,
-    elements: keys.map((key) => ({ key })),
-  });
   const map = (name: string, type: string, elements: readonly NftElement[]): NftSet => ({
     kind: "map",
     name,
@@ -146,16 +136,11 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
         ? []
         : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_EXPIRY}`, [])]),
       set(
-        `peers${family}`,
-        FAMILY[family].type,
-        ruleset.peerAddresses.filter((address) => familyOf(address) === family),
+        `host${family}`,
+        `${FAMILY[family].type}; flags interval`,
+        outermostOf(ruleset.hostAddresses.filter((network) => familyOf(network) === family)),
       ),
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
-      set(
-        `opened${family}`,
-        "ifname",
-        openedLinks(ruleset, family).map((link) => `"${link}"`),
-      ),
     ]),
     ...ANSWER_MAPS,
     ...ruleset.entryMaps.map((entry) => matchMap("entry", entry)),

@@ -14,27 +14,25 @@ const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = "tcp flags & (fin | syn | rst | ack) == syn";
 export const ANSWERED_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1m";
 
-type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup" | "filtersBridges">;
+/** A new connection may follow another one of the same client, whose socket still exists. So this leaves out first packets. */
+export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`;
+
+type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup">;
 
 /**
  * Gives a TCP connection to the process that listens on the port. If there is none, TPROXY lets the packet continue, and the
  * host would forward it. So a reset follows.
  */
-export function tproxyRules(port: number, { packetLogGroup: group, filtersBridges }: Capture): string[] {
+export function tproxyRules(port: number, { packetLogGroup: group }: Capture): string[] {
   const to = { 4: `tproxy ip to 127.0.0.1:${port}`, 6: `tproxy ip6 to [::1]:${port}` };
   const first =
     group === undefined
       ? []
       : [
           `meta l4proto tcp meta mark set meta mark & 0xfffffff0 | ${markText(TPROXY_MARK)}`,
-          ...FAMILIES.flatMap((family) =>
-            [
-              `meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family}`,
-              ...(filtersBridges ? [`meta iifkind "bridge" meta nfproto ${FAMILY[family].nf}`] : []),
-            ].map(
-              (which) =>
-                `${IS_FIRST_PACKET} ${which} ${to[family]} log prefix "${port}" group ${group} queue-threshold 1 drop`,
-            ),
+          ...FAMILIES.map(
+            (family) =>
+              `${IS_FIRST_PACKET} meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family} ${to[family]} log prefix "${port}" group ${group} queue-threshold 1 drop`,
           ),
         ];
   return [
@@ -83,23 +81,19 @@ export const connectResultRules = ({ packetLogGroup }: Capture): string[] =>
         }),
       ];
 
-/** Captures everything that arrives on a service's own interface. */
+/** Captures everything that a service's own interface forwards. */
 export function serviceLinkRules(mark: number, port: number, capture: Capture): string[] {
   const taken =
     (mark & REFUSE_ROLE) === 0
       ? [
           `meta l4proto tcp meta mark set ${markText(mark)}`,
           ...tproxyRules(port, capture),
-          // Replies to a program of this host that uses the address.
-          "fib daddr type local ct direction reply return",
-          // The kernel delivers packets to its own address before any routing rule applies.
-          "fib daddr type local goto refused",
           `meta mark set ${markText(mark)} goto to_tunnel`,
         ]
       : ["goto refused"];
   return [
     "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } return",
-    "fib daddr type { broadcast, anycast, multicast } return",
+    "fib daddr type { local, broadcast, anycast, multicast } return",
     `meta mark & ${ROLE_MASK} == ${markText(TPROXY_MARK)} return`,
     ...taken,
   ];

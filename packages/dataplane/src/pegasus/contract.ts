@@ -93,7 +93,10 @@ export interface PegasusOptions {
   readonly flowLog?: boolean;
   /** The log of connections' first packets. Without it, clients are accepted before the exit has connected. */
   readonly packetLog?: PacketLog;
+  /** A file that names the namespace for the connections of clients and servers. Default: the host's, where the links are. */
+  readonly namespacePath?: string | undefined;
   readonly log: PegasusLog;
+  readonly onFormerWorkerEnded?: () => void;
   /** Called when the state of exits has changed, with all exits that share networks with others. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;
 }

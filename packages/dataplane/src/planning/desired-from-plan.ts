@@ -2,59 +2,39 @@ import { formatCidr, parseAddress } from "../addresses/cidr.ts";
 import { exitStateOf } from "../contract/exit-report.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
-import type { DesiredKernel, DesiredLimit, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
-import { lostExits, routeFaults, tcpFaults } from "./faults.ts";
-import { forwardBlocksFrom } from "./forward-blocks.ts";
-import { forwardingFrom } from "./forwarding.ts";
-import { capturedFamiliesOf, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
+import {
+  type DesiredKernel,
+  type DesiredLimit,
+  type DesiredObjects,
+  type DesiredRoute,
+  type DesiredRule,
+  merged,
+  type ServiceFault,
+} from "./desired.ts";
+import { routeFaults, tcpFaults } from "./faults.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
 import { interfacesFrom, type ServiceInterface, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
-import {
-  BRIDGE_FILTERS,
-  RULE_PRIORITY,
-  TCP_MIGRATION,
-  TCP_MTU_PROBING,
-  TPROXY_TABLE,
-  tunnelTable,
-  UDP_TIMEOUT,
-  vxlanName,
-} from "./names.ts";
+import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable, vxlanName } from "./names.ts";
 import type { Ruleset } from "./ruleset.ts";
-import { type TunnelledPeer, tunnelIpv6Sysctls, tunnelledPeers, tunnelParts } from "./tunnel.ts";
+import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
-const UDP_TIMEOUT_S = 120;
-
-/** Computes the complete kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
+/** Computes the inner part of the kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
 export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredKernel {
   const numbered = numberServices(plan, hostInfo.allocations);
   const services = numbered.services;
   const tunnelled = tunnelledPeers(plan, hostInfo, config);
   const interfaces = interfacesFrom(services, hostInfo);
   const tunnel = tunnelParts(plan.peer_id, tunnelled.peers, hostInfo, config);
-  const limits = limitsFrom(services, tunnelled.peers);
-  const forwarding = forwardingFrom(tunnelled.peers, interfaces.made, hostInfo);
-  // An exit's transparent connections also need the route back to Pegasus.
-  const tproxy = services.length > 0 ? tproxyParts(capturedFamiliesOf(hostInfo)) : { routes: [], rules: [] };
-  const refusing = refusingParts(plan, hostInfo);
+  // An exit's connections also need the route back to Pegasus.
+  const tproxy = services.length > 0 ? tproxyParts(hostInfo, config.isInPlace) : {};
   return {
+    ...merged(tproxy, refusingParts(plan, hostInfo), tunnel, { limits: limitsFrom(services, tunnelled.peers) }),
     tunnel: tunnel.tunnel,
-    links: [...tunnel.links, ...interfaces.links],
-    addresses: [...tunnel.addresses, ...interfaces.addresses],
-    neighbours: tunnel.neighbours,
-    routes: [...tproxy.routes, ...refusing.routes, ...tunnel.routes, ...interfaces.routes],
-    rules: [...tproxy.rules, ...refusing.rules, ...interfaces.rules],
-    forwardBlocks: forwardBlocksFrom(plan.services, hostInfo),
-    limits,
-    sysctls: [
-      ...tunnelIpv6Sysctls(tunnel.links, hostInfo),
-      ...forwarding.sysctls,
-      ...interfaces.sysctls,
-      ...tcpSysctls(plan, hostInfo),
-      ...udpSysctls(plan, hostInfo),
-    ],
-    ruleset: rulesetFrom(plan, services, tunnelled.peers, interfaces.made, forwarding.openedLinks, hostInfo, config),
+    interfaces,
+    ruleset: rulesetFrom(plan, services, tunnelled.peers, interfaces.made, hostInfo, config),
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
       ...numbered.faults,
@@ -62,7 +42,6 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
       ...interfaces.faults,
       ...tcpFaults(plan),
       ...routeFaults(plan, hostInfo),
-      ...lostExits(plan, hostInfo),
     ],
   };
 }
@@ -93,24 +72,10 @@ function numberServices(
   return { services, faults };
 }
 
-/** A server may be silent for two minutes before it sends to a UDP client again (RFC 4787). Linux forgets some clients earlier. */
-function udpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
-  if (services.length === 0 || Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) >= UDP_TIMEOUT_S) return [];
-  return [{ path: UDP_TIMEOUT, value: String(UDP_TIMEOUT_S), isForeign: true, owner: "host" }];
-}
-
-/**
- * Lets TCP find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it. Lets
- * the workers of a new data plane accept the connections that came to the former one.
- */
-function tcpSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo): DesiredSysctl[] {
-  if (services.length === 0) return [];
-  return [TCP_MTU_PROBING, TCP_MIGRATION]
-    .filter((path) => baseSysctl(path) === "0")
-    .map((path) => ({ path, value: "1", isForeign: true, owner: "host" }));
-}
-
-function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; rules: DesiredRule[] } {
+/** Delivers marked packets to Pegasus, through the loopback link. The host's may have IPv6 switched off. */
+export function tproxyParts(hostInfo: HostInfo, isOnHost: boolean): Partial<DesiredObjects> {
+  const families =
+    isOnHost && hostInfo.baseSysctl(disableIpv6Path("lo")) !== "0" ? ([4] as const) : familiesOf(hostInfo);
   return {
     routes: families.map((family) => ({
       family,
@@ -123,7 +88,7 @@ function tproxyParts(families: readonly (4 | 6)[]): { routes: DesiredRoute[]; ru
     rules: families.map((family) => ({
       family,
       priority: RULE_PRIORITY.tproxy,
-      table: TPROXY_TABLE,
+      action: `lookup ${TPROXY_TABLE}`,
       mark: TPROXY_MARK,
       mask: 0xf,
       owner: "host",
@@ -141,11 +106,18 @@ function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: Desired
     if (index === undefined) continue;
     for (const family of familiesOf(hostInfo)) {
       const table = tunnelTable(index);
-      routes.push({ family, table, type: "unreachable", destination: "default", metric: 4_000_000, owner: peerId });
+      routes.push({
+        family,
+        table,
+        type: "unreachable",
+        destination: "default",
+        metric: LAST_RESORT_METRIC,
+        owner: peerId,
+      });
       rules.push({
         family,
         priority: RULE_PRIORITY.tunnel,
-        table,
+        action: `lookup ${table}`,
         mark: peerMark(index),
         mask: PEER_MASK,
         owner: peerId,
@@ -160,7 +132,6 @@ function rulesetFrom(
   services: readonly NumberedService[],
   tunnelled: readonly TunnelledPeer[],
   interfaces: readonly ServiceInterface[],
-  openedLinks: Ruleset["openedLinks"],
   hostInfo: HostInfo,
   config: HostConfig,
 ): Ruleset {
@@ -194,22 +165,13 @@ function rulesetFrom(
       const parsed = parseAddress(address);
       return parsed === undefined ? [] : [{ family: parsed.family, address, port }];
     }),
-    openedLinks,
     connectedNetworks: networksByFamily(hostInfo),
-    capturesOwnTraffic: config.capturesOwnTraffic,
-    peerAddresses: [
-      ...new Set([
-        ...plan.peers.flatMap(({ addresses }) => addresses),
-        ...plan.cluster_endpoints.map(({ address }) => address),
-      ]),
-    ],
+    hostAddresses: hostInfo.localNetworks,
     exitPolicy: config.exitPolicy,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
-    filtersBridges: BRIDGE_FILTERS.some((path) => hostInfo.baseSysctl(path) === "1"),
     tunnelInterface: config.tunnelInterface,
-    tunnelPort: config.tunnelPort,
-    cannotRewritePorts: config.cannotRewritePorts === true,
+    hidesHop: !config.isInPlace && config.cannotRewritePorts !== true,
   };
 }
 

@@ -1,23 +1,40 @@
-import type { ForwardBlock } from "./forward-blocks.ts";
+import type { InterfaceParts } from "./macvlan.ts";
 import type { Ruleset } from "./ruleset.ts";
 
 /**
- * The kernel state that a plan needs. `owner` names what depends on an object: `host` (all services), `tunnel` (all tunnels),
- * a peer id or a service id. If the object is missing in the kernel, the services of its owner
- * are degraded.
+ * Kernel objects of one network namespace. `owner` names what depends on an object: `host` (all services), `tunnel` (all
+ * tunnels), a peer id or a service id. If the object is missing in the kernel, the services of its owner are degraded.
  */
-export interface DesiredKernel {
-  /** The WireGuard interface. Absent if no peer has a tunnel. */
-  readonly tunnel?: DesiredTunnel | undefined;
+export interface DesiredObjects {
   readonly links: readonly DesiredLink[];
   readonly addresses: readonly DesiredAddress[];
   readonly neighbours: readonly DesiredNeighbour[];
   readonly routes: readonly DesiredRoute[];
   readonly rules: readonly DesiredRule[];
-  readonly forwardBlocks: readonly ForwardBlock[];
   readonly limits: readonly DesiredLimit[];
   readonly sysctls: readonly DesiredSysctl[];
+}
+
+/** The objects of all parts, in their order. */
+export function merged(...parts: readonly Partial<DesiredObjects>[]): DesiredObjects {
+  return {
+    links: parts.flatMap(({ links = [] }) => links),
+    addresses: parts.flatMap(({ addresses = [] }) => addresses),
+    neighbours: parts.flatMap(({ neighbours = [] }) => neighbours),
+    routes: parts.flatMap(({ routes = [] }) => routes),
+    rules: parts.flatMap(({ rules = [] }) => rules),
+    limits: parts.flatMap(({ limits = [] }) => limits),
+    sysctls: parts.flatMap(({ sysctls = [] }) => sysctls),
+  };
+}
+
+/** The inner part of the kernel state that a plan needs: all that chooses a packet's service and carries it. */
+export interface DesiredKernel extends DesiredObjects {
+  /** The WireGuard interface. Absent if no peer has a tunnel. */
+  readonly tunnel?: DesiredTunnel | undefined;
   readonly ruleset: Ruleset;
+  /** The services' own addresses. These objects belong to the host's namespace. */
+  readonly interfaces: InterfaceParts;
   /** The marks of the services' packets. A service without a number has none. */
   readonly markByService: ReadonlyMap<string, number>;
   /** Why services cannot be carried, completely or in part. */
@@ -52,7 +69,7 @@ export interface DesiredTunnelPeer {
   readonly overlayAddress: string;
 }
 
-export type DesiredLink = DesiredVxlan | DesiredMacvlan | DesiredWireguardLink;
+export type DesiredLink = DesiredVxlan | DesiredMacvlan | DesiredVeth | DesiredGivenLink;
 
 interface LinkHead {
   readonly name: string;
@@ -76,9 +93,16 @@ export interface DesiredMacvlan extends LinkHead {
   readonly mac: string;
 }
 
-/** The WireGuard component creates this link. Here it gets its MTU and alias and is set up. */
-export interface DesiredWireguardLink extends LinkHead {
-  readonly kind: "wireguard";
+export interface DesiredVeth extends LinkHead {
+  readonly kind: "veth";
+  readonly mac: string;
+  /** Without a namespace, the other end stays down beside this one. */
+  readonly peer: { readonly name: string; readonly mac: string; readonly namespace: string | undefined };
+}
+
+/** WireGuard or the host's veth creates this link. Here it gets its MTU and alias and is set up. */
+export interface DesiredGivenLink extends LinkHead {
+  readonly kind: "given";
   readonly mtu: number;
 }
 
@@ -112,11 +136,16 @@ export interface DesiredRoute {
 export interface DesiredRule {
   readonly family: 4 | 6;
   readonly priority: number;
-  readonly table: number;
-  /** A rule selects packets by their source address, or by their mark under a mask. */
-  readonly source?: string;
-  readonly mark?: number;
-  readonly mask?: number;
+  /** As `ip` writes it, such as `lookup 100`. */
+  readonly action: string;
+  /** A network, or an address without a length. */
+  readonly source?: string | undefined;
+  readonly destination?: string | undefined;
+  readonly inLink?: string | undefined;
+  readonly mark?: number | undefined;
+  readonly mask?: number | undefined;
+  readonly sport?: number | undefined;
+  readonly dport?: number | undefined;
   readonly owner: string;
 }
 

@@ -1,8 +1,8 @@
-import { type Cidr, formatCidr, isInCidr, networkOf, parseCidr } from "../addresses/cidr.ts";
+import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { ServiceFault } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
-import { connectedNetworksOf, type HostLink } from "./host-links.ts";
+import { connectedNetworksOf } from "./host-links.ts";
 
 /** Faults of services that follow from the plan and the host's links alone. */
 
@@ -35,30 +35,4 @@ export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFaul
         return [{ serviceId: service.service_id, part: "route", reason }];
       }),
     );
-}
-
-/**
- * The exit services whose networks this host cannot reach, because its links into them are down or have no carrier. Pegasus
- * reports them to the entries, which then use other exits.
- */
-export function lostExits({ services }: NetworkPlan, { links }: Pick<HostInfo, "links">): ServiceFault[] {
-  const connected = connectedNetworksOf(links);
-  return services.flatMap(({ service_id: serviceId, role, routes }): ServiceFault[] => {
-    if (role !== "exit") return [];
-    const destinations = routes.flatMap(({ dest_cidr }) => parseCidr(dest_cidr ?? "") ?? []);
-    const lost = destinations.map((destination) => lostLinkTo(destination, connected));
-    const [first] = lost;
-    if (first === undefined || lost.includes(undefined) || destinations.length < routes.length) return [];
-    const remedy = first.isUp ? "has no carrier: check its cable or switch" : `is down: ip link set ${first.name} up`;
-    return [{ serviceId, part: "exit", reason: `${first.name}, the link into its network, ${remedy}` }];
-  });
-}
-
-/** Undefined if a working link leads there, or if no link is in that network: then a router may lead there. */
-function lostLinkTo(destination: Cidr, connected: readonly { link: HostLink; network: Cidr }[]): HostLink | undefined {
-  const first = { family: destination.family, value: destination.network };
-  const inside = connected
-    .filter(({ network }) => network.prefix <= destination.prefix && isInCidr(network, first))
-    .map(({ link }) => link);
-  return inside.some(({ isUp, hasCarrier }) => isUp && hasCarrier) ? undefined : inside[0];
 }

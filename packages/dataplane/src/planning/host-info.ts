@@ -1,3 +1,4 @@
+import type { Cidr } from "../addresses/cidr.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
 import type { ExitPolicy, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
@@ -7,7 +8,12 @@ import type { HostLink } from "./host-links.ts";
 export interface HostConfig {
   readonly tunnelInterface: string;
   readonly tunnelPort: number;
+  readonly pegasusPort: number;
   readonly capturePort: number;
+  /** Whether the inner part runs in the host's namespace, because the data plane may not have one of its own. */
+  readonly isInPlace: boolean;
+  /** A file that names the inner namespace. */
+  readonly namespacePath?: string | undefined;
   readonly exitPolicy: ExitPolicy;
   /** Whether programs on this host use its services. */
   readonly capturesOwnTraffic: boolean;
@@ -20,6 +26,18 @@ export interface HostConfig {
 /** The state of the host. */
 export interface HostInfo {
   readonly links: readonly HostLink[];
+  /** The routes of other programs and of the kernel, in all tables but the local one. */
+  readonly routes: readonly HostRoute[];
+  /** The networks of the local table: the host's own addresses and its broadcast addresses. */
+  readonly localNetworks: readonly string[];
+  /** The priorities of other programs' routing rules. */
+  readonly foreignRulePriorities: Readonly<Record<4 | 6, readonly number[]>>;
+  /** The host's networks that exits have led into before. */
+  readonly exitNetworks: readonly string[];
+  /** Whether former workers have connections in the host's namespace. */
+  readonly hasWorkersInPlace: boolean;
+  /** The largest packets that pass the tunnel whole, by peer id, if they were found to be smaller than usual. */
+  readonly pathMtus: ReadonlyMap<string, number>;
   readonly allocations: Allocations;
   /** Installation advice if the host has no WireGuard. */
   readonly missingWireguard: string | undefined;
@@ -31,11 +49,19 @@ export interface HostInfo {
   readonly addressOwners: ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: ExitReports;
-  /** The link of the default route, if there is one. */
-  readonly defaultLink: string | undefined;
   /** Reads a setting below /proc/sys as it would be without the data plane. Undefined if this kernel has no such setting. */
   baseSysctl(path: string): string | undefined;
 }
+
+export interface HostRoute {
+  readonly network: Cidr;
+  /** The links that it leads through. Empty if it refuses packets. */
+  readonly links: readonly string[];
+}
+
+/** The links of the host's default routes. */
+export const uplinksOf = ({ routes }: Pick<HostInfo, "routes">): ReadonlySet<string> =>
+  new Set(routes.filter(({ network }) => network.prefix === 0).flatMap(({ links }) => links));
 
 /** A service with its numbers and its mark. */
 export interface NumberedService {
@@ -51,9 +77,4 @@ export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/
 /** The address families of the kernel. A kernel that was booted with `ipv6.disable=1` has no IPv6 settings. */
 export function familiesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
   return baseSysctl(disableIpv6Path("all")) === undefined ? [4] : [4, 6];
-}
-
-/** The families whose connections Pegasus can take. TPROXY delivers them through the loopback link. */
-export function capturedFamiliesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
-  return baseSysctl(disableIpv6Path("lo")) === "0" ? [4, 6] : [4];
 }

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { type Cidr, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import { ALIAS_PREFIX } from "./names.ts";
 
 /** A network link of the host. Includes the links that the data plane created. */
@@ -33,50 +34,49 @@ export interface HostAddress {
   readonly isAutomatic: boolean;
 }
 
+const text = lenient(z.string());
+const number = lenient(z.int());
+
 const linkSchema = z.object({
   ifname: z.string(),
-  link: z.string().optional(),
-  master: z.string().optional(),
-  flags: z.array(z.string()),
-  mtu: z.int(),
-  qdisc: z.string().optional(),
-  link_type: z.string().optional(),
-  address: z.string().optional(),
-  ifalias: z.string().optional(),
-  linkinfo: z
-    .object({
-      info_kind: z.string().optional(),
-      info_data: z
-        .object({
-          id: z.int().optional(),
-          link: z.string().optional(),
-          local6: z.string().optional(),
-          remote6: z.string().optional(),
-          port: z.int().optional(),
-        })
-        .optional(),
-    })
-    .optional(),
-  addr_info: z
-    .array(
-      z.object({
-        family: z.string().optional(),
-        local: z.string().optional(),
-        prefixlen: z.int().optional(),
-        dadfailed: z.boolean().optional(),
-        dynamic: z.boolean().optional(),
-        protocol: z.string().optional(),
-      }),
-    )
-    .optional(),
+  link: text,
+  master: text,
+  flags: z.array(z.string()).catch([]),
+  mtu: z.int().catch(0),
+  qdisc: text,
+  address: text,
+  ifalias: text,
+  linkinfo: lenient(
+    z.object({
+      info_kind: text,
+      info_data: lenient(z.object({ id: number, link: text, local6: text, remote6: text, port: number })),
+    }),
+  ),
+  addr_info: z.unknown().optional(),
+});
+
+const addressSchema = z.object({
+  local: z.string(),
+  prefixlen: z.int(),
+  dadfailed: lenient(z.boolean()),
+  dynamic: lenient(z.boolean()),
+  protocol: text,
 });
 
 /** Parses `ip -d -j addr`. */
 export function linksFromIp(json: string): HostLink[] {
-  const parsed = z.array(z.looseObject({})).parse(JSON.parse(json === "" ? "[]" : json));
-  // `ip` prints an empty object for each link that it filters out.
-  return parsed.filter((entry) => "ifname" in entry).map((entry) => linkFrom(linkSchema.parse(entry)));
+  return listFrom(linkSchema, json).map(linkFrom);
 }
+
+/** Whether the name stays one word in a command for `ip` and in quotes for `nft`. Linux allows more. */
+export const isPlainName = (name: string): boolean => /^[^\s"'\\*#]+$/.test(name);
+
+/** The names that container engines and libvirt give to their own bridges and links. */
+const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
+
+/** Whether other machines may be behind the link. A port of a bridge forwards nothing itself. */
+export const mayLeadOutward = (link: HostLink): boolean =>
+  mayBringTraffic(link) && link.master === undefined && !CONTAINER_LINKS.test(link.name);
 
 /** Whether the link belongs to the host's own networking: it is neither loopback nor created by the data plane. */
 export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.isLoopback;
@@ -85,7 +85,8 @@ export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.
 export const isTunnelLink = ({ kind }: HostLink): boolean => kind === "tun" || kind === "wireguard";
 
 /** Whether clients or servers may be behind the link. */
-export const mayBringTraffic = (link: HostLink): boolean => link.isUp && isForeignLink(link) && !isTunnelLink(link);
+export const mayBringTraffic = (link: HostLink): boolean =>
+  link.isUp && isForeignLink(link) && !isTunnelLink(link) && isPlainName(link.name);
 
 /** The networks that the host is connected to by its foreign links. */
 export function connectedNetworksOf(links: readonly HostLink[]): { link: HostLink; network: Cidr }[] {
@@ -135,16 +136,10 @@ function linkFrom(raw: z.infer<typeof linkSchema>): HostLink {
     ...(kind === "vxlan"
       ? { vxlan: { vni: data?.id ?? 0, local: data?.local6 ?? "", remote: data?.remote6 ?? "", port: data?.port ?? 0 } }
       : {}),
-    addresses: (raw.addr_info ?? []).flatMap((entry) =>
-      entry.local === undefined || entry.prefixlen === undefined
-        ? []
-        : [
-            {
-              cidr: `${entry.local}/${entry.prefixlen}`,
-              dadFailed: entry.dadfailed === true,
-              isAutomatic: entry.dynamic === true || (entry.protocol ?? "").startsWith("kernel"),
-            },
-          ],
-    ),
+    addresses: entriesOf(addressSchema, raw.addr_info).map((entry) => ({
+      cidr: `${entry.local}/${entry.prefixlen}`,
+      dadFailed: entry.dadfailed === true,
+      isAutomatic: entry.dynamic === true || (entry.protocol ?? "").startsWith("kernel"),
+    })),
   };
 }

@@ -1,10 +1,10 @@
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { macFrom } from "../addresses/overlay.ts";
 import type { PlanService } from "../contract/plan.ts";
-import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredRule, DesiredSysctl, ServiceFault } from "./desired.ts";
-import type { HostInfo, NumberedService } from "./host-info.ts";
-import { type HostLink, linkInNetworkOf, mayBringTraffic } from "./host-links.ts";
-import { ALIAS_PREFIX, RULE_PRIORITY, serviceLinkName, serviceTable } from "./names.ts";
+import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredSysctl, ServiceFault } from "./desired.ts";
+import { type HostInfo, type NumberedService, uplinksOf } from "./host-info.ts";
+import { type HostLink, linkInNetworkOf, mayLeadOutward } from "./host-links.ts";
+import { ALIAS_PREFIX, serviceLinkName, serviceTable } from "./names.ts";
 
 /** A service's own address on the LAN: a MACVLAN interface on the entry. */
 export interface ServiceInterface {
@@ -12,6 +12,8 @@ export interface ServiceInterface {
   readonly link: string;
   readonly parent: string;
   readonly capturePort: number;
+  /** Its addresses with their prefix lengths, also a leased one. */
+  readonly cidrs: readonly string[];
 }
 
 export interface InterfaceParts {
@@ -19,7 +21,6 @@ export interface InterfaceParts {
   readonly links: DesiredLink[];
   readonly addresses: DesiredAddress[];
   readonly routes: DesiredRoute[];
-  readonly rules: DesiredRule[];
   readonly sysctls: DesiredSysctl[];
   readonly faults: ServiceFault[];
 }
@@ -43,22 +44,19 @@ export function interfacesFrom(services: readonly NumberedService[], hostInfo: H
       faults.push({ serviceId: numbered.service.service_id, part, reason: found });
     }
   }
-  const leasedOf = ({ numbered }: ServiceInterface): string | undefined =>
-    usesDhcp(numbered.service) ? hostInfo.leasedCidrs.get(numbered.service.service_id) : undefined;
   for (const one of made) {
     const { service_id: serviceId, ...service } = one.numbered.service;
-    if (!usesDhcp(service) || leasedOf(one) !== undefined) continue;
+    if (!usesDhcp(service) || one.cidrs.length > 0) continue;
     const why = hostInfo.missingDhcpClient ?? "is there a DHCP server?";
     const reason = `its interface ${one.link} has no address yet from DHCP on ${one.parent}: ${why}`;
     faults.push({ serviceId, part: service.routes.length === 0 ? "all" : "interface", reason });
   }
-  const parts = made.map((one) => partsOf(one, leasedOf(one)));
+  const parts = made.map(partsOf);
   return {
     made,
     links: parts.flatMap((part) => part.links),
     addresses: parts.flatMap((part) => part.addresses),
     routes: parts.flatMap((part) => part.routes),
-    rules: parts.flatMap((part) => part.rules),
     sysctls: sysctlsFrom(made, hostInfo),
     faults: [...faults, ...duplicateFaults(made, hostInfo.links)],
   };
@@ -86,9 +84,10 @@ function interfaceOf(
   }
   const conflict = conflictOnHost(addresses, link, hostInfo.links) ?? conflictOnLan(addresses, hostInfo);
   if (conflict !== undefined) return conflict;
-  const parent =
-    first === undefined ? dhcpParent(wanted?.parent, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
-  return typeof parent === "string" ? parent : { numbered, link, parent: parent.name, capturePort };
+  const parent = first === undefined ? dhcpParent(service, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
+  const leased = usesDhcp(service) ? hostInfo.leasedCidrs.get(service.service_id) : undefined;
+  const cidrs = leased === undefined ? addresses : [leased];
+  return typeof parent === "string" ? parent : { numbered, link, parent: parent.name, capturePort, cidrs };
 }
 
 function conflictOnHost(addresses: readonly string[], link: string, links: readonly HostLink[]): string | undefined {
@@ -121,37 +120,46 @@ function duplicateFaults(made: readonly ServiceInterface[], links: readonly Host
   });
 }
 
-/** Without an address there is no network to search for, so DHCP uses the link of the default route. */
-function dhcpParent(named: string | undefined, hostInfo: HostInfo): HostLink | string {
-  if (named !== undefined || hostInfo.defaultLink !== undefined) {
-    return parentOf(named ?? hostInfo.defaultLink, "", hostInfo.links);
-  }
-  const candidates = hostInfo.links.filter(mayBringTraffic);
-  const [only] = candidates;
-  if (only !== undefined && candidates.length === 1) return only;
-  return "its interface uses DHCP, and this host has no default route to choose the link by: name the interface's parent";
+/**
+ * Without an address there is no network to search for. A host with one link uses it. A gateway uses its LAN and never an
+ * uplink, whose other machines would reach the far site.
+ */
+function dhcpParent({ interface: wanted, routes }: PlanService, hostInfo: HostInfo): HostLink | string {
+  const { links } = hostInfo;
+  if (wanted?.parent !== undefined) return parentOf(wanted.parent, "", links);
+  const hasIpv4 = ({ addresses }: HostLink): boolean => addresses.some(({ cidr }) => !cidr.includes(":"));
+  // A LAN that is down still makes the host a gateway.
+  const all = links.filter((link) => mayLeadOutward({ ...link, isUp: true }) && hasIpv4(link));
+  const uplinks = uplinksOf(hostInfo);
+  const lans = all.length === 1 ? all : all.filter(({ name }) => !uplinks.has(name));
+  const sources = routes.map(({ source_cidr }) => linkInNetworkOf(lans, source_cidr?.split("/")[0] ?? ""));
+  const [only, ...others] = lans.length === 1 ? lans : new Set(sources.filter((link) => link !== undefined));
+  if (only !== undefined && others.length === 0) return parentOf(only.name, "", links);
+  const choice = all.map(({ name }) => name).join(", ") || "none";
+  return `its interface uses DHCP, and this host cannot tell which link is its LAN (it has ${choice}): ${NAME_PARENT}`;
 }
+
+const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
 
 function parentOf(named: string | undefined, cidr: string, links: readonly HostLink[]): HostLink | string {
   const address = cidr.split("/")[0] ?? "";
   const parent = named === undefined ? linkInNetworkOf(links, address) : links.find((link) => link.name === named);
   if (parent === undefined) {
     return named === undefined
-      ? `no link of this host is in the network of ${address}: name the interface's parent`
+      ? `no link of this host is in the network of ${address}: ${NAME_PARENT}`
       : `this host has no link ${named}, the parent of its interface`;
   }
   return parent.isUp ? parent : `${parent.name}, the parent of its interface, is down: ip link set ${parent.name} up`;
 }
 
-function partsOf(
-  { numbered, link, parent }: ServiceInterface,
-  leased: string | undefined,
-): Omit<InterfaceParts, "made" | "sysctls" | "faults"> {
+function partsOf({
+  numbered,
+  link,
+  parent,
+  cidrs,
+}: ServiceInterface): Omit<InterfaceParts, "made" | "sysctls" | "faults"> {
   const { service, serviceIndex } = numbered;
   const owner = service.service_id;
-  const cidrs = [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr, leased].filter(
-    (cidr) => cidr !== undefined,
-  );
   const table = serviceTable(serviceIndex);
   return {
     links: [
@@ -171,13 +179,6 @@ function partsOf(
         ? []
         : [{ family: network.family, table, type: "unicast" as const, destination: formatCidr(network), link, owner }];
     }),
-    rules: cidrs.map((cidr) => ({
-      family: cidr.includes(":") ? (6 as const) : (4 as const),
-      priority: RULE_PRIORITY.service,
-      table,
-      source: cidr.split("/")[0] ?? "",
-      owner,
-    })),
   };
 }
 
@@ -188,6 +189,8 @@ function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): Des
   for (const { numbered, link, parent } of made) {
     const owner = numbered.service.service_id;
     settings.push(...linkSysctls(link, false, owner, hostInfo));
+    // Announces an IPv6 address when it appears (RFC 4861, 7.2.6).
+    settings.push({ path: `net/ipv6/conf/${link}/ndisc_notify`, value: "1", isForeign: false, owner });
     if (!parents.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
     parents.add(parent);
   }

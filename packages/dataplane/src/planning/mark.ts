@@ -1,24 +1,21 @@
 /**
- * The packet and connection mark, 32 bits:
+ * The packet and connection mark in the inner namespace, 32 bits:
  *
  *     ssssssss ssssssss pppppppp pppprrrr
  *     service index     peer index   role
  *
  * The role is one bit: 1 goes to Pegasus (all other bits are zero), 2 was captured at an entry, 4 may leave at an exit,
  * 8 is refused. The routing rules use only the peer index.
- *
- * A packet outside all tunnels has {@link CHECKED_MARK} from prerouting until it is forwarded or delivered.
  */
 
 export const TPROXY_MARK = 0x1;
 export const ENTRY_ROLE = 0x2;
 export const EXIT_ROLE = 0x4;
 export const REFUSE_ROLE = 0x8;
-/**
- * The exit role without a peer: the table has checked the packet and leaves it to the host's own routes. Packets that another
- * program has marked keep their mark.
- */
-export const CHECKED_MARK = 0x4;
+/** The exit role without a peer: the host gives the connection its own address. */
+export const MASQUERADE_MARK = 0x4;
+/** The bit of conntrack's labels that says the same in the host's namespace. */
+export const MASQUERADE_LABEL = 121;
 export const PEER_MASK = 0x0000fff0;
 
 export const MAX_PEER_INDEX = 0xfff;

@@ -3,6 +3,9 @@
 /** The nftables table, of the family `inet`. */
 export const NFT_TABLE = "arctic";
 
+/** The table that `nft flush ruleset` spares. */
+export const WAY_BACK_TABLE = "arctic_way_back";
+
 /** The routing protocol number of all our routes and rules. */
 export const ROUTE_PROTOCOL = 97;
 
@@ -14,11 +17,16 @@ export const SERVICE_LINK_PREFIX = "svc-";
 /** Prefix of the alias of our links. The data plane never changes a link without it. */
 export const ALIAS_PREFIX = "arctic:";
 
-/**
- * Directly after the local table's rule (0). The rules select our own marks and addresses alone, and other programs' rules, such
- * as a VPN's for all packets, must not take these packets first.
- */
-export const RULE_PRIORITY = { tproxy: 1, tunnel: 2, service: 3 } as const;
+/** The rules of the inner part. They select our own marks alone. */
+export const RULE_PRIORITY = { tproxy: 1, tunnel: 2 } as const;
+
+/** The metric of the `unreachable` routes that stand behind ours. */
+export const LAST_RESORT_METRIC = 4_000_000;
+
+/** On the host: leads into the veth. */
+export const VETH_TABLE = 60_998;
+/** In the inner namespace: leads to the host, for connections that it masquerades. */
+export const MASQUERADE_TABLE = 60_999;
 
 const SERVICE_TABLES_FROM = 66_000;
 
@@ -28,6 +36,9 @@ export const TPROXY_TABLE = 61_000;
 export const tunnelTable = (peerIndex: number): number => TPROXY_TABLE + peerIndex;
 /** Sends packets with a service interface's own address through that interface. */
 export const serviceTable = (serviceIndex: number): number => SERVICE_TABLES_FROM + serviceIndex;
+
+/** Sends what a service's interface forwards to the service's own next hop. */
+export const nextHopTable = (serviceIndex: number): number => 2 * SERVICE_TABLES_FROM + serviceIndex;
 
 /** The UDP port of VXLAN inside the tunnel. Reachable only through WireGuard. */
 export const VXLAN_PORT = 51_841;
@@ -62,9 +73,6 @@ export const TCP_MIGRATION = "net/ipv4/tcp_migrate_req";
 
 /** Seconds for which connection tracking remembers a UDP flow with few packets. */
 export const UDP_TIMEOUT = "net/netfilter/nf_conntrack_udp_timeout";
-
-/** Whether bridged packets pass the firewall of IP packets, as Docker and Kubernetes want it. */
-export const BRIDGE_FILTERS = ["net/bridge/bridge-nf-call-iptables", "net/bridge/bridge-nf-call-ip6tables"] as const;
 
 /** The HTB class of a service. `meta priority` selects it. */
 export const classId = (serviceIndex: number): string => `1:${serviceIndex.toString(16)}`;

@@ -1,7 +1,7 @@
 import type { RouteClass } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 
-/** The contents of the nftables table, as data. `nft.ts` converts it to text. */
+/** The contents of the inner nftables table, as data. `nft.ts` converts it to text. */
 export interface Ruleset {
   /** Marks whose packets and bytes are counted, for each direction. */
   readonly countedMarks: readonly number[];
@@ -23,25 +23,17 @@ export interface Ruleset {
   /** Services with a bandwidth limit. */
   readonly limited: readonly { readonly mark: number; readonly serviceIndex: number }[];
   readonly clusterEndpoints: readonly { readonly family: 4 | 6; readonly address: string; readonly port: number }[];
-  /** Links that forward only for services. The table drops everything else that they would forward. */
-  readonly openedLinks: { readonly 4: readonly string[]; readonly 6: readonly string[] | "all" };
+  /** The networks that the host takes for its own addresses, with its broadcast addresses. */
+  readonly hostAddresses: readonly string[];
   /** Networks of this host's own links. Exit services may not use addresses from them, and entries do not capture traffic to them. */
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
   readonly exitPolicy: ExitPolicy;
-  /** Whether programs on this host use its services. */
-  readonly capturesOwnTraffic: boolean;
-  /** IP addresses of other peers. The host's own packets to them are never captured. */
-  readonly peerAddresses: readonly string[];
   readonly capturePort: number;
   /** The group that gets connections' first packets. */
   readonly packetLogGroup: number | undefined;
-  /** Whether packets pass these rules while they are in a bridge. The kernel then forgets which process TPROXY has chosen. */
-  readonly filtersBridges: boolean;
   readonly tunnelInterface: string;
-  /** The UDP port of WireGuard. */
-  readonly tunnelPort: number;
-  /** Whether the kernel refuses to rewrite ports. */
-  readonly cannotRewritePorts: boolean;
+  /** Whether the inner namespace leaves a low hop limit unchanged, so that traceroute does not show it. */
+  readonly hidesHop: boolean;
 }
 
 export interface MatchMap {

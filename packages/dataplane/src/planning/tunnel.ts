@@ -13,7 +13,7 @@ import type {
 } from "./desired.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./host-info.ts";
 import { type HostLink, isTunnelLink } from "./host-links.ts";
-import { ALIAS_PREFIX, tunnelTable, vxlanName } from "./names.ts";
+import { ALIAS_PREFIX, LAST_RESORT_METRIC, tunnelTable, vxlanName } from "./names.ts";
 
 /** A peer with a tunnel. */
 export interface TunnelledPeer extends DesiredTunnelPeer {
@@ -25,15 +25,14 @@ export interface TunnelledPeer extends DesiredTunnelPeer {
 /** VXLAN over IPv6: 40 bytes of IP, 8 of UDP, 8 of VXLAN, 14 of Ethernet. */
 const VXLAN_OVERHEAD = 70;
 /**
- * The minimum MTU of IPv6. With it, the tunnel's packets pass almost every path between two hosts: they have at most 1430
- * bytes. If they do not pass, the links carry them.
+ * The MTUs that the tunnel to a peer may have, the largest first. That one fits a path of 1,500 bytes, and the last is the
+ * minimum of IPv6. WireGuard pads its packets to multiples of 16 bytes, so values in between gain nothing.
  */
-const INNER_MTU = 1280;
-/** The MTU of the WireGuard interface. */
-export const TUNNEL_MTU = INNER_MTU + VXLAN_OVERHEAD;
-
-/** No packet contains this address. See {@link isReversePathFiltered}. */
-const UNFILTERED_ADDRESS = "169.254.77.2";
+export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
+/** The size of the packet that WireGuard gets for a packet inside. */
+export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
+/** The largest packet inside WireGuard on the narrowest path, with its padding. The links carry a narrower path's packets. */
+export const NARROWEST_TUNNEL_BYTES = 1360;
 
 const MISSING_IPV6 =
   "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. " +
@@ -70,6 +69,7 @@ export interface TunnelParts {
   readonly addresses: DesiredAddress[];
   readonly neighbours: DesiredNeighbour[];
   readonly routes: DesiredRoute[];
+  readonly sysctls: DesiredSysctl[];
 }
 
 /** The WireGuard interface, and inside it one VXLAN device with routes for each peer. */
@@ -79,34 +79,29 @@ export function tunnelParts(
   hostInfo: HostInfo,
   config: HostConfig,
 ): TunnelParts {
-  if (peers.length === 0) return { links: [], addresses: [], neighbours: [], routes: [] };
+  if (peers.length === 0) return { links: [], addresses: [], neighbours: [], routes: [], sysctls: [] };
   const name = config.tunnelInterface;
   const own = overlayAddress(ownPeerId);
-  const per = peers.map((peer) => partsOfPeer(ownPeerId, peer, config));
+  const per = peers.map((peer) => partsOfPeer(ownPeerId, peer, hostInfo, config));
+  const links: DesiredLink[] = [
+    { kind: "given", name, alias: `${ALIAS_PREFIX}tunnel`, mtu: tunnelBytes(INNER_MTUS[0]), owner: TUNNEL_OWNER },
+    ...per.flatMap((parts) => parts.links),
+  ];
   return {
     tunnel: { name, listenPort: config.tunnelPort, overlayAddress: own, peers },
-    links: [
-      { kind: "wireguard", name, alias: `${ALIAS_PREFIX}tunnel`, mtu: TUNNEL_MTU, owner: TUNNEL_OWNER },
-      ...per.flatMap((parts) => parts.links),
-    ],
-    addresses: [
-      { link: name, cidr: `${own}/128`, owner: TUNNEL_OWNER },
-      ...(isReversePathFiltered(hostInfo)
-        ? peers.map(({ link, peerId }) => ({ link, cidr: `${UNFILTERED_ADDRESS}/32`, owner: peerId }))
-        : []),
-    ],
+    links,
+    sysctls: links.flatMap(({ name: link, owner }) => [
+      { path: disableIpv6Path(link), value: "0", isForeign: false, owner },
+      { path: `net/ipv4/conf/${link}/rp_filter`, value: "0", isForeign: false, owner },
+    ]),
+    addresses: [{ link: name, cidr: `${own}/128`, owner: TUNNEL_OWNER }],
     neighbours: per.flatMap((parts) => parts.neighbours),
     routes: [
       // Packets to the overlay never leave by another link while the tunnel is down.
-      { family: 6, type: "unreachable", destination: OVERLAY_NETWORK, metric: 4_000_000, owner: TUNNEL_OWNER },
+      { family: 6, type: "unreachable", destination: OVERLAY_NETWORK, metric: LAST_RESORT_METRIC, owner: TUNNEL_OWNER },
       ...per.flatMap((parts) => parts.routes),
     ],
   };
-}
-
-/** With a reverse path filter, even a loose one, the kernel drops all packets on a link without an address. */
-function isReversePathFiltered(hostInfo: HostInfo): boolean {
-  return (hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
 }
 
 function tunnelledPeer(
@@ -122,7 +117,7 @@ function tunnelledPeer(
   if (hostInfo.missingWireguard !== undefined) return hostInfo.missingWireguard;
   if (!familiesOf(hostInfo).includes(6)) return MISSING_IPV6;
   const link = vxlanName(peerId);
-  for (const name of [link, config.tunnelInterface]) {
+  for (const name of [config.tunnelInterface, ...(config.isInPlace ? [link] : [])]) {
     if (hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found, config))) {
       return `a link named ${name} already exists and belongs to another program: remove it or give it another name`;
     }
@@ -160,8 +155,9 @@ function isOwnTunnel(link: HostLink, config: HostConfig): boolean {
 function partsOfPeer(
   ownPeerId: string,
   { peerId, peerIndex, link, vni, overlayAddress: remote }: TunnelledPeer,
+  { pathMtus }: HostInfo,
   config: HostConfig,
-): Omit<TunnelParts, "tunnel" | "addresses"> {
+): Omit<TunnelParts, "tunnel" | "addresses" | "sysctls"> {
   const table = tunnelTable(peerIndex);
   const lower = config.tunnelInterface;
   const families = [4, 6] as const;
@@ -176,7 +172,7 @@ function partsOfPeer(
         remote,
         lower,
         mac: overlayMac(ownPeerId),
-        mtu: INNER_MTU,
+        mtu: pathMtus.get(peerId) ?? INNER_MTUS[0],
         owner: peerId,
       },
     ],
@@ -201,10 +197,4 @@ function partsOfPeer(
       })),
     ],
   };
-}
-
-/** Switches IPv6 on for the tunnel's links alone, if new links start without it. */
-export function tunnelIpv6Sysctls(links: readonly DesiredLink[], { baseSysctl }: HostInfo): DesiredSysctl[] {
-  if (baseSysctl(disableIpv6Path("default")) !== "1") return [];
-  return links.map(({ name, owner }) => ({ path: disableIpv6Path(name), value: "0", isForeign: false, owner }));
 }

@@ -1,5 +1,5 @@
 import type { Runner } from "../linux/runner.ts";
-import type { DesiredKernel } from "../planning/desired.ts";
+import type { DesiredObjects } from "../planning/desired.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 
 /**
@@ -9,23 +9,44 @@ import type { HostInfo } from "../planning/host-info.ts";
  */
 export async function findAddressOwners(
   runner: Runner,
-  { links, addresses }: Pick<DesiredKernel, "links" | "addresses">,
+  desired: DesiredObjects,
   hostInfo: Pick<HostInfo, "links" | "leasedCidrs">,
 ): Promise<ReadonlyMap<string, string>> {
+  const leased = new Set(hostInfo.leasedCidrs.values());
+  const probes = newAddresses(desired, hostInfo)
+    .filter(({ cidr }) => !leased.has(cidr))
+    .map(async ({ address, lower }) => [address, await ownerOf(runner, address, lower)] as const);
+  const answers = await Promise.all(probes);
+  return new Map(answers.flatMap(([address, mac]) => (mac === undefined ? [] : [[address, mac]])));
+}
+
+/**
+ * Announces the IPv4 addresses that service interfaces have just got (RFC 5227, 2.3). Neighbours would keep the MAC of a former
+ * owner otherwise. Does not wait for the second announcement.
+ * @param before the host before it got them.
+ */
+export function announceAddresses(runner: Runner, desired: DesiredObjects, before: Pick<HostInfo, "links">): void {
+  for (const { address, link } of newAddresses(desired, before))
+    void runner.run(["busybox", "arping", "-U", ...["-c", "2"], ...["-I", link], address]);
+}
+
+interface NewAddress {
+  readonly cidr: string;
+  readonly address: string;
+  readonly link: string;
+  readonly lower: string;
+}
+
+/** The IPv4 addresses that service interfaces should have, but lack. */
+function newAddresses({ links, addresses }: DesiredObjects, hostInfo: Pick<HostInfo, "links">): NewAddress[] {
   const found = new Map(hostInfo.links.map((link) => [link.name, link]));
-  const probes = links.flatMap((link) => {
+  return links.flatMap((link) => {
     if (link.kind !== "macvlan" || !found.has(link.lower)) return [];
     const present = new Set(found.get(link.name)?.addresses.map(({ cidr }) => cidr));
     return addresses
       .filter(({ link: name, cidr }) => name === link.name && !cidr.includes(":") && !present.has(cidr))
-      .filter(({ cidr }) => cidr !== hostInfo.leasedCidrs.get(link.owner))
-      .map(async ({ cidr }) => {
-        const address = cidr.split("/")[0] ?? "";
-        return [address, await ownerOf(runner, address, link.lower)] as const;
-      });
+      .map(({ cidr }) => ({ cidr, address: cidr.split("/")[0] ?? "", link: link.name, lower: link.lower }));
   });
-  const answers = await Promise.all(probes);
-  return new Map(answers.flatMap(([address, mac]) => (mac === undefined ? [] : [[address, mac]])));
 }
 
 /** Sends up to two ARP probes and waits one second for an answer to each. */

@@ -1,14 +1,14 @@
 import type {
-  DesiredKernel,
   DesiredLimit,
   DesiredLink,
   DesiredNeighbour,
+  DesiredObjects,
   DesiredRoute,
   DesiredRule,
 } from "../planning/desired.ts";
-import { addBlock, blockKey, type ForwardBlock } from "../planning/forward-blocks.ts";
-import { type HostLink, isTunnelLink } from "../planning/host-links.ts";
+import type { HostLink } from "../planning/host-links.ts";
 import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
+import { VETH } from "../planning/veth.ts";
 import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
 
 /** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
@@ -20,26 +20,27 @@ export interface Change {
 export interface Changes {
   /** Links to delete or to create again. First, so that no link remains without its rules. */
   readonly linkRemovals: readonly Change[];
-  /**
-   * XFRM policies, rules, and routes that refuse or deliver locally. Before nftables, whose marked packets need them.
-   */
+  /** New links, still down. The alias belongs here: after a crash, a link without it would look like another program's. */
+  readonly creations: readonly Change[];
+  /** Rules, the veth, and routes that lead into it, refuse or deliver locally. Before nftables, whose marked packets need them. */
   readonly foundations: readonly Change[];
-  /** New links, and routes through them. After nftables, so that no packet arrives before the rules for it. */
+  /** Other links come up, with the routes through them. After nftables, so that no packet arrives before the rules for it. */
   readonly additions: readonly Change[];
   /** For `tc`, when the links exist. */
   readonly limits: readonly Change[];
   /** Routes and rules to delete. After nftables, so that no marked packet loses its route. */
   readonly removals: readonly Change[];
-  /** XFRM policies to delete. After nftables, which protects alone while all policies are replaced. */
-  readonly surplusBlocks: readonly ForwardBlock[];
 }
 
 /** Returns the changes that lead from the observed to the desired state. The lists are empty if both agree. */
-export function changesBetween(desired: DesiredKernel, observed: ObservedKernel): Changes {
+export function changesBetween(desired: DesiredObjects, observed: ObservedKernel): Changes {
   const linksByName = new Map(observed.links.map((link) => [link.name, link]));
   const recreated = new Set(desired.links.filter((link) => mustRecreate(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
-  const gone = observed.links.filter((link) => link.isOurs && !isTunnelLink(link) && !wantedNames.has(link.name));
+  // A TUN device ends with its process. The links above another go first, because they would go with it.
+  const gone = observed.links
+    .filter(({ isOurs, kind, name }) => isOurs && kind !== "tun" && !wantedNames.has(name))
+    .sort((a, b) => Number(a.lower === undefined) - Number(b.lower === undefined));
   const lost = new Set([...recreated, ...gone.map((link) => link.name)]);
   // When a link loses its last address, the kernel deletes all routes through it.
   const readdressed = desired.links.filter(
@@ -48,9 +49,17 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
   const unrouted = new Set([...lost, ...readdressed.map(nameOf)]);
   const routes = observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link));
   const neighbours = observed.neighbours.filter((neighbour) => !lost.has(neighbour.link));
-  // On a kernel without XFRM, no policy is added or deleted.
-  const blocks = observed.forwardBlocks ?? desired.forwardBlocks;
   const missingRoutes = without(desired.routes, routes, routeKey);
+  const missingNeighbours = without(desired.neighbours, neighbours, neighbourKey);
+  const ofLinks = desired.links.map((link) => ({
+    link: link.name,
+    ...linkChanges(link, recreated.has(link.name), linksByName.get(link.name), desired),
+  }));
+  const missing = (isWanted: (object: { readonly link?: string }) => boolean): Change[] => [
+    ...ofLinks.filter(isWanted).flatMap(({ rest }) => rest),
+    ...missingNeighbours.filter(isWanted).map(addNeighbour),
+    ...missingRoutes.filter(isWanted).map(addRoute),
+  ];
   return {
     linkRemovals: [
       ...gone.map((link) => ofHost(`link delete dev ${link.name}`)),
@@ -58,24 +67,15 @@ export function changesBetween(desired: DesiredKernel, observed: ObservedKernel)
         .filter((link) => recreated.has(link.name) && linksByName.has(link.name))
         .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
     ],
-    foundations: [
-      ...without(desired.forwardBlocks, blocks, blockKey).map(addBlock).map(ofHost),
-      ...missingRoutes.filter(isFoundation).map(addRoute),
-      ...without(desired.rules, observed.rules, ruleKey).map(addRule),
-    ],
-    additions: [
-      ...desired.links.flatMap((link) =>
-        linkChanges(link, recreated.has(link.name), linksByName.get(link.name), desired),
-      ),
-      ...without(desired.neighbours, neighbours, neighbourKey).map(addNeighbour),
-      ...missingRoutes.filter((route) => !isFoundation(route)).map(addRoute),
-    ],
+    creations: ofLinks.flatMap(({ creations }) => creations),
+    foundations: [...missing(isFoundation), ...without(desired.rules, observed.rules, ruleKey).map(addRule)],
+    additions: missing((object) => !isFoundation(object)),
     limits: limitChanges(desired, observed, lost),
     removals: [
       ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleLine("delete", rule)),
-      ...without(routes, desired.routes, routeKey).map(deleteRoute),
+      // A route in the same place was replaced already.
+      ...without(routes, desired.routes, routePlace).map(deleteRoute),
     ].map(ofHost),
-    surplusBlocks: without(blocks, desired.forwardBlocks, blockKey),
   };
 }
 
@@ -87,14 +87,19 @@ function without<A, B>(items: readonly A[], others: readonly B[], keyOf: (item: 
 
 const ofHost = (line: string): Change => ({ line, owner: "host" });
 
-const isFoundation = (route: DesiredRoute): boolean => route.link === undefined || route.link === "lo";
+const isFoundation = ({ link }: { readonly link?: string }): boolean =>
+  link === undefined || link === "lo" || link === VETH.host.name;
+
+/** A line begins with it if `ip` needs the family as an option. */
+export const FAMILY_FLAG = /^-[46] /;
 
 const nameOf = (link: { readonly name: string }): string => link.name;
 
 function mustRecreate(desired: DesiredLink, found: HostLink | undefined): boolean {
-  if (desired.kind === "wireguard") return false;
-  if (found === undefined || found.kind !== desired.kind || found.mac !== desired.mac || found.lower !== desired.lower)
-    return true;
+  if (desired.kind === "given") return false;
+  if (found === undefined || found.kind !== desired.kind || found.mac !== desired.mac) return true;
+  if (desired.kind === "veth") return false;
+  if (found.lower !== desired.lower) return true;
   if (desired.kind === "macvlan") return false;
   const { vxlan } = found;
   return (
@@ -109,28 +114,37 @@ function linkChanges(
   link: DesiredLink,
   isNew: boolean,
   found: HostLink | undefined,
-  { addresses }: DesiredKernel,
-): Change[] {
+  { addresses }: DesiredObjects,
+): { readonly creations: Change[]; readonly rest: Change[] } {
   const { name, owner } = link;
-  if (link.kind === "wireguard" && found === undefined) return [];
+  if (link.kind === "given" && found === undefined) return { creations: [], rest: [] };
   const kept = isNew ? undefined : found;
-  const lines = [
+  // The link gets only the addresses that are named here. One on the LAN needs a link-local address.
+  const isOnLan = link.kind === "macvlan" && link.lower !== VETH.inner.name;
+  const creations = [
     ...(isNew ? creation(link) : []),
-    ...(!isNew && link.kind !== "macvlan" && kept?.mtu !== link.mtu ? [`link set dev ${name} mtu ${link.mtu}`] : []),
     ...(kept?.alias === link.alias ? [] : [`link set dev ${name} alias ${link.alias}`]),
-    // The link gets only the addresses that are named here.
-    ...(kept?.alias === link.alias || link.kind === "macvlan" ? [] : [`link set dev ${name} addrgenmode none`]),
+    ...(kept?.alias === link.alias || isOnLan ? [] : [`link set dev ${name} addrgenmode none`]),
+  ];
+  const rest = [
+    ...(!isNew && "mtu" in link && kept?.mtu !== link.mtu ? [`link set dev ${name} mtu ${link.mtu}`] : []),
     ...surplusAddresses(link, kept, addresses),
     ...missingAddresses(link, kept, addresses),
     ...(kept?.isUp === true ? [] : [`link set dev ${name} up`]),
   ];
-  return lines.map((line) => ({ line, owner }));
+  const owned = (line: string): Change => ({ line, owner });
+  return { creations: creations.map(owned), rest: rest.map(owned) };
 }
 
 function creation(link: DesiredLink): string[] {
   switch (link.kind) {
-    case "wireguard":
+    case "given":
       return [];
+    case "veth": {
+      const { name, mac, namespace } = link.peer;
+      const where = namespace === undefined ? "" : ` netns ${namespace}`;
+      return [`link add name ${link.name} address ${link.mac} type veth peer name ${name} address ${mac}${where}`];
+    }
     case "macvlan":
       return [`link add name ${link.name} link ${link.lower} address ${link.mac} type macvlan mode bridge`];
     case "vxlan":
@@ -143,15 +157,17 @@ function creation(link: DesiredLink): string[] {
 function missingAddresses(
   link: DesiredLink,
   kept: HostLink | undefined,
-  addresses: DesiredKernel["addresses"],
+  addresses: DesiredObjects["addresses"],
 ): string[] {
   return addresses
     .filter((address) => address.link === link.name && !kept?.addresses.some((own) => own.cidr === address.cidr))
     .map(({ cidr, metric }) => {
-      // No other host uses the overlay address, so duplicate detection is unnecessary.
+      // No other host sees the addresses of a given link, so duplicate detection is unnecessary.
       const options = [
         ...(metric === undefined ? [] : [`metric ${metric}`]),
-        ...(link.kind === "wireguard" ? ["nodad"] : []),
+        ...(link.kind === "given" && cidr.includes(":") ? ["nodad"] : []),
+        // Programs then never choose it as their source.
+        ...(cidr.startsWith("169.254.") ? ["scope link"] : []),
       ];
       return [`address add ${cidr} dev ${link.name}`, ...options].join(" ");
     });
@@ -160,7 +176,7 @@ function missingAddresses(
 function surplusAddresses(
   link: DesiredLink,
   kept: HostLink | undefined,
-  addresses: DesiredKernel["addresses"],
+  addresses: DesiredObjects["addresses"],
 ): string[] {
   const wanted = new Set(addresses.filter((address) => address.link === link.name).map((address) => address.cidr));
   return (kept?.addresses ?? [])
@@ -183,6 +199,13 @@ function routeKey(route: DesiredRoute | ObservedRoute): string {
   const link = type === "unreachable" || type === "throw" ? undefined : route.link;
   return [family, table, type, destination, link, gateway, metric].join(" ");
 }
+
+const routePlace = ({
+  family,
+  table = "main",
+  destination,
+  metric = DEFAULT_METRIC[family],
+}: DesiredRoute | ObservedRoute): string => [family, table, destination, metric].join(" ");
 
 function addRoute(route: DesiredRoute): Change {
   const { type, destination, gateway, link, metric, table, owner } = route;
@@ -215,16 +238,18 @@ function deleteRoute(route: ObservedRoute): string {
   ].join(" ");
 }
 
-function ruleKey({ family, priority, table, source = "all", mark, mask }: DesiredRule | ObservedRule): string {
-  return [family, priority, table, source, mark, mask].join(" ");
-}
+const ruleKey = (rule: ObservedRule): string => ruleLine("add", rule);
 
 const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
 
-function ruleLine(verb: "add" | "delete", rule: DesiredRule | ObservedRule): string {
-  const { family, priority, table, source, mark, mask } = rule;
-  const match = mark === undefined || mask === undefined ? `from ${source}` : markMatch(mark, mask);
-  return `-${family} rule ${verb} ${match} lookup ${table} priority ${priority} protocol ${ROUTE_PROTOCOL}`;
+function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
+  const { family, priority, action, mark, mask } = rule;
+  const fields = { from: rule.source, to: rule.destination, iif: rule.inLink, sport: rule.sport, dport: rule.dport };
+  const match = [
+    ...Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [`${name} ${value}`])),
+    ...(mark === undefined || mask === undefined ? [] : [markMatch(mark, mask)]),
+  ];
+  return [`-${family} rule ${verb}`, ...match, `${action} priority ${priority} protocol ${ROUTE_PROTOCOL}`].join(" ");
 }
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
@@ -239,7 +264,7 @@ const ROUNDING = 0.002;
  * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by `meta priority`.
  * Links in `lost` are created again and have no queues yet.
  */
-function limitChanges(desired: DesiredKernel, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
+function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
   return desired.links
     .filter((link) => link.kind === "vxlan")
     .flatMap(({ name, owner }) => {

@@ -1,31 +1,33 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
-import { formatCidr, parseCidr } from "../addresses/cidr.ts";
+import { formatCidr, networkOf } from "../addresses/cidr.ts";
+import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
-import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
-import { type ForwardBlock, OUR_BLOCKS } from "../planning/forward-blocks.ts";
-import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
-import { type HostLink, linksFromIp } from "../planning/host-links.ts";
-import {
-  BRIDGE_FILTERS,
-  NFT_TABLE,
-  ROUTE_PROTOCOL,
-  TCP_MIGRATION,
-  TCP_MTU_PROBING,
-  UDP_TIMEOUT,
-} from "../planning/names.ts";
+import type { DesiredRule } from "../planning/desired.ts";
+import type { HostRoute } from "../planning/host-info.ts";
+import { type HostLink, isPlainName, linksFromIp } from "../planning/host-links.ts";
+import { NFT_TABLE, ROUTE_PROTOCOL } from "../planning/names.ts";
 
-/** The state of the kernel without the nftables table: all links of the host, and the data plane's own routes, rules and policies. */
+/** The state of a network namespace without the nftables table: all its links, and the data plane's own routes and rules. */
 export interface ObservedKernel {
   readonly links: readonly HostLink[];
   readonly neighbours: readonly ObservedNeighbour[];
   readonly routes: readonly ObservedRoute[];
   readonly rules: readonly ObservedRule[];
-  /** Undefined on a kernel without XFRM. */
-  readonly forwardBlocks: readonly ForwardBlock[] | undefined;
   readonly limits: readonly ObservedLimit[];
+  /** The routing of the kernel and of other programs. */
+  readonly foreign: {
+    readonly routes: readonly HostRoute[];
+    readonly localNetworks: readonly string[];
+    readonly rulePriorities: Readonly<Record<4 | 6, readonly number[]>>;
+  };
 }
+
+export const NOTHING_OBSERVED: ObservedKernel = {
+  ...{ links: [], neighbours: [], routes: [], rules: [], limits: [] },
+  foreign: { routes: [], localNetworks: [], rulePriorities: { 4: [], 6: [] } },
+};
 
 /** The current nftables table. */
 export interface TableReading {
@@ -51,14 +53,7 @@ export interface ObservedRoute {
   readonly metric: number;
 }
 
-export interface ObservedRule {
-  readonly family: 4 | 6;
-  readonly priority: number;
-  readonly table: string;
-  readonly source: string;
-  readonly mark: number | undefined;
-  readonly mask: number | undefined;
-}
+export type ObservedRule = Omit<DesiredRule, "owner">;
 
 export interface ObservedLimit {
   readonly link: string;
@@ -68,35 +63,50 @@ export interface ObservedLimit {
 
 /** Reads the current state. Throws if a program fails. */
 export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
-  const protocol = String(ROUTE_PROTOCOL);
-  const routing = ["rule show", `route show table all proto ${protocol}`];
-  const [[links, neighbours], [rules4, routes4], [rules6, routes6], forwardBlocks] = await Promise.all([
+  const [[links, neighbours], routing4, routing6] = await Promise.all([
     listsFrom(runner, ["-d"], ["addr", "neigh show nud permanent"]).then(
       ([addr, neigh]) => [linksFromIp(addr), neighboursFromIp(neigh)] as const,
     ),
-    listsFrom(runner, ["-4"], routing).then(([rule, route]) => [rulesFromIp(4, rule), routesFromIp(4, route)] as const),
-    listsFrom(runner, ["-6"], routing).then(
-      ([rule, route]) => [rulesFromIp(6, rule), routesFromIp(6, route)] as const,
-      emptyWithoutIpv6,
-    ),
-    observeForwardBlocks(runner),
+    observeRouting(runner, 4),
+    observeRouting(runner, 6),
   ]);
   const shaped = links.filter((link) => link.isOurs && link.qdisc === "htb");
   const limits = await Promise.all(shaped.map((link) => observeLimits(runner, link.name)));
+  const both = [routing4, routing6];
   return {
     limits: limits.flat(),
     links,
     neighbours,
-    routes: [...routes4, ...routes6],
-    rules: [...rules4, ...rules6],
-    forwardBlocks,
+    routes: both.flatMap(({ routes }) => routes),
+    rules: both.flatMap(({ rules }) => rules),
+    foreign: {
+      routes: both.flatMap(({ foreignRoutes }) => foreignRoutes),
+      localNetworks: both.flatMap(({ localNetworks }) => localNetworks),
+      rulePriorities: { 4: routing4.rulePriorities, 6: routing6.rulePriorities },
+    },
   };
 }
 
-/** A kernel that was booted with `ipv6.disable=1` refuses to list IPv6 rules. */
-function emptyWithoutIpv6(error: unknown): readonly [never[], never[]] {
-  if (/family not supported/i.test(String(error))) return [[], []];
-  throw error;
+const PROTOCOL = String(ROUTE_PROTOCOL);
+
+async function observeRouting(runner: Runner, family: 4 | 6): Promise<Routing> {
+  const lists = (...filters: string[]) =>
+    listsFrom(runner, [`-${family}`], ["rule show", ...filters.map((filter) => `route show table all ${filter}`)]);
+  try {
+    const [rules, routes] = await lists("");
+    return routingFromIp(family, rules, routes);
+  } catch (error) {
+    // A kernel that was booted with `ipv6.disable=1` refuses to list IPv6 rules.
+    if (/family not supported/i.test(String(error))) return routingFromIp(family, "", "");
+    if (!/too much output/.test(String(error))) throw error;
+    // The host has the routes of the whole internet. Those of routing daemons are left out.
+    const protocols = [PROTOCOL, "kernel", "boot", "static", "dhcp", "ra"];
+    const parts = await Promise.all(protocols.map((protocol) => lists(`proto ${protocol}`)));
+    const routes = parts.flatMap(([, list], at) =>
+      listFrom(z.looseObject({}), list).map((route) => ({ ...route, protocol: protocols[at] })),
+    );
+    return routingFromIp(family, parts[0]?.[0] ?? "", JSON.stringify(routes));
+  }
 }
 
 /**
@@ -120,12 +130,6 @@ export async function observeTable(runner: Runner): Promise<TableReading> {
     return NO_READING;
   }
   throw new Error(`nft cannot list table inet ${NFT_TABLE}: ${stderr.trim()}`);
-}
-
-/** The link of the IPv4 default route. Undefined if there is none. */
-export async function readDefaultLink(runner: Runner): Promise<string | undefined> {
-  const { stdout } = await runner.run(["ip", "-4", "route", "show", "default"]);
-  return / dev (\S+)/.exec(stdout)?.[1];
 }
 
 /** Reads only the counters. Empty if there is no table. */
@@ -202,25 +206,83 @@ function neighboursFromIp(json: string): ObservedNeighbour[] {
   }));
 }
 
+const text = lenient(z.string());
+const number = lenient(z.int());
+
 const routeSchema = z.object({
-  type: z.string().optional(),
+  type: z.string().catch("unicast"),
   dst: z.string(),
-  dev: z.string().optional(),
-  gateway: z.string().optional(),
-  table: z.string().optional(),
-  metric: z.int().optional(),
+  dev: text,
+  gateway: text,
+  table: z.string().catch("main"),
+  protocol: text,
+  metric: z.int().catch(0),
+  nexthops: z.unknown().optional(),
 });
 
-function routesFromIp(family: 4 | 6, json: string): ObservedRoute[] {
-  return listFrom(routeSchema, json).map((route) => ({
-    family,
-    table: route.table ?? "main",
-    type: route.type ?? "unicast",
-    destination: withLength(family, route.dst),
-    link: route.dev,
-    gateway: route.gateway,
-    metric: route.metric ?? 0,
-  }));
+const ruleSchema = z.object({
+  priority: z.int(),
+  ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
+  ...{ sport: number, dport: number, table: text, goto: number, action: text, protocol: text },
+});
+
+interface Routing {
+  readonly routes: readonly ObservedRoute[];
+  readonly rules: readonly ObservedRule[];
+  readonly foreignRoutes: readonly HostRoute[];
+  readonly localNetworks: readonly string[];
+  readonly rulePriorities: readonly number[];
+}
+
+const ROUTE_TYPES: ReadonlySet<string> = new Set(["unicast", "blackhole", "unreachable", "prohibit"]);
+const OWN_TYPES: ReadonlySet<string> = new Set(["local", "broadcast", "anycast"]);
+
+/** Parses `ip -j rule` and `ip -j route show table all`. */
+export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: string): Routing {
+  const isOurs = ({ protocol }: { protocol?: string | undefined }): boolean => protocol === PROTOCOL;
+  const [rules, routes] = [listFrom(ruleSchema, rulesJson), listFrom(routeSchema, routesJson)];
+  const any = family === 4 ? "0.0.0.0/0" : "::/0";
+  const foreign = routes.flatMap((route) => {
+    const network = isOurs(route)
+      ? undefined
+      : networkOf(route.dst === "default" ? any : withLength(family, route.dst));
+    return network === undefined ? [] : [{ ...route, network }];
+  });
+  return {
+    routes: routes.filter(isOurs).map(({ table, type, dst, dev: link, gateway, metric }) => ({
+      ...{ family, table, type, link, gateway, metric },
+      destination: withLength(family, dst),
+    })),
+    rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),
+    foreignRoutes: foreign
+      .filter(({ table, type }) => table !== "local" && ROUTE_TYPES.has(type))
+      .map(({ network, type, dev, nexthops }) => {
+        const links = [dev, ...entriesOf(z.object({ dev: z.string() }), nexthops).map((hop) => hop.dev)];
+        return {
+          network,
+          links: links.flatMap((link) => (type === "unicast" && link && isPlainName(link) ? link : [])),
+        };
+      }),
+    localNetworks: foreign
+      .filter(({ table, type }) => table === "local" && OWN_TYPES.has(type))
+      .map(({ network }) => formatCidr(network)),
+    rulePriorities: rules.filter((rule) => !isOurs(rule)).map(({ priority }) => priority),
+  };
+}
+
+function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule {
+  const { priority, sport, dport, fwmark } = rule;
+  const network = (address: string | undefined, length: number | undefined): string | undefined =>
+    address === undefined || address === "all" ? undefined : length === undefined ? address : `${address}/${length}`;
+  const jump = rule.goto === undefined ? undefined : `goto ${rule.goto}`;
+  return {
+    ...{ family, priority, sport, dport, inLink: rule.iif },
+    action: rule.table === undefined ? (jump ?? rule.action ?? "nop") : `lookup ${rule.table}`,
+    source: network(rule.src, rule.srclen),
+    destination: network(rule.dst, rule.dstlen),
+    mark: fwmark === undefined ? undefined : Number(fwmark),
+    mask: fwmark === undefined ? undefined : Number(rule.fwmask ?? 0xffffffff),
+  };
 }
 
 /** `ip` prints host routes without a prefix length. */
@@ -228,35 +290,6 @@ function withLength(family: 4 | 6, destination: string): string {
   return destination === "default" || destination.includes("/")
     ? destination
     : `${destination}/${family === 4 ? 32 : 128}`;
-}
-
-const ruleSchema = z.object({
-  priority: z.int(),
-  src: z.string().optional(),
-  table: z.string().optional(),
-  fwmark: z.string().optional(),
-  fwmask: z.string().optional(),
-  protocol: z.string().optional(),
-});
-
-function rulesFromIp(family: 4 | 6, json: string): ObservedRule[] {
-  return listFrom(ruleSchema, json)
-    .filter((rule) => rule.protocol === String(ROUTE_PROTOCOL))
-    .map((rule) => ({
-      family,
-      priority: rule.priority,
-      table: rule.table ?? "",
-      source: rule.src ?? "all",
-      mark: rule.fwmark === undefined ? undefined : Number(rule.fwmark),
-      mask: rule.fwmark === undefined ? undefined : Number(rule.fwmask ?? 0xffffffff),
-    }));
-}
-
-/** For an empty list, `ip -j` prints nothing or an empty object. */
-function listFrom<T extends z.ZodType>(schema: T, json: string): z.infer<T>[] {
-  if (json.trim() === "") return [];
-  const entries = z.array(z.looseObject({})).parse(JSON.parse(json));
-  return entries.filter((entry) => Object.keys(entry).length > 0).map((entry) => schema.parse(entry));
 }
 
 /** Reads the HTB classes of one device. `tc` prints them only as text. */
@@ -274,44 +307,3 @@ export function limitsFromTc(link: string, text: string): ObservedLimit[] {
 }
 
 const UNITS: Readonly<Record<string, number>> = { "": 1, K: 1e3, M: 1e6, G: 1e9, T: 1e12 };
-
-/** Returns undefined on a kernel without XFRM. */
-async function observeForwardBlocks(runner: Runner): Promise<ForwardBlock[] | undefined> {
-  const { code, stdout, stderr } = await runner.run(["ip", "xfrm", "policy", "list", ...OUR_BLOCKS.split(" ")]);
-  if (code !== 0 && /not supported/i.test(stderr)) return undefined;
-  if (code !== 0) throw new Error(`ip cannot list XFRM policies: ${stderr.trim()}`);
-  return [...stdout.matchAll(/^src (\S+) dst (\S+)/gm)].map(([, source = "", destination = ""]) => ({
-    source: canonical(source),
-    destination: canonical(destination),
-  }));
-}
-
-function canonical(text: string): string {
-  const cidr = parseCidr(text);
-  return cidr === undefined ? text : formatCidr(cidr);
-}
-
-/** Reads the values that the settings would have without the data plane. */
-export async function readBaseSysctls(
-  sysctls: Sysctls,
-  journal: SysctlJournal,
-  links: readonly HostLink[],
-): Promise<HostInfo["baseSysctl"]> {
-  const names = ["all", "default", ...links.map((link) => link.name)];
-  const ofLinks = names.flatMap((name) => [
-    `net/ipv4/conf/${name}/forwarding`,
-    `net/ipv4/conf/${name}/rp_filter`,
-    `net/ipv6/conf/${name}/forwarding`,
-    `net/ipv6/conf/${name}/force_forwarding`,
-    `net/ipv6/conf/${name}/accept_ra`,
-  ]);
-  const switches = ["all", "default", "lo"].map(disableIpv6Path);
-  const paths = [...switches, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT, ...BRIDGE_FILTERS, ...ofLinks];
-  const values = new Map<string, string | undefined>();
-  for (const path of paths) {
-    const entry = journal[path];
-    const isOurs = entry !== undefined && (await isStillOurs(sysctls, path, entry));
-    values.set(path, isOurs ? entry.before : await sysctls.read(path));
-  }
-  return (path) => values.get(path);
-}

@@ -1,13 +1,20 @@
+import * as z from "zod";
 import { type NetworkPlan, networkPlanSchema } from "../contract/plan.ts";
+import type { DesiredNamespace } from "../gateway/desired-state.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { sysctlJournalSchema } from "../linux/sysctl.ts";
+import { nftTransaction } from "../nftables/nft.ts";
 import { allocationsSchema, NO_ALLOCATIONS } from "../planning/allocation.ts";
+import { merged } from "../planning/desired.ts";
+import { changesBetween, FAMILY_FLAG } from "./changes.ts";
+import { NO_READING, NOTHING_OBSERVED } from "./observed.ts";
 
 /** The files in the state folder that several parts of the data plane use. */
 
 export const PLAN_FILE = "plan.json";
 export const ALLOCATIONS_FILE = "numbers.json";
 export const SYSCTLS_FILE = "sysctls.json";
+export const EXIT_NETWORKS_FILE = "exit-networks.json";
 export const PEGASUS_FOLDER = "pegasus";
 
 /** The plan of a host that carries nothing. */
@@ -20,10 +27,25 @@ export const EMPTY_PLAN: NetworkPlan = {
   agent_ports: [],
 };
 
-/** Undefined if no plan was ever applied. */
+/** Undefined if no plan was ever applied. Throws if the file is damaged. */
 export const readPlan = (state: StateDir) => state.read(PLAN_FILE, networkPlanSchema);
 
 export const readAllocations = async (state: StateDir) =>
-  (await state.read(ALLOCATIONS_FILE, allocationsSchema)) ?? NO_ALLOCATIONS;
+  (await state.recall(ALLOCATIONS_FILE, allocationsSchema)) ?? NO_ALLOCATIONS;
 
-export const readSysctlJournal = async (state: StateDir) => (await state.read(SYSCTLS_FILE, sysctlJournalSchema)) ?? {};
+export const readSysctlJournal = async (state: StateDir) =>
+  (await state.recall(SYSCTLS_FILE, sysctlJournalSchema)) ?? {};
+
+export const readExitNetworks = async (state: StateDir): Promise<string[]> =>
+  (await state.recall(EXIT_NETWORKS_FILE, z.array(z.string()))) ?? [];
+
+/** Saves the host's two safeguards. `arctic-boot-table.service` loads them at boot, so also if the data plane fails to start. */
+export async function saveForBoot(state: StateDir, { table, routes, rules }: DesiredNamespace): Promise<void> {
+  await state.save("boot.nft", table && nftTransaction(table(), NO_READING.table));
+  const refusing = merged({ routes: routes.filter(({ link }) => link === undefined), rules });
+  const lines = changesBetween(refusing, NOTHING_OBSERVED).foundations.map(({ line }) => line);
+  for (const family of [4, 6]) {
+    const own = lines.filter((line) => line.startsWith(`-${family} `)).map((line) => line.replace(FAMILY_FLAG, ""));
+    await state.save(`boot.ip${family}`, own.length === 0 ? undefined : own.join("\n"));
+  }
+}

@@ -1,10 +1,9 @@
 import { type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
-import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts, tableParts } from "../nftables/nft.ts";
+import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nftables/nft.ts";
 import { nftDifference } from "../nftables/nft-difference.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-import type { Ruleset } from "../planning/ruleset.ts";
 import { NO_READING, observeCounts, observeTable } from "./observed.ts";
 
 export interface TableWriterOptions {
@@ -35,15 +34,15 @@ export class TableWriter {
   }
 
   /**
-   * Makes the table match the ruleset in one transaction. Throws if nft refuses it. The kernel then keeps the previous table.
+   * Makes the table match the parts in one transaction. Throws if nft refuses it. The kernel then keeps the previous table.
    * @returns whether another program had removed or changed the table.
    */
-  async write(ruleset: Ruleset): Promise<boolean> {
-    const parts = tableParts(ruleset);
+  async write(partsOf: (counts?: Counts) => TableParts): Promise<boolean> {
+    const parts = partsOf();
     const hasWritten = this.#written !== undefined;
     const before = await this.#verifiedTable();
     if (before === undefined) {
-      await this.#replace(ruleset, parts);
+      await this.#replace(partsOf, parts);
       return hasWritten;
     }
     const text = nftDifference(before.parts, parts);
@@ -51,7 +50,7 @@ export class TableWriter {
     try {
       await this.#commit(text, parts, before.generation);
     } catch {
-      await this.#replace(ruleset, parts);
+      await this.#replace(partsOf, parts);
     }
     return false;
   }
@@ -80,19 +79,19 @@ export class TableWriter {
 
   /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
   async counts(isFresh: boolean): Promise<Counts> {
+    if (!isFresh || this.#written === undefined) return this.#counts;
+    this.#counts = (await this.learnDigest()) ?? (await observeCounts(this.#options.runner));
+    return this.#counts;
+  }
+
+  /** The first listing after writing gives the digest by which later changes are detected. Returns its counters. */
+  async learnDigest(): Promise<Counts | undefined> {
     const written = this.#written;
-    if (!isFresh || written === undefined) return this.#counts;
+    if (written === undefined || written.digest !== undefined) return undefined;
     const { runner, generation } = this.#options;
-    if (written.digest !== undefined) {
-      this.#counts = await observeCounts(runner);
-      return this.#counts;
-    }
-    // The first listing after writing gives the digest by which later changes are detected.
     const { tableDigest, counts } = await observeTable(runner);
-    if (generation.read() === written.generation && this.#written === written) {
+    if (generation.read() === written.generation && this.#written === written)
       this.#written = { ...written, digest: tableDigest };
-    }
-    this.#counts = counts;
     return counts;
   }
 
@@ -109,10 +108,10 @@ export class TableWriter {
     return this.#written;
   }
 
-  async #replace(ruleset: Ruleset, parts: TableParts): Promise<void> {
+  async #replace(partsOf: (counts?: Counts) => TableParts, parts: TableParts): Promise<void> {
     this.#written = undefined;
     const { table, counts } = this.#isAbsent() ? NO_READING : await observeTable(this.#options.runner);
-    await this.#commit(nftTransaction(ruleset, table, counts), parts, this.#options.generation.read());
+    await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
   }
 
   /** No table has changed since ours was removed. */

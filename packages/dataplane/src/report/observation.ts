@@ -3,10 +3,11 @@ import type { Finding } from "../diagnose/conflict-findings.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../nftables/nft.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";
-import { isOverLinks, type WireguardPeerStatus } from "../tempest/wireguard.ts";
+import type { TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
+import { isOverLinks } from "../tempest/wireguard.ts";
 import { type PegasusReport, type ServiceState, serviceStates } from "./service-state.ts";
 
-/** Builds the report for the agent. A service is active only if everything that it needs was found in the kernel. */
+/** Builds the report for the agent. A service is active only if the kernel has all that it needs and a probe has crossed its tunnel. */
 export function observationFrom(
   plan: NetworkPlan,
   kernel: KernelReport,
@@ -30,10 +31,15 @@ export function observationFrom(
   };
 }
 
+/** The report of a data plane that waits for a plan. */
+export function noObservation(now: number): Observation {
+  return { observed_at: new Date(now).toISOString(), flows_at_most: 0, services: [], peers: [] };
+}
+
 function peerObservation(
   peerId: string,
   links: PegasusCounters["links"][number] | undefined,
-  tunnel: WireguardPeerStatus | undefined,
+  tunnel: TunnelPeerStatus | undefined,
 ): Observation["peers"][number] {
   const path = links?.path;
   return {
@@ -45,6 +51,7 @@ function peerObservation(
       handshake_at: tunnel.handshakeAt === undefined ? undefined : new Date(tunnel.handshakeAt).toISOString(),
       bytes_in: tunnel.bytesIn,
       bytes_out: tunnel.bytesOut,
+      mtu: tunnel.mtu,
       over_links: isOverLinks(tunnel.endpoint) || undefined,
     },
   };

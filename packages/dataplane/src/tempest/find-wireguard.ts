@@ -1,5 +1,5 @@
 import type { Runner } from "../linux/runner.ts";
-import { type KernelOptions, kernelWireguard } from "./kernel-wireguard.ts";
+import { kernelWireguard } from "./kernel-wireguard.ts";
 import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
 import type { Wireguard } from "./wireguard.ts";
 
@@ -20,10 +20,7 @@ export async function findWireguard(runner: Runner): Promise<FoundWireguard> {
 }
 
 /** Returns undefined if the host has no WireGuard. */
-export function openWireguard(
-  { backend }: FoundWireguard,
-  options: KernelOptions & UserspaceOptions,
-): Wireguard | undefined {
+export function openWireguard({ backend }: FoundWireguard, options: UserspaceOptions): Wireguard | undefined {
   if (backend === "none") return undefined;
   return backend === "kernel" ? kernelWireguard(options) : new UserspaceWireguard(options);
 }

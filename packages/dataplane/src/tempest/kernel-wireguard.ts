@@ -1,5 +1,4 @@
-import { rm, writeFile } from "node:fs/promises";
-import { type Runner, runOrThrow } from "../linux/runner.ts";
+import { runOrThrow } from "../linux/runner.ts";
 import {
   base64FromKey,
   endpointText,
@@ -10,31 +9,25 @@ import {
   type Wireguard,
   type WireguardConfig,
   type WireguardPeerStatus,
+  type WireguardPlace,
 } from "./wireguard.ts";
 
-export interface KernelOptions {
-  readonly name: string;
-  readonly runner: Runner;
-  /** The path of a temporary configuration file with the private key. Its folder must be private. */
-  readonly configPath: string;
-}
-
 /** The kernel's WireGuard, controlled by `wg`. The interface outlives this process. */
-export function kernelWireguard({ name, runner, configPath }: KernelOptions): Wireguard {
+export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace): Wireguard {
+  const runner = inner?.runner ?? onHost;
   /** Each peer's endpoint in the last configuration, by public key. A peer that has roamed keeps its present one. */
   let planned: ReadonlyMap<string, string> = new Map();
   return {
     up: async () => {
+      // The socket belongs to the namespace of the process that creates the interface.
+      const where = inner === undefined ? [] : ["netns", inner.path];
       if (!(await linkExists(runner, name)))
-        await runOrThrow(runner, ["ip", "link", "add", "name", name, "type", "wireguard"]);
+        await runOrThrow(onHost, ["ip", "link", "add", "name", name, ...where, "type", "wireguard"]);
+      return 0;
     },
     configure: async (config) => {
-      await writeFile(configPath, wireguardConfigText(config, planned), { mode: 0o600 });
-      try {
-        await runOrThrow(runner, ["wg", "syncconf", name, configPath]);
-      } finally {
-        await rm(configPath, { force: true });
-      }
+      // Ubuntu's AppArmor profile lets wg read no file outside /etc/wireguard.
+      await runOrThrow(runner, ["wg", "syncconf", name, "/dev/stdin"], wireguardConfigText(config, planned));
       planned = plannedEndpoints(config);
     },
     status: async () => {
@@ -84,6 +77,7 @@ export function statusFromDump(text: string): Map<string, WireguardPeerStatus> {
     status.set(keyFromBase64(publicKey), {
       endpoint: endpoint === "(none)" ? undefined : endpoint,
       handshakeAt: Number(handshakeAtS) === 0 ? undefined : Number(handshakeAtS) * 1000,
+      precisionMs: 1000,
       bytesIn: Number(bytesIn),
       bytesOut: Number(bytesOut),
     });

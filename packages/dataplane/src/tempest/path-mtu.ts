@@ -1,103 +1,80 @@
-import { createSocket, type Socket } from "node:dgram";
-import type { DesiredTunnel } from "../planning/desired.ts";
-import { PATH_PROBE_PORT } from "../planning/names.ts";
-import { TUNNEL_MTU } from "../planning/tunnel.ts";
+import { INNER_MTUS } from "../planning/tunnel.ts";
 
 /**
- * Finds the paths that drop the tunnel's largest packets, even if ICMP is filtered (RFC 8899). Each peer returns a small
- * packet and one of full size through the tunnel. If only the small one comes back several times, the path is too narrow.
+ * Finds the largest packet that passes the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer returns each probe.
+ * A small probe shows whether the path works at all. Pure: the caller sends the probes and tells the time.
  */
-
-interface Path {
-  /** When to evaluate the last packets or to send the next ones. */
-  dueAt: number;
-  /** Whether packets have been sent that were not evaluated yet. */
-  isProbing: boolean;
-  isSmallBack: boolean;
-  isFullBack: boolean;
-  /** How many times in a row only the small packet has come back. */
-  losses: number;
-}
 
 const ANSWER_MS = 1_000;
 const PROBE_EVERY_MS = 15_000;
+/** After this many rounds in which only smaller probes came back, the MTU is lowered. */
 const MAX_LOSSES = 3;
-const SMALL_BYTES = 1;
-/** Without the headers of IPv6 and UDP. */
-const FULL_BYTES = TUNNEL_MTU - 48;
-const PROBE = 1;
-const ANSWER = 2;
+/** After this many rounds without any answer, the path counts as dead, and the rounds slow down. */
+const MAX_SILENCES = 5;
+const SILENT_EVERY_MS = 3_000;
+/** The size of the small probe. */
+export const SMALL = 0;
+
+export interface Round {
+  /** The sizes of the probes to send now, as MTUs. */
+  readonly sizes: readonly number[];
+  /** Whether the path has turned out to drop packets of even the smallest MTU. */
+  readonly isNarrow: boolean;
+}
 
 export class PathMtu {
-  readonly #pathByAddress = new Map<string, Path>();
-  #socket: Socket | undefined;
+  mtu: number = INNER_MTUS[0];
+  /** When to call {@link advance}. */
+  dueAt = 0;
+  #answeredAt: number | undefined;
+  #isProbing = false;
+  /** The largest probe of this round that has come back, and the largest since the first loss. */
+  #back: number | undefined;
+  #bestBack = SMALL;
+  #losses = 0;
+  #silences = 0;
 
-  /** How soon to call `advance` again. */
-  delayMs(now: number): number {
-    const dueAt = [...this.#pathByAddress.values()].map((path) => path.dueAt);
-    return Math.max(Math.min(now + PROBE_EVERY_MS, ...dueAt) - now, 0);
+  /** When the last probe came back. Undefined if none has, or if the path has been silent since. */
+  get answeredAt(): number | undefined {
+    return this.#silences < MAX_SILENCES ? this.#answeredAt : undefined;
   }
 
-  /**
-   * Evaluates the paths to these peers and sends the next packets.
-   * @returns the peers whose paths have turned out to be too narrow.
-   */
-  advance({ overlayAddress, peers }: DesiredTunnel, now: number): string[] {
-    this.#socket ??= this.#open(overlayAddress);
-    const known = new Map(this.#pathByAddress);
-    this.#pathByAddress.clear();
-    return peers.flatMap(({ peerId, overlayAddress: address }) => {
-      const path = known.get(address) ?? newPath(now);
-      this.#pathByAddress.set(address, path);
-      if (now < path.dueAt) return [];
-      evaluate(path, now);
-      if (path.losses >= MAX_LOSSES) {
-        this.#pathByAddress.set(address, newPath(now + PROBE_EVERY_MS));
-        return [peerId];
-      }
-      if (now < path.dueAt) return [];
-      Object.assign(path, { isProbing: true, isSmallBack: false, isFullBack: false, dueAt: now + ANSWER_MS });
-      for (const bytes of [SMALL_BYTES, FULL_BYTES]) this.#send(Buffer.alloc(bytes, PROBE), address);
-      return [];
-    });
+  /** Takes an answer. A larger MTU applies at once. */
+  receive(size: number, now: number): void {
+    this.#answeredAt = now;
+    this.#silences = 0;
+    this.#back = Math.max(this.#back ?? SMALL, size);
+    if (INNER_MTUS.some((mtu) => mtu === size)) this.mtu = Math.max(this.mtu, size);
   }
 
-  close(): void {
-    this.#socket?.close();
-    this.#socket = undefined;
-    this.#pathByAddress.clear();
+  /** Evaluates the last round, and begins the next one if it is due. */
+  advance(now: number): Round {
+    if (now < this.dueAt) return { sizes: [], isNarrow: false };
+    const isNarrow = this.#isProbing && this.#evaluate(now);
+    if (now < this.dueAt) return { sizes: [], isNarrow };
+    this.#isProbing = true;
+    this.#back = undefined;
+    this.dueAt = now + ANSWER_MS;
+    return { sizes: [SMALL, ...INNER_MTUS.filter((mtu) => mtu >= this.mtu || this.#losses > 0)], isNarrow };
   }
 
-  /** Fails while the tunnel's interface has no address yet. The next call of `advance` tries again. */
-  #open(ownAddress: string): Socket {
-    const socket = createSocket("udp6", (packet, { address }) => {
-      const path = this.#pathByAddress.get(address);
-      if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
-      else if (path !== undefined) path[packet.length > SMALL_BYTES ? "isFullBack" : "isSmallBack"] = true;
-    });
-    socket.on("error", () => {
-      if (this.#socket !== socket) return;
-      this.#socket = undefined;
-      socket.close();
-    });
-    return socket.bind(PATH_PROBE_PORT, ownAddress).unref();
-  }
-
-  #send(packet: Buffer, address: string): void {
-    this.#socket?.send(packet, PATH_PROBE_PORT, address, () => {});
+  /** Returns whether the path is too narrow for any MTU. */
+  #evaluate(now: number): boolean {
+    this.#isProbing = false;
+    if (this.#back === undefined) {
+      this.#silences += 1;
+      if (this.#silences >= MAX_SILENCES) this.dueAt = now + SILENT_EVERY_MS;
+      return false;
+    }
+    this.#bestBack = Math.max(this.#bestBack, this.#back);
+    const isLost = this.#back < this.mtu;
+    this.#losses += 1;
+    if (isLost && this.#losses < MAX_LOSSES) return false;
+    const isNarrow = isLost && this.#bestBack === SMALL;
+    if (isLost) this.mtu = Math.max(this.#bestBack, Math.min(...INNER_MTUS));
+    this.#losses = 0;
+    this.#bestBack = SMALL;
+    this.dueAt = now + PROBE_EVERY_MS;
+    return isNarrow;
   }
 }
-
-/** Counts a loss, or schedules the next regular probe if there is none. */
-function evaluate(path: Path, now: number): void {
-  if (!path.isProbing) return;
-  path.isProbing = false;
-  if (path.isFullBack) path.losses = 0;
-  else if (path.isSmallBack) path.losses += 1;
-  if (path.losses === 0) path.dueAt = now + PROBE_EVERY_MS;
-}
-
-const newPath = (dueAt: number): Path => ({
-  ...{ dueAt, losses: 0 },
-  ...{ isProbing: false, isSmallBack: false, isFullBack: false },
-});

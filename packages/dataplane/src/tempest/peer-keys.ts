@@ -72,8 +72,8 @@ export class PeerKeys {
   follow(statusByKey: ReadonlyMap<string, WireguardPeerStatus>, now: number, ownKeyAt: number): boolean {
     let isChanged = false;
     const sessionAt = (key: string): number => {
-      const handshakeAt = statusByKey.get(key)?.handshakeAt ?? 0;
-      return handshakeAt < ownKeyAt ? 0 : handshakeAt;
+      const { handshakeAt = 0, precisionMs = 1 } = statusByKey.get(key) ?? {};
+      return handshakeAt + precisionMs <= ownKeyAt ? 0 : handshakeAt;
     };
     for (const [peerId, key] of this.#keysByPeer) {
       const next = followed(key, sessionAt, now);
@@ -98,7 +98,10 @@ function followed(key: PeerKey, sessionAt: (key: string) => number, now: number)
   const other = otherOf(key);
   if (other === undefined) return key;
   const ownAt = sessionAt(key.carrying);
-  if (sessionAt(other) > ownAt) return chosen(key, other, now, 0);
+  const otherAt = sessionAt(other);
+  // The kernel gives whole seconds. A peer never returns to its previous key, so of equal times the announced key's is later.
+  if (otherAt > ownAt || (otherAt > 0 && otherAt === ownAt && other === key.announced))
+    return chosen(key, other, now, 0);
   if (ownAt > 0 && now - ownAt < HANDSHAKE_FRESH_MS)
     return key.carrying === key.announced ? chosen(key, key.carrying, now, 0) : key;
   const tryMs = Math.min(TRY_MS.first * 2 ** key.tries, TRY_MS.most);

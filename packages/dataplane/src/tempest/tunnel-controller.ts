@@ -1,9 +1,10 @@
 import { createSocket } from "node:dgram";
 import { messageOf } from "../linux/log.ts";
+import type { Within } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
-import { PathMtu } from "./path-mtu.ts";
+import { PathProbes } from "./path-probes.ts";
 import { PeerKeys, peerKeysSchema } from "./peer-keys.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
 import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
@@ -14,6 +15,14 @@ export interface TunnelControllerOptions {
   /** The tunnel's current key. */
   readonly tunnelKey: () => TunnelKey;
   readonly state: StateDir;
+  /** Enters the namespace of the tunnel's interface. */
+  readonly within: Within;
+}
+
+export interface TunnelPeerStatus extends WireguardPeerStatus {
+  /** How long ago a probe came back through the tunnel. Undefined if none has, or if the later ones were lost. */
+  readonly probeAgeMs: number | undefined;
+  readonly mtu: number | undefined;
 }
 
 const WATCH_EVERY_MS = 200;
@@ -28,13 +37,13 @@ export class TunnelController {
   #tunnel: DesiredTunnel | undefined;
   #error: string | undefined;
   #peerKeys: PeerKeys | undefined;
-  #storedKeys = "";
   readonly #endpoints = new EndpointSearch();
-  readonly #pathMtu = new PathMtu();
+  readonly #probes: PathProbes;
   #ownKey: { readonly publicKey: string; readonly at: number } | undefined;
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
+    this.#probes = new PathProbes(options.within);
   }
 
   /** Why the tunnel is not as desired. Undefined if it is. */
@@ -44,10 +53,14 @@ export class TunnelController {
 
   /** How soon to call `poll`. Undefined if there is no tunnel. */
   get pollDelayMs(): number | undefined {
-    if (this.#tunnel === undefined) return undefined;
+    if (this.#tunnel === undefined || this.#state !== "up" || this.#peerKeys === undefined) return undefined;
     if (this.#peerKeys?.isWatching === true) return WATCH_EVERY_MS;
-    const now = Date.now();
-    return Math.min(this.#endpoints.delayMs(now), this.#pathMtu.delayMs(now));
+    return Math.min(this.#endpoints.delayMs(Date.now()), this.#probes.delayMs(performance.now()));
+  }
+
+  /** The largest packets that pass whole, by peer id. */
+  get pathMtus(): ReadonlyMap<string, number> {
+    return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
   }
 
   /** Configures the tunnel. Failures are in `error`. */
@@ -55,10 +68,11 @@ export class TunnelController {
     const { wireguard } = this.#options;
     this.#tunnel = tunnel;
     if (tunnel === undefined || wireguard === undefined) return;
-    this.#endpoints.setPeers(tunnel.peers, Date.now());
+    this.#probes.setPeers(tunnel);
     try {
       if (this.#state !== "up") await requirePort(wireguard, tunnel.listenPort);
-      await wireguard.up();
+      const delayMs = await wireguard.up();
+      this.#endpoints.setPeers(tunnel.peers, Date.now() + delayMs);
       this.#state = "up";
       await this.#configure(wireguard, tunnel);
       this.#error = undefined;
@@ -79,7 +93,7 @@ export class TunnelController {
     await this.#options.wireguard?.down();
     this.#state = "down";
     this.#tunnel = undefined;
-    this.#pathMtu.close();
+    this.#probes.close();
   }
 
   /**
@@ -92,19 +106,21 @@ export class TunnelController {
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;
     const [status, now] = [await wireguard.status(), Date.now()];
     const isChanged = peerKeys.follow(status, now, this.#ownKey?.at ?? 0);
-    const narrow = new Set(this.#pathMtu.advance(tunnel, now));
+    const narrow = new Set(this.#probes.advance(tunnel, performance.now()));
     const moved = this.#endpoints.advance((peerId) => status.get(peerKeys.carrying(peerId) ?? ""), narrow, now);
     if (moved.size > 0) await this.#configure(wireguard, tunnel, moved);
     if (isChanged || moved.size > 0) await this.#configure(wireguard, tunnel);
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
-  async status(): Promise<ReadonlyMap<string, WireguardPeerStatus>> {
+  async status(): Promise<ReadonlyMap<string, TunnelPeerStatus>> {
     const seen = (await this.#options.wireguard?.status().catch(() => undefined)) ?? new Map();
     return new Map(
       (this.#tunnel?.peers ?? []).flatMap(({ peerId, publicKey }) => {
         const status = seen.get(this.#peerKeys?.carrying(peerId) ?? publicKey);
-        return status === undefined ? [] : [[publicKey, status] as const];
+        const { answeredAt, mtu } = this.#probes.paths.get(peerId) ?? {};
+        const probeAgeMs = answeredAt === undefined ? undefined : performance.now() - answeredAt;
+        return status === undefined ? [] : [[publicKey, { ...status, probeAgeMs, mtu }] as const];
       }),
     );
   }
@@ -114,7 +130,7 @@ export class TunnelController {
     const { state, tunnelKey } = this.#options;
     const { privateKey, publicKey } = tunnelKey();
     const now = Date.now();
-    this.#peerKeys ??= new PeerKeys((await state.read(PEER_KEYS_FILE, peerKeysSchema)) ?? {});
+    this.#peerKeys ??= new PeerKeys((await state.recall(PEER_KEYS_FILE, peerKeysSchema)) ?? {});
     const located = tunnel.peers.map((peer) => ({ ...peer, endpoint: this.#endpoints.endpointOf(peer) }));
     const all = this.#peerKeys.wireguardPeers(located, now);
     const absent = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));
@@ -122,9 +138,7 @@ export class TunnelController {
     // Sessions end with our old key. After a restart, those of the existing device are still valid.
     if (this.#ownKey?.publicKey !== publicKey) this.#ownKey = { publicKey, at: this.#ownKey === undefined ? 0 : now };
     await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });
-    const stored = JSON.stringify(this.#peerKeys.stored);
-    if (stored !== this.#storedKeys) await state.write(PEER_KEYS_FILE, this.#peerKeys.stored);
-    this.#storedKeys = stored;
+    await state.save(PEER_KEYS_FILE, JSON.stringify(this.#peerKeys.stored));
   }
 }
 

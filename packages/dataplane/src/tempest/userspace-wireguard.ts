@@ -1,7 +1,8 @@
 import type { ChildProcess } from "node:child_process";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
+import { confinement } from "../linux/prerequisites.ts";
+import { endProcess, runOrThrow, startProcess } from "../linux/runner.ts";
 import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
 import {
   linkExists,
@@ -9,15 +10,16 @@ import {
   type Wireguard,
   type WireguardConfig,
   type WireguardPeerStatus,
+  type WireguardPlace,
 } from "./wireguard.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
 const STOP_LIMIT_MS = 2_000;
+/** wireguard-go looks once a second whether an interface in another namespace is up. */
+const NOTICE_MS = 1_000;
 
-export interface UserspaceOptions {
-  readonly name: string;
-  readonly runner: Runner;
+export interface UserspaceOptions extends WireguardPlace {
   /** Called when `wireguard-go` ended by itself. */
   readonly onLost: (reason: string) => void;
 }
@@ -37,11 +39,11 @@ export class UserspaceWireguard implements Wireguard {
     this.#socketPath = `${SOCKET_FOLDER}/${options.name}.sock`;
   }
 
-  async up(): Promise<void> {
-    if (this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null) return;
+  async up(): Promise<number> {
+    if (this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null) return 0;
     await this.#removeLeftover();
-    const { name } = this.#options;
-    const child = startProcess("setpriv", ["--pdeathsig", "KILL", "wireguard-go", "-f", name], {
+    const { name, runner, inner } = this.#options;
+    const child = startProcess("setpriv", [...confinement(), "wireguard-go", "-f", name], {
       env: {
         PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         LOG_LEVEL: "error",
@@ -67,8 +69,14 @@ export class UserspaceWireguard implements Wireguard {
       child.kill("SIGKILL");
       throw new Error(`wireguard-go did not start ${name}: ${errorOutput.trim() || "no message"}`);
     }
+    if (inner !== undefined)
+      await runOrThrow(runner, ["ip", "link", "set", "dev", name, "netns", inner.path]).catch((error: unknown) => {
+        child.kill("SIGKILL");
+        throw error;
+      });
     this.#plannedEndpoints = new Map();
     this.#child = child;
+    return inner === undefined ? 0 : NOTICE_MS;
   }
 
   async configure(config: WireguardConfig): Promise<void> {
@@ -111,7 +119,8 @@ export class UserspaceWireguard implements Wireguard {
 
   /** A predecessor's process keeps the interface. When the process is gone, only the socket file remains. */
   async #removeLeftover(): Promise<void> {
-    const { name, runner } = this.#options;
+    const { name, inner, runner: onHost } = this.#options;
+    const runner = inner?.runner ?? onHost;
     const pid = this.#hasSearched ? undefined : await pidOfWireguard(name);
     this.#hasSearched = true;
     if (pid !== undefined) {

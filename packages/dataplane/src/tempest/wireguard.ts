@@ -6,10 +6,19 @@ export interface WireguardEndpoint {
   readonly port: number;
 }
 
+/** Where the interface is. Its UDP socket always stays in the host's namespace. */
+export interface WireguardPlace {
+  readonly name: string;
+  /** Runs programs in the host's namespace. */
+  readonly runner: Runner;
+  /** The namespace of the interface. Undefined if that is the host's. */
+  readonly inner: { readonly runner: Runner; readonly path: string } | undefined;
+}
+
 /** A WireGuard interface, of the kernel or of `wireguard-go`. The reconciler sets its address, MTU, alias and state. */
 export interface Wireguard {
-  /** Creates the interface, or uses the existing one. Idempotent. */
-  up(): Promise<void>;
+  /** Creates the interface, or uses the existing one. Idempotent. Returns the milliseconds until it can send. */
+  up(): Promise<number>;
   /** Sets the key, port and peers. Sessions of unchanged peers continue. Needs `up`. */
   configure(config: WireguardConfig): Promise<void>;
   /** The status by public key, base64url. Empty while the interface is down. */
@@ -41,6 +50,8 @@ export interface WireguardPeerStatus {
   readonly endpoint?: string | undefined;
   /** Milliseconds since the epoch. Undefined before the first handshake. */
   readonly handshakeAt: number | undefined;
+  /** Set if `handshakeAt` is rounded down to a multiple of so many milliseconds. */
+  readonly precisionMs?: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
 }

@@ -1,7 +1,7 @@
-import { drainNetlink, listenNetlink, NETLINK_ROUTE, NETLINK_XFRM } from "./netlink.ts";
+import { drainNetlink, listenNetlink, NETLINK_ROUTE } from "./netlink.ts";
 
 /**
- * Detects whether links, addresses, routes, rules, queues, forwarding or XFRM policies of this network namespace may have
+ * Detects whether links, addresses, routes, rules, queues or forwarding of this network namespace may have
  * changed. The kernel reports such changes by netlink, so that they need not be read again and again. It reports neither
  * aliases nor neighbours.
  */
@@ -12,14 +12,11 @@ export interface ChangeWatch {
 
 export function kernelChangeWatch(): ChangeWatch {
   let route: number | undefined;
-  // A kernel without XFRM has no such socket.
-  let xfrm: number | undefined;
   return {
     hasChanged: () => {
-      if (route !== undefined) return [route, xfrm].filter((fd) => fd !== undefined && hasChanged(fd)).length > 0;
+      if (route !== undefined) return hasChanged(route);
       // If the kernel refuses the socket, each call returns true.
       route = listenNetlink(NETLINK_ROUTE, GROUPS);
-      xfrm = listenNetlink(NETLINK_XFRM, XFRM_POLICIES);
       return true;
     },
   };
@@ -37,7 +34,6 @@ const GROUPS =
   0x40000 | // rules of IPv6
   0x800000 | // forwarding of IPv4
   0x1000000; // forwarding of IPv6
-const XFRM_POLICIES = 0x8;
 
 function hasChanged(fd: number): boolean {
   let hasMessage = false;

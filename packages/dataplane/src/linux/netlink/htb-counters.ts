@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { libc } from "../libc.ts";
 import {
   attributesFrom,
   NETLINK_ROUTE,
@@ -31,8 +31,8 @@ const TCA_STATS_BASIC = 1;
 const TCA_STATS_QUEUE = 3;
 
 function read(link: string): ReadonlyMap<number, ClassCount> {
-  const index = indexOf(link);
-  if (index === undefined) return new Map();
+  const index = libc().if_nametoindex(link);
+  if (index === 0) return new Map();
   const body = Buffer.alloc(TCMSG_BYTES);
   body.writeInt32LE(index, 4);
   return classCountsFrom(requestNetlink(NETLINK_ROUTE, RTM_GETTCLASS, NLM_F_REQUEST | NLM_F_DUMP, body) ?? []);
@@ -55,12 +55,4 @@ export function classCountsFrom(messages: readonly NetlinkMessage[]): Map<number
       return [[body.readUInt32LE(8) & 0xffff, { bytes: Number(basic.readBigUInt64LE(0)), drops }]];
     }),
   );
-}
-
-function indexOf(link: string): number | undefined {
-  try {
-    return Number(readFileSync(`/sys/class/net/${link}/ifindex`, "utf8"));
-  } catch {
-    return undefined;
-  }
 }

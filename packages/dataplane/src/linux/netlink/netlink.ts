@@ -3,7 +3,6 @@ import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET } fr
 /** Requests to the kernel and its notifications, by netlink(7). A request takes microseconds, while starting a program takes milliseconds. */
 
 export const NETLINK_ROUTE = 0;
-export const NETLINK_XFRM = 6;
 export const NETLINK_NETFILTER = 12;
 export const NLM_F_REQUEST = 0x1;
 export const NLM_F_DUMP = 0x300;

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
+import { lastError, libc } from "../libc.ts";
 import { attribute, nested, requestGeneric } from "./netlink.ts";
 
 /**
@@ -11,25 +12,46 @@ export interface UdpGro {
   enable(link: string, tunnel: string): void;
 }
 
-export const kernelUdpGro = (): UdpGro => ({
-  enable: (link, tunnel) => {
-    try {
-      keepFlowsTogether(tunnel);
-      const path = `/sys/class/net/${link}/gro_flush_timeout`;
-      if (readFileSync(path, "utf8").trim() === WAIT_NS) return;
-      if (setFeature(link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
-    } catch {
-      // The link is gone, or the kernel does not support this. Packets are then forwarded one by one.
-    }
-  },
-});
+/** @param isInner whether it is called inside the inner namespace, whose links /sys does not show. */
+export function kernelUdpGro(isInner: boolean): UdpGro {
+  let sys: string | undefined;
+  return {
+    enable: (link, tunnel) => {
+      try {
+        sys ??= isInner ? mountSysfs() : "/sys";
+        keepFlowsTogether(`${sys}/class/net/${tunnel}`);
+        const path = `${sys}/class/net/${link}/gro_flush_timeout`;
+        if (readFileSync(path, "utf8").trim() === WAIT_NS) return;
+        if (setFeature(link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
+      } catch {
+        // The link is gone, or the kernel does not support this. Packets are then forwarded one by one.
+      }
+    },
+  };
+}
+
+const FSCONFIG = 431;
+const FSMOUNT = 432;
+const FSCONFIG_CMD_CREATE = 6;
+const FSMOUNT_CLOEXEC = 1;
+
+/** Mounts the sysfs of this thread's network namespace without a mount point (fsmount(2)). Returns a path into it. */
+function mountSysfs(): string {
+  const context = libc().fsopen("sysfs");
+  if (context < 0) throw lastError("fsopen", "sysfs");
+  libc().syscall(FSCONFIG, context, FSCONFIG_CMD_CREATE, 0, 0, 0);
+  const mount = libc().syscall(FSMOUNT, context, FSMOUNT_CLOEXEC, 0, 0, 0);
+  libc().close(context);
+  if (mount < 0) throw lastError("fsmount", "sysfs");
+  return `/proc/self/fd/${mount}`;
+}
 
 /**
  * Assigns each flow to one processor as it leaves the tunnel. Datagrams wait on their processor to be merged, and WireGuard's
  * threads move between processors. Without this, datagrams of a flow could overtake each other.
  */
-function keepFlowsTogether(tunnel: string): void {
-  const path = `/sys/class/net/${tunnel}/queues/rx-0/rps_cpus`;
+function keepFlowsTogether(tunnelFolder: string): void {
+  const path = `${tunnelFolder}/queues/rx-0/rps_cpus`;
   if (/[1-9a-f]/.test(readFileSync(path, "utf8"))) return;
   writeFileSync(path, cpuMask(cpus().length));
 }

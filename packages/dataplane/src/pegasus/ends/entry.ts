@@ -213,7 +213,7 @@ export class Entry {
 
   /** Undefined if the host lacks this address family. */
   async #openServer(endpoint: Endpoint, take: Take): Promise<net.Server | undefined> {
-    const fd = listenUnlessMissing(endpoint);
+    const fd = await listenUnlessMissing(endpoint);
     if (fd === undefined) return undefined;
     const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true });
     server.on("connection", (socket) => {
@@ -342,9 +342,9 @@ const REASONS: Readonly<Record<Exclude<ResetCode, "cancelled">, string>> = {
 };
 
 /** Undefined if the host lacks this address family. Pegasus then captures only the other one. */
-function listenUnlessMissing(endpoint: Endpoint): number | undefined {
+async function listenUnlessMissing(endpoint: Endpoint): Promise<number | undefined> {
   try {
-    return listenTransparent(endpoint, BACKLOG);
+    return await listenTransparent(endpoint, BACKLOG);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return undefined;

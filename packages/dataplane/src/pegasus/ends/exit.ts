@@ -1,4 +1,5 @@
 import { formatAddress } from "../../addresses/cidr.ts";
+import { MASQUERADE_MARK } from "../../planning/mark.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
@@ -13,6 +14,8 @@ import type { HostAddresses } from "./host-addresses.ts";
 /** Connects the flows that arrive from other hosts to their destinations. */
 
 export interface ExitOptions {
+  /** Whether its connections begin in the inner namespace, so that the host forwards them. */
+  readonly isInside: boolean;
   readonly metrics: FlowMetrics;
   readonly host: HostAddresses;
   limitOf(service: ServiceEnd): Limiter;
@@ -90,7 +93,7 @@ export class Exit {
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {
     let open: ExitFlow | undefined;
     const splice = new Splice({
-      end: dialFor(request),
+      end: dialFor(request, this.#options.isInside),
       flow,
       limit: this.#options.limitOf(service),
       watcher: this.#options.metrics.countFlow(service, {
@@ -122,8 +125,11 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
   ["connect_failed", "could not be connected to"],
 ]);
 
-/** A transparent flow connects from the client's own address, and from its port unless that is taken. */
-function dialFor(request: OpenRequest): SpliceEnd {
+/**
+ * Connects from the client's own address, and from its port unless that is taken. So the host's firewall sees the client. The
+ * host then masquerades the connection, unless it is transparent.
+ */
+function dialFor(request: OpenRequest, isInside: boolean): SpliceEnd {
   const { source, destination, transparent } = request;
   const dial = {
     type: "dial",
@@ -131,6 +137,10 @@ function dialFor(request: OpenRequest): SpliceEnd {
     port: destination.port,
     timeoutMs: CONNECT_MS,
   } as const;
-  if (!transparent) return dial;
-  return { ...dial, sources: [() => bindTransparent(source), () => bindTransparent({ ...source, port: 0 })] };
+  if (!transparent && !isInside) return dial;
+  const mark = transparent ? 0 : MASQUERADE_MARK;
+  return {
+    ...dial,
+    sources: [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take)),
+  };
 }

@@ -1,7 +1,7 @@
 import { addressFromBytes } from "../../addresses/cidr.ts";
-import { lastError, libc, SOCK_CLOEXEC, SOCK_RAW, SOL_SOCKET } from "../../linux/libc.ts";
+import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import { socketAddress } from "../link/socket.ts";
+import { setMark, socketAddress } from "../link/socket.ts";
 
 /** The first packet of a TCP connection (SYN), and how to give it to the kernel a second time. */
 
@@ -53,24 +53,23 @@ function checksumOf(parts: readonly Buffer[]): number {
 }
 
 const IPPROTO_RAW = 255;
-const SO_MARK = 36;
 const AF_INET = 2;
 const AF_INET6 = 10;
 const sockets: { 4?: number; 6?: number } = {};
 
+/** Opens the sockets of {@link sendPacket} in this thread's namespace. A kernel without IPv6 has only one. */
+export function openRawSockets(): void {
+  sockets[4] = libc().socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
+  sockets[6] = libc().socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
+}
+
 /**
  * Sends the packet unchanged. The mark selects its firewall rule. If that rule rejects it, `sendto` fails, as expected.
- * @throws SocketError EPERM without CAP_NET_RAW, or on a kernel before 5.17.
+ * @throws SocketError if the socket could not be opened.
  */
 export function sendPacket({ bytes, destination }: FirstPacket, mark: number): void {
-  const { family } = destination.address;
-  const domain = family === 4 ? AF_INET : AF_INET6;
-  const fd = sockets[family] ?? libc().socket(domain, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
-  if (fd < 0) throw lastError("socket", "raw packets");
-  sockets[family] = fd;
-  const option = Buffer.alloc(4);
-  option.writeUInt32LE(mark);
-  if (libc().setsockopt(fd, SOL_SOCKET, SO_MARK, option, 4) !== 0) throw lastError("setsockopt", "a packet's mark");
+  const fd = sockets[destination.address.family] ?? -1;
+  setMark(fd, mark);
   const to = socketAddress({ address: destination.address, port: 0 });
   libc().sendto(fd, bytes, bytes.length, 0, to, to.length);
 }

@@ -8,6 +8,7 @@ import {
   parseAddress,
 } from "../../addresses/cidr.ts";
 import { useBbr } from "../../linux/bbr.ts";
+import { innerSocket, takeInnerSocket } from "../../linux/inner-sockets.ts";
 import {
   lastError,
   libc,
@@ -33,8 +34,9 @@ import { fdOf } from "./node-internals.ts";
  * Accepted connections send without delay and use {@link KEEP_ALIVE}.
  * @throws SocketError EPERM without CAP_NET_RAW or CAP_NET_ADMIN, EADDRINUSE, …
  */
-export function listenTransparent(endpoint: Endpoint, backlog: number): number {
-  return withSocket(endpoint.address.family, SOCK_STREAM, endpoint, (fd) => {
+export async function listenTransparent(endpoint: Endpoint, backlog: number): Promise<number> {
+  const { family } = endpoint.address;
+  return prepared(await innerSocket(family), family, endpoint, (fd) => {
     setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1, endpoint);
     setOption(fd, SOL_SOCKET, SO_REUSEPORT, 1, endpoint);
     setTransparent(fd, endpoint.address.family, endpoint);
@@ -61,17 +63,26 @@ export function checkTransparent(): void {
 }
 
 /**
- * Creates a descriptor that is bound to the client's address and port, ready to connect. If the port is taken or
- * privileged, the kernel chooses another one at connect.
- * @throws SocketError EPERM without CAP_NET_RAW or CAP_NET_ADMIN, …
+ * Calls `take` once with a descriptor that is bound to the client's address and port, ready to connect, or with the error.
+ * With port 0, the kernel chooses one at connect.
+ * @param mark of the connection's packets.
  */
-export function bindTransparent(source: Endpoint): number {
-  try {
-    return bindSource(source);
-  } catch (error) {
-    if (source.port === 0 || !(error instanceof SocketError) || !PORT_TAKEN.has(error.code)) throw error;
-    return bindSource({ address: source.address, port: 0 });
-  }
+export function bindTransparent(source: Endpoint, mark: number, take: (socket: number | SocketError) => void): void {
+  takeInnerSocket(source.address.family, (socket) => {
+    let result = socket;
+    try {
+      if (typeof socket === "number") bindSource(socket, source, mark);
+    } catch (error) {
+      if (!(error instanceof SocketError)) throw error;
+      result = error;
+    }
+    take(result);
+  });
+}
+
+/** @throws SocketError */
+export function setMark(fd: number, mark: number): void {
+  setOption(fd, SOL_SOCKET, SO_MARK, mark | 0, "a packet's mark");
 }
 
 /**
@@ -201,6 +212,7 @@ const SO_LINGER = 13;
 const LINGER_ZERO = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]);
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
+const SO_MARK = 36;
 const SO_MAX_PACING_RATE = 47;
 const UNLIMITED = -1;
 const IPPROTO_IP = 0;
@@ -217,9 +229,6 @@ const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;
-
-/** EACCES means a port below 1024 without CAP_NET_BIND_SERVICE. */
-const PORT_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
 
 /**
  * Documentation addresses (RFC 5737, RFC 3849). No host has them, so binding one works only with `ip_nonlocal_bind`.
@@ -245,6 +254,11 @@ function failureOf(call: string, what: Purpose): SocketError {
 function withSocket(family: 4 | 6, type: number, what: Purpose, prepare: (fd: number) => void): number {
   const fd = libc().socket(family === 4 ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) throw failureOf("socket", what);
+  return prepared(fd, family, what, prepare);
+}
+
+/** Closes the socket if its preparation fails. */
+function prepared(fd: number, family: 4 | 6, what: Purpose, prepare: (fd: number) => void): number {
   try {
     if (family === 6) setOption(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1, what);
     prepare(fd);
@@ -255,8 +269,9 @@ function withSocket(family: 4 | 6, type: number, what: Purpose, prepare: (fd: nu
   }
 }
 
-function bindSource(source: Endpoint): number {
-  return withSocket(source.address.family, SOCK_STREAM, source, (fd) => {
+function bindSource(socket: number, source: Endpoint, mark: number): void {
+  prepared(socket, source.address.family, source, (fd) => {
+    if (mark !== 0) setMark(fd, mark);
     setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1, source);
     setTransparent(fd, source.address.family, source);
     // The kernel then chooses the port for each destination, so one client address is not limited to 28,000 flows in

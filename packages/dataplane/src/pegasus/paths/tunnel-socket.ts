@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { formatAddress, parseSocketAddress } from "../../addresses/cidr.ts";
-import { TUNNEL_MTU } from "../../planning/tunnel.ts";
+import { NARROWEST_TUNNEL_BYTES } from "../../planning/tunnel.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
 import { UdpPort } from "./udp-port.ts";
@@ -64,8 +64,8 @@ export class TunnelSocket {
 }
 
 const ANSWER_MS = 3000;
-/** The largest packet of WireGuard: 32 bytes more than the packet inside. */
-const FULL_BYTES = TUNNEL_MTU + 32;
+/** The largest packet of WireGuard on the narrowest path: 32 bytes more than the packet inside. */
+const FULL_BYTES = NARROWEST_TUNNEL_BYTES + 32;
 
 /** A search for a path to a peer must find one that the tunnel's largest packets pass. */
 const bytesFor = (username: string | undefined): number => (username === undefined ? 0 : FULL_BYTES);

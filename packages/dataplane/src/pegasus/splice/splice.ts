@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { SocketError } from "../../linux/libc.ts";
+import { libc, type SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
@@ -29,10 +29,10 @@ export type SpliceEnd =
       readonly port: number;
       readonly timeoutMs: number;
       /**
-       * Each function creates a socket bound to a source address and returns its descriptor. If that source is taken,
+       * Each function creates a socket bound to a source address and passes on its descriptor. If that source is taken,
        * the splice tries the next one. Absent: the kernel chooses the source.
        */
-      readonly sources?: readonly (() => number)[];
+      readonly sources?: readonly ((take: (socket: number | SocketError) => void) => void)[];
     };
 
 export interface SpliceWatcher {
@@ -60,8 +60,8 @@ const LAST_BYTES_POLL_MS = 5;
 
 type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 
-/** Errors of a source address and port that another connection to the same destination still uses. */
-const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL"]);
+/** Errors of a source port that another connection to the same destination still uses, or that is privileged. */
+const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
 
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
@@ -69,7 +69,8 @@ export class Splice {
   /** Handles the events of the flow. */
   readonly handler: FlowHandler;
   readonly #job: SpliceJob;
-  #socket: Socket;
+  /** The constructor sets it. */
+  #socket!: Socket;
   readonly #fromSocket: Pacer;
   #gathered: PooledBuffer[] = [];
   #gatheredBytes = 0;
@@ -90,7 +91,8 @@ export class Splice {
       () => this.#passEnd(),
     );
     this.#state = job.end.type === "dial" ? "connecting" : "splicing";
-    this.#socket = this.#openSocket(job.end);
+    if (job.end.type === "dial") this.#dial(job.end, 0);
+    else this.#socket = this.#watch(adoptAccepted(job.end.socket, this.#onRead())).resume();
     this.handler = this.#flowHandler();
     flow.attach(this.handler);
   }
@@ -102,42 +104,31 @@ export class Splice {
     this.#finish(code);
   }
 
-  #openSocket(end: SpliceEnd): Socket {
-    if (end.type === "dial") return this.#dial(end, 0);
-    const socket = this.#watch(adoptAccepted(end.socket, this.#onRead()));
-    socket.resume();
-    return socket;
-  }
-
   /** Connects from source number `at`, or from the next one if that is taken. */
-  #dial(end: DialEnd, at: number): Socket {
-    const unwatched = this.#sourceSocket(end, at);
-    if (unwatched === undefined) {
-      // The source socket could not be created. Report it like a failed connect, after the caller has received the
-      // splice.
-      setImmediate(() => this.reset("connect_failed"));
-      return plainSocket(this.#onRead());
-    }
-    const socket = this.#watch(unwatched, (error) => {
-      const isNextDue = SOURCE_TAKEN.has(error.code ?? "") && at + 1 < (end.sources?.length ?? 0);
-      if (!isNextDue || this.#state !== "connecting") return false;
-      this.#socket = this.#dial(end, at + 1);
-      return true;
-    });
-    socket.setTimeout(end.timeoutMs, () => this.reset("connect_timeout"));
-    socket.once("connect", () => this.#connected(socket));
-    socket.connect({ host: end.host, port: end.port });
-    return socket;
-  }
-
-  #sourceSocket(end: DialEnd, at: number): Socket | undefined {
+  #dial(end: DialEnd, at: number): void {
+    const dialNext = ({ code = "" }: { readonly code?: string | undefined }): boolean => {
+      const isDue = SOURCE_TAKEN.has(code) && at + 1 < (end.sources?.length ?? 0) && this.#state === "connecting";
+      if (isDue) this.#dial(end, at + 1);
+      return isDue;
+    };
+    const connect = (unwatched: Socket): void => {
+      const socket = this.#watch(unwatched, dialNext);
+      this.#socket = socket;
+      socket.setTimeout(end.timeoutMs, () => this.reset("connect_timeout"));
+      socket.once("connect", () => this.#connected(socket));
+      socket.connect({ host: end.host, port: end.port });
+    };
     const source = end.sources?.[at];
-    try {
-      return source === undefined ? plainSocket(this.#onRead()) : socketFromFd(source(), this.#onRead());
-    } catch (error) {
-      if (error instanceof SocketError) return undefined;
-      throw error;
-    }
+    if (source === undefined) connect(plainSocket(this.#onRead()));
+    source?.((socket) => {
+      if (typeof socket !== "number") {
+        // Report it like a failed connect, after the caller has received the splice.
+        if (!dialNext(socket)) setImmediate(() => this.reset("connect_failed"));
+      } else if (this.#state === "connecting") connect(socketFromFd(socket, this.#onRead()));
+      else libc().close(socket);
+    });
+    // It stands in until the source has a socket.
+    this.#socket ??= plainSocket(this.#onRead());
   }
 
   #connected(socket: Socket): void {

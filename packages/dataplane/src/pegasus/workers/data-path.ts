@@ -25,6 +25,8 @@ export interface DataPathOptions {
   readonly linkPort: number;
   readonly capturePort: number;
   readonly flowLog: boolean;
+  /** Whether the connections of clients and servers are in the inner namespace. */
+  readonly isInside: boolean;
   /** The number of this worker, from 0, and the number of all workers. */
   readonly worker: number;
   readonly workers: number;
@@ -70,6 +72,7 @@ export class DataPath {
       limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
+      isInside: options.isInside,
       metrics: this.#metrics,
       host: createHostAddresses(() => performance.now()),
       limitOf: (service) => this.#limitOf(service),

@@ -14,17 +14,26 @@ import type { ToFormerWorker } from "./successor.ts";
  * resets no flow. Each of them exits after its last flow.
  */
 
-const SOCKET_NAME = /^worker-[0-9a-f]{8}\.sock$/;
+/** The name says where the worker's connections are: in the inner namespace, or in place on the host. */
+const SOCKET_NAME = /^(inside|worker)-[0-9a-f]{8}\.sock$/;
 
 /** A new path for the socket through which a worker can be found later. */
-export function newSocketPath(folder: string): string {
-  return join(folder, `worker-${randomBytes(4).toString("hex")}.sock`);
+export function newSocketPath(folder: string, isInside: boolean): string {
+  return join(folder, `${isInside ? "inside" : "worker"}-${randomBytes(4).toString("hex")}.sock`);
+}
+
+/** Whether workers may have connections in the host's own namespace, as those of version 0.2 do. */
+export async function hasWorkersInPlace(folder: string): Promise<boolean> {
+  const names = await readdir(folder).catch(() => []);
+  return names.some((name) => SOCKET_NAME.exec(name)?.[1] === "worker");
 }
 
 export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();
   readonly #log: PegasusLog;
+  /** Called when one of them has exited and its socket is gone. */
+  onEnded: () => void = () => {};
   /** Called when the last of them has exited. */
   onAllEnded: () => void = () => {};
 
@@ -82,7 +91,7 @@ export class FormerWorkers {
     socket.on("close", () => {
       this.#sockets.delete(socket);
       this.#totalsBySocket.set(socket, totalsAfterDeath(this.#totalsBySocket.get(socket) ?? NO_TOTALS));
-      void rm(path, { force: true });
+      void rm(path, { force: true }).then(() => this.onEnded());
       if (this.isServing) return;
       this.#log.info({}, "former_workers_ended");
       this.onAllEnded();

@@ -4,7 +4,7 @@ import { hasBbr } from "../../linux/bbr.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
-import { workerPathFrom } from "./worker-command.ts";
+import { workerCommand, workerPathFrom } from "./worker-command.ts";
 import { WorkerPool } from "./worker-pool.ts";
 
 /** If fewer flows are possible, the log says how to raise the limit. */
@@ -18,15 +18,16 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   const { log } = options;
   const identity = await openLinkIdentity(options.stateDir);
   const former = await FormerWorkers.find(options.stateDir, log);
+  former.onEnded = options.onFormerWorkerEnded ?? (() => {});
   if (!former.isServing) {
     await checkPortFree(options.linkPort, undefined);
-    await checkPortFree(options.capturePort, "127.0.0.1");
+    if (options.namespacePath === undefined) await checkPortFree(options.capturePort, "127.0.0.1");
   }
   // Check it here, because workers may not load the kernel module.
   const congestionControl = hasBbr() ? "bbr" : "the host's default";
   const pool = await WorkerPool.start({
     workers: options.workers,
-    workerPath: workerPathFrom(import.meta.url),
+    command: workerCommand(process.execPath, workerPathFrom(import.meta.url), options.namespacePath),
     log,
     folder: options.stateDir,
     former,

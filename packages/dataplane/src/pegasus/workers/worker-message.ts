@@ -13,6 +13,9 @@ import { count, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 /** The descriptor of the log of first packets. The first worker inherits it. */
 export const PACKET_LOG_FD = 5;
 
+/** Set if the worker starts in the inner namespace. Its value is the descriptor of the host's namespace. */
+export const HOST_NAMESPACE = { variable: "ARCTIC_HOST_NAMESPACE_FD", fd: 6 } as const;
+
 export type ToWorker =
   | {
       readonly type: "start";
@@ -72,8 +75,8 @@ const exitReportSchema = z.object({
 });
 
 export const fromWorkerSchema = z.discriminatedUnion("type", [
-  /** The worker runs and can create transparent sockets. */
-  z.object({ type: z.literal("hello"), engine: z.string() }),
+  /** The worker runs and can create transparent sockets. `keepsRights` says why it still has those of its parent. */
+  z.object({ type: z.literal("hello"), engine: z.string(), keepsRights: text.optional() }),
   z.object({ type: z.literal("unable"), reason: text }),
   /** The worker listens. */
   z.object({ type: z.literal("ready") }),

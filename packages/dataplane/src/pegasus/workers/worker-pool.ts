@@ -15,7 +15,7 @@ import type { OpenRequest } from "../flows/frame.ts";
 import { zeroCounts } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
-import { rightsToTry, type WorkerRights, workerCommand } from "./worker-command.ts";
+import type { WorkerCommand } from "./worker-command.ts";
 import { type StartMessage, WorkerProcess } from "./worker-process.ts";
 import { WorkerRates } from "./worker-rates.ts";
 
@@ -23,7 +23,7 @@ import { WorkerRates } from "./worker-rates.ts";
 
 export interface WorkerPoolOptions {
   readonly workers: number;
-  readonly workerPath: string;
+  readonly command: WorkerCommand;
   readonly log: PegasusLog;
   /** The private folder for the workers' sockets. */
   readonly folder: string;
@@ -54,13 +54,13 @@ const STOP_GRACE_MS = 2000;
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
   readonly #slots: readonly WorkerSlot[];
-  readonly rights: WorkerRights;
+  readonly rights: "own_user" | "parent";
   readonly #limits = new WorkerRates(() => this.#running());
   #plan = NO_PLAN;
   #countTimer: NodeJS.Timeout | undefined;
   #state: "running" | "stopping" = "running";
 
-  private constructor(options: WorkerPoolOptions, rights: WorkerRights) {
+  private constructor(options: WorkerPoolOptions, rights: WorkerPool["rights"]) {
     this.#options = options;
     this.rights = rights;
     this.#slots = Array.from({ length: options.workers }, () => ({
@@ -74,8 +74,8 @@ export class WorkerPool {
 
   /** Resolves when all workers listen. @throws Error that says why they cannot. */
   static async start(options: WorkerPoolOptions): Promise<WorkerPool> {
-    const { rights, worker } = await firstWorker(options);
-    const pool = new WorkerPool(options, rights);
+    const worker = await firstWorker(options);
+    const pool = new WorkerPool(options, worker.keepsRights === undefined ? "own_user" : "parent");
     try {
       await Promise.all(
         pool.#slots.map((slot, at) => (at === 0 ? pool.#adopt(slot, worker) : pool.#startWorker(slot))),
@@ -165,10 +165,9 @@ export class WorkerPool {
   }
 
   async #startWorker(slot: WorkerSlot): Promise<void> {
-    const { workerPath, folder } = this.#options;
-    const command = workerCommand(this.rights, process.execPath, workerPath);
+    const { command, folder } = this.#options;
     const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
-    const worker = await WorkerProcess.start(command, newSocketPath(folder), packetLogFd);
+    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.isInside), packetLogFd);
     if (this.#state === "stopping") worker.kill();
     else await this.#adopt(slot, worker);
   }
@@ -249,20 +248,15 @@ export class WorkerPool {
   }
 }
 
-/** Starts the first worker with the fewest rights that work on this host. */
-async function firstWorker(options: WorkerPoolOptions): Promise<{ rights: WorkerRights; worker: WorkerProcess }> {
-  let lastReason = "";
-  for (const rights of rightsToTry(process.getuid?.() ?? 0)) {
-    try {
-      const command = workerCommand(rights, process.execPath, options.workerPath);
-      const worker = await WorkerProcess.start(command, newSocketPath(options.folder), options.packetLog?.fd);
-      if (rights !== "own_user") options.log.warn({ rights, reason: lastReason }, "pegasus_worker_has_more_rights");
-      return { rights, worker };
-    } catch (error) {
-      lastReason = messageOf(error);
-    }
+async function firstWorker({ command, folder, packetLog, log }: WorkerPoolOptions): Promise<WorkerProcess> {
+  try {
+    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.isInside), packetLog?.fd);
+    if (worker.keepsRights !== undefined)
+      log.warn({ rights: "parent", reason: worker.keepsRights }, "pegasus_worker_has_more_rights");
+    return worker;
+  } catch (error) {
+    throw new Error(`Pegasus cannot start a worker: ${messageOf(error)}. It needs CAP_NET_RAW; run it as root`);
   }
-  throw new Error(`Pegasus cannot start a worker: ${lastReason}. It needs CAP_NET_RAW; run it as root`);
 }
 
 function messageOf(error: unknown): string {

@@ -4,6 +4,7 @@ import { getCompileCacheDir } from "node:module";
 import { dirname } from "node:path";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { libc } from "../../linux/libc.ts";
+import { openOwnNamespace } from "../../linux/namespace.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
@@ -14,6 +15,7 @@ import type { WorkerCommand } from "./worker-command.ts";
 import {
   type FromWorker,
   fromWorkerSchema,
+  HOST_NAMESPACE,
   type ServiceRate,
   type ServiceUse,
   type ToWorker,
@@ -23,7 +25,6 @@ import {
 
 export type StartMessage = Extract<ToWorker, { type: "start" }>;
 
-/** Generous, because a worker that is only slow to start would be replaced by one with more rights. */
 const START_MS = 60_000;
 const ANSWER_MS = 10_000;
 const STDERR_KEPT = 2000;
@@ -38,6 +39,8 @@ export class WorkerProcess {
   #stderr = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
   readonly #bytesByKey = new Map<string, number>();
+  /** Why the worker has the rights of its parent. Undefined if it has given them up. */
+  keepsRights: string | undefined;
   /** Gets the connections that have ended, if they are logged. */
   onFlows: (flows: readonly LoggedFlow[], missed: number) => void = () => {};
   /** Resolves when the process has exited or could not be started, with the reason and the end of its standard error. */
@@ -48,12 +51,13 @@ export class WorkerProcess {
   private constructor(command: WorkerCommand, socketPath: string, packetLogFd: number | undefined) {
     // The worker cannot open it by its path, which is in a private folder. See successor.ts.
     const successorFd = listenUnix(socketPath);
+    const hostFd = openOwnNamespace();
     this.#child = startProcess(command.command, command.args, {
-      env: workerEnvironment(),
-      stdio: ["ignore", "ignore", "pipe", "ipc", successorFd, packetLogFd ?? "ignore"],
+      env: { ...workerEnvironment(), ...(command.isInside && { [HOST_NAMESPACE.variable]: `${HOST_NAMESPACE.fd}` }) },
+      stdio: ["ignore", "ignore", "pipe", "ipc", successorFd, packetLogFd ?? "ignore", hostFd],
       ipc: true,
     });
-    libc().close(successorFd);
+    for (const fd of [successorFd, hostFd]) libc().close(fd);
     this.exited = new Promise((resolve) => {
       this.#child.on("error", (error) => resolve(error.message));
       this.#child.on("exit", (code, signal) => resolve(this.#exitReason(code, signal)));
@@ -72,12 +76,12 @@ export class WorkerProcess {
    * Starts the process.
    * @param socketPath of the unix socket through which the next data plane can find the worker.
    * @param packetLogFd for {@link PACKET_LOG_FD}.
-   * @throws Error with the reason if it cannot work with these rights.
+   * @throws Error with the reason if it cannot work.
    */
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
     const reply = await worker.#next(START_MS);
-    if (reply?.type === "hello") return worker;
+    if (reply?.type === "hello") return Object.assign(worker, { keepsRights: reply.keepsRights });
     worker.kill();
     if (reply?.type === "unable") throw new Error(reply.reason);
     throw new Error(reply === undefined ? await worker.exited : "its first message was not a hello");
@@ -232,7 +236,8 @@ export class WorkerProcess {
 
 /** Only what a worker needs: the parent's environment may hold secrets. */
 function workerEnvironment(): Record<string, string> {
-  const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" };
+  // The pool only creates sockets.
+  const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", UV_THREADPOOL_SIZE: "1" };
   const cache = getCompileCacheDir();
   // Node keeps the compiled code in a folder per version below NODE_COMPILE_CACHE.
   return cache === undefined ? path : { ...path, NODE_COMPILE_CACHE: dirname(cache) };

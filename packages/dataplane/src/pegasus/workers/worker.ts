@@ -1,10 +1,15 @@
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
+import { innerSocket } from "../../linux/inner-sockets.ts";
+import { libc } from "../../linux/libc.ts";
+import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
+import { openRawSockets } from "../ends/syn-packet.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
 import { listenForSuccessor, type ToFormerWorker } from "./successor.ts";
-import { type FromWorker, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
+import { type FromWorker, HOST_NAMESPACE, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
+import { dropRights } from "./worker-rights.ts";
 
 /**
  * A worker process: one data path that the parent controls. If the parent exits, the worker continues until the next
@@ -21,6 +26,7 @@ const V8_FLAGS = [
   "--minimum-invocations-after-ic-update=100",
 ] as const;
 
+const IS_INSIDE = process.env[HOST_NAMESPACE.variable] !== undefined;
 const USE_EVERY_MS = 100;
 /** Without a parent, the worker resets its flows and exits after this time. */
 const SUCCESSOR_WAIT_MS = 30_000;
@@ -45,12 +51,18 @@ setInterval(() => {
   reportUse();
   reportFlows();
 }, USE_EVERY_MS).unref();
-sayHello();
+void sayHello();
 
-function sayHello(): void {
+/** Leaves libuv's pool in the inner namespace, moves the main thread to the host's, and gives up root. */
+async function sayHello(): Promise<void> {
   try {
+    openRawSockets();
+    libc().close(await innerSocket(4));
+    if (IS_INSIDE) enterNamespace(HOST_NAMESPACE.fd);
+    libc().close(HOST_NAMESPACE.fd);
+    const keepsRights = dropRights();
     checkTransparent();
-    send({ type: "hello", engine: RELAY_ENGINE });
+    send({ type: "hello", engine: RELAY_ENGINE, keepsRights });
   } catch (error) {
     send({ type: "unable", reason: messageOf(error) });
   }
@@ -106,7 +118,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
     const { packetLogGroup: group } = message;
     const packetLog = group === undefined ? undefined : { fd: PACKET_LOG_FD, group };
     const started = await DataPath.start(
-      { ...options, onExits, packetLog, hasFormerWorkers: () => hasFormerWorkers },
+      { ...options, onExits, packetLog, isInside: IS_INSIDE, hasFormerWorkers: () => hasFormerWorkers },
       plan,
     );
     path = started;

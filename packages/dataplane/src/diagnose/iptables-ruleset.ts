@@ -1,19 +1,25 @@
-import type { ForeignChain } from "./foreign-ruleset.ts";
+import type { Expression, ForeignChain } from "./foreign-chain.ts";
 
 /**
- * Converts the rules that `iptables-legacy-save` prints to nft's JSON expressions, so that one function evaluates both. nft
- * does not list these rules. Unknown options may or may not match.
+ * Converts the rules that `iptables-save` prints to nft's JSON expressions, so that one function evaluates both. Unknown
+ * options may or may not match.
  */
-
-type Expression = Readonly<Record<string, unknown>>;
 
 const HOOKS: ReadonlyMap<string, string> = new Map([
   ["INPUT", "input"],
   ["FORWARD", "forward"],
+  ["OUTPUT", "output"],
+]);
+
+const ECHO_TYPES: ReadonlyMap<string, string> = new Map([
+  ["8", "echo-request"],
+  ["128", "echo-request"],
+  ["0", "echo-reply"],
+  ["129", "echo-reply"],
 ]);
 
 /** Returns the chains of the table `filter`. */
-export function chainsFromSave(text: string, family: "ip" | "ip6"): ForeignChain[] {
+export function chainsFromSave(text: string, family: "ip" | "ip6", tool: ForeignChain["tool"]): ForeignChain[] {
   const policies = new Map<string, string>();
   const rulesByChain = new Map<string, Expression[][]>();
   let isFilter = false;
@@ -25,11 +31,11 @@ export function chainsFromSave(text: string, family: "ip" | "ip6"): ForeignChain
     const [, name, rest] = /^-A (\S+) (.*)$/.exec(line) ?? [];
     if (name === undefined) continue;
     const rules = rulesByChain.get(name) ?? [];
-    rules.push(expressionsFrom(rest ?? ""));
+    rules.push(expressionsFrom(rest ?? "", family));
     rulesByChain.set(name, rules);
   }
   return [...policies].map(([name, policy]) => ({
-    tool: "iptables-legacy",
+    tool,
     family,
     table: "filter",
     name,
@@ -40,7 +46,7 @@ export function chainsFromSave(text: string, family: "ip" | "ip6"): ForeignChain
 }
 
 /** Splits a rule into options. Quoted text is one word. */
-function expressionsFrom(rule: string): Expression[] {
+function expressionsFrom(rule: string, family: string): Expression[] {
   const words = rule.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
   const expressions: Expression[] = [];
   // The protocol precedes the ports.
@@ -51,7 +57,7 @@ function expressionsFrom(rule: string): Expression[] {
     const option = words[at] ?? "";
     const value = words[at + 1] ?? "";
     if (option === "-p") protocol = value;
-    expressions.push(...expressionOf(option, value, isNegated ? "!=" : "==", protocol));
+    expressions.push(...expressionOf(option, value, isNegated ? "!=" : "==", { family, protocol }));
     at += 2;
     // An unknown option may have several values.
     while (at < words.length && words[at] !== "!" && !(words[at] ?? "").startsWith("-")) at += 1;
@@ -59,20 +65,31 @@ function expressionsFrom(rule: string): Expression[] {
   return expressions;
 }
 
-function expressionOf(option: string, value: string, op: "==" | "!=", protocol: string): Expression[] {
+function expressionOf(
+  option: string,
+  value: string,
+  op: "==" | "!=",
+  { family, protocol }: { family: string; protocol: string },
+): Expression[] {
   const match = (left: unknown, right: unknown): Expression[] => [{ match: { op, left, right } }];
   switch (option) {
     case "-i":
       return match({ meta: { key: "iifname" } }, linkPattern(value));
     case "-o":
       return match({ meta: { key: "oifname" } }, linkPattern(value));
+    case "-s":
+    case "-d":
+      return match({ payload: { protocol: family, field: option === "-s" ? "saddr" : "daddr" } }, value);
     case "-p":
       return match({ meta: { key: "l4proto" } }, value);
     case "--dport":
     case "--dports":
       return match({ payload: { protocol, field: "dport" } }, portsFrom(value));
-    case "--mark":
-      return match(...markMatch(value));
+    case "--icmp-type":
+    case "--icmpv6-type":
+      return value === "any"
+        ? []
+        : match({ payload: { protocol: option.slice(2, -5), field: "type" } }, ECHO_TYPES.get(value) ?? value);
     case "--ctstate":
     case "--state":
       return match({ ct: { key: "state" } }, value.toLowerCase().split(","));
@@ -114,10 +131,4 @@ function portsFrom(value: string): unknown[] {
     const [low = "", high] = part.split(":");
     return high === undefined ? Number(low) : { range: [Number(low), Number(high)] };
   });
-}
-
-function markMatch(value: string): [unknown, number] {
-  const [mark = "", mask] = value.split("/");
-  const left = { meta: { key: "mark" } };
-  return [mask === undefined ? left : { "&": [left, Number(mask)] }, Number(mark)];
 }

@@ -1,0 +1,36 @@
+import { join } from "node:path";
+import { LEASES_FILE } from "./dhcp/leased-addresses.ts";
+import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
+import { endWorkers } from "./pegasus/workers/start-pegasus.ts";
+import { type HostAccess, Reconciler } from "./reconcile/reconciler.ts";
+import {
+  ALLOCATIONS_FILE,
+  EMPTY_PLAN,
+  EXIT_NETWORKS_FILE,
+  PEGASUS_FOLDER,
+  PLAN_FILE,
+  SYSCTLS_FILE,
+} from "./reconcile/state-files.ts";
+import { TunnelController } from "./tempest/tunnel-controller.ts";
+import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
+
+/** Removes everything that a stopped data plane has left on the host: processes, kernel state and derived files. Keys stay. */
+export async function removeEverything(access: HostAccess): Promise<void> {
+  const { state, runner, host, log } = access;
+  await endWorkers(join(state.path, PEGASUS_FOLDER), log);
+  const place = { name: host.tunnelInterface, runner, inner: access.inner };
+  const wireguard = new UserspaceWireguard({ ...place, onLost: () => {} });
+  const tunnelKey = () => ({ privateKey: new Uint8Array(32), publicKey: "" });
+  const reconciler = new Reconciler({
+    ...access,
+    tunnel: new TunnelController({ wireguard, tunnelKey, state, within: HERE }),
+    missingWireguard: undefined,
+    leasedCidrs: () => new Map(),
+    exitReports: () => new Map(),
+    hasWorkersInPlace: async () => false,
+  });
+  await reconciler.apply(EMPTY_PLAN);
+  await releaseInnerNamespace(state.path);
+  const derived = [ALLOCATIONS_FILE, SYSCTLS_FILE, EXIT_NETWORKS_FILE, LEASES_FILE, "dhcp-event", "peer-keys.json"];
+  for (const name of [PLAN_FILE, ...derived]) await state.remove(name);
+}

@@ -1,0 +1,15 @@
+/** A chain of another program's firewall, reduced to what decides about a packet. */
+export interface ForeignChain {
+  /** The program that lists and changes the chain. */
+  readonly tool: "nft" | "iptables-nft" | "iptables-legacy";
+  readonly family: string;
+  readonly table: string;
+  readonly name: string;
+  /** Present for base chains. */
+  readonly hook: string | undefined;
+  readonly dropsByPolicy: boolean;
+  readonly rules: readonly (readonly Expression[])[];
+}
+
+/** One of nft's JSON expressions (libnftables-json(5)). */
+export type Expression = Readonly<Record<string, unknown>>;

@@ -1,0 +1,97 @@
+import { type Cidr, formatAddress, type IpAddress } from "../addresses/cidr.ts";
+import type { Hop, TraceRequest } from "../contract/inspection.ts";
+import type { Runner } from "../linux/runner.ts";
+import { VETH } from "../planning/veth.ts";
+import { chainText, dropText, forwardOpenings } from "./firewall-advice.ts";
+import { type Probe, passageOf } from "./firewall-walk.ts";
+import type { ForeignChain } from "./foreign-chain.ts";
+
+/** The part of a trace between a host's LAN and its veth: the kernel's choice of a route, and the host's firewall. */
+
+export interface Connection extends Pick<TraceRequest, "protocol"> {
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+  readonly port: number | undefined;
+}
+
+export interface HostContext {
+  readonly runner: Runner;
+  readonly chains: readonly ForeignChain[];
+}
+
+/** Where the client is. */
+export interface Client {
+  /** Undefined if the host's routes tell. */
+  readonly link?: string | undefined;
+  /** Set if the source is this host's own address, which stands for any client in this network. */
+  readonly network?: Cidr | undefined;
+}
+
+export async function entryHop(connection: Connection, client: Client, context: HostContext): Promise<Hop> {
+  const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
+  const back = await routeOf(context.runner, [from]);
+  const link = client.link ?? back.link;
+  if (link === undefined) return failing("entry", `this host has no route to the client ${from}: ${back.error}`);
+  const route = await routeOf(context.runner, [to, "from", from, ...(back.isLocal ? [] : ["iif", link])]);
+  // The host's own packets never take a route to all addresses, so they say nothing about a client's.
+  const isUntried = back.isLocal && route.link !== VETH.host.name && client.network !== undefined;
+  if (route.link !== VETH.host.name && !isUntried) {
+    const how =
+      route.link === undefined
+        ? `refuses it (${route.error})`
+        : `sends it by ${route.link}, not into ${VETH.host.name}`;
+    return failing("entry", `this host's routing ${how}: see ip route get ${to} from ${from} iif ${link}`);
+  }
+  const inLink = back.isLocal && client.network === undefined ? undefined : link;
+  const hop = firewallHop("entry", { inLink, outLink: VETH.host.name }, connection, context, client.network);
+  if (hop.status !== "ok" || !isUntried) return hop;
+  return { name: "entry", status: "unknown", text: "this host's routing was not tested: give the client's address" };
+}
+
+export async function exitHop(connection: Connection, context: HostContext): Promise<Hop> {
+  const to = formatAddress(connection.destination);
+  const route = await routeOf(context.runner, [to]);
+  if (route.link === undefined) return failing("exit", `this host has no route to ${to}: ${route.error}`);
+  return firewallHop(
+    "exit",
+    { inLink: VETH.host.name, outLink: route.isLocal ? undefined : route.link },
+    connection,
+    context,
+  );
+}
+
+function firewallHop(
+  name: "entry" | "exit",
+  links: Pick<Probe, "inLink" | "outLink">,
+  { source, destination, protocol, port }: Connection,
+  { chains }: HostContext,
+  clients: Cidr = single(source),
+): Hop {
+  const probe: Probe = { ...links, source: clients, destination: single(destination), protocol, port, state: "new" };
+  const way = `from ${links.inLink ?? "this host"} to ${links.outLink ?? "this host"}`;
+  const passage = passageOf(chains, probe);
+  if (passage.type === "dropped")
+    return failing(
+      name,
+      dropText(passage.chain, chains, `its packets ${way}`, forwardOpenings(probe, chains, { protocol, port })),
+    );
+  if (passage.type === "passes")
+    return { name, status: "ok", text: `the host routes it ${way}, and no firewall rule drops it` };
+  const text = `the host routes it ${way}. Not tested: ${chainText(passage.chain)} has rules that may drop it`;
+  return { name, status: "unknown", text };
+}
+
+interface Route {
+  readonly link: string | undefined;
+  readonly isLocal: boolean;
+  readonly error: string;
+}
+
+async function routeOf(runner: Runner, packet: readonly string[]): Promise<Route> {
+  const { stdout, stderr } = await runner.run(["ip", "route", "get", ...packet]);
+  return { link: / dev (\S+)/.exec(stdout)?.[1], isLocal: stdout.startsWith("local "), error: stderr.trim() };
+}
+
+const single = ({ family, value }: IpAddress): Cidr => ({ family, network: value, prefix: family === 4 ? 32 : 128 });
+
+export const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });

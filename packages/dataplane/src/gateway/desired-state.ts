@@ -1,0 +1,144 @@
+import { formatCidr } from "../addresses/cidr.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
+import { type Counts, type TableParts, tableParts } from "../nftables/nft.ts";
+import { TAKE_OPEN_CONNECTIONS } from "../nftables/pegasus-chains.ts";
+import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
+import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
+import { usesDhcp } from "../planning/macvlan.ts";
+import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
+import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
+import { capturesFrom, destinationsOf } from "./captures.ts";
+import { exitNetworksFrom, lostExits } from "./exit-networks.ts";
+import { forwardingFrom } from "./forwarding.ts";
+import { hostRouting } from "./host-routing.ts";
+import { hostTable, stunChains } from "./host-table.ts";
+import { hook } from "./way-back.ts";
+
+/** The complete kernel state for a plan, in the host's namespace and in the inner one. */
+export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | "markByService" | "faults"> {
+  readonly host: DesiredNamespace;
+  /** Undefined if the inner part runs in place. `host` then contains it. */
+  readonly inner: DesiredNamespace | undefined;
+  /** Whether open connections depend on the host's NAT and on the way back into the veth. */
+  readonly needsWayBack: boolean;
+  /** To remember for the next time. */
+  readonly exitNetworks: readonly string[];
+  readonly interfaces: DesiredKernel["interfaces"]["made"];
+}
+
+export interface DesiredNamespace extends DesiredObjects {
+  /** Builds the nftables table, whose counters start with `counts`. Undefined if there is none. */
+  readonly table: ((counts?: Counts) => TableParts) | undefined;
+}
+
+/** The kernel applies a loose reverse path filter only to a link with an address. No packet contains this one. */
+const UNUSED_CIDR = "169.254.77.2/32";
+
+/** Pure. An impossible requirement becomes a fault of the service. */
+export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredState {
+  const kernel = desiredFromPlan(plan, hostInfo, config);
+  const networks = exitNetworksFrom(plan, hostInfo);
+  const shared = {
+    ...{ tunnel: kernel.tunnel, limits: kernel.limits, markByService: kernel.markByService },
+    faults: [...kernel.faults, ...lostExits(plan, networks, hostInfo)],
+    needsWayBack: !config.isInPlace && plan.services.some(({ role }) => role === "exit"),
+    exitNetworks: networks.map(formatCidr),
+    interfaces: kernel.interfaces.made,
+  };
+  const stun = { sets: [], chains: stunChains(config) };
+  if (plan.services.length === 0) {
+    const host = { ...merged(), table: plan.is_relay === true ? () => stun : undefined };
+    return { ...shared, host, inner: config.isInPlace ? undefined : { ...merged(), table: undefined } };
+  }
+  const { made: interfaces } = kernel.interfaces;
+  const families = usedFamilies(plan, hostInfo);
+  const tunnels = config.isInPlace ? kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name) : [];
+  const serviceLinks = interfaces.map(({ link }) => link);
+  const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
+  const captures = capturesFrom(plan, hostInfo, config);
+  const objects = merged(
+    hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
+    hostRouting({ captures, interfaces, openedLinks, hostInfo, config, families }),
+    kernel.interfaces,
+    { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
+  );
+  const hasExits = shared.needsWayBack;
+  const { routes } = hostInfo;
+  const table = joined(
+    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, routes, config }),
+    stun,
+  );
+  const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
+  if (config.isInPlace) {
+    const host = { ...merged(kernel, objects), table: (counts?: Counts) => joined(table, innerTable(counts)) };
+    return { ...shared, host, inner: undefined };
+  }
+  return {
+    ...shared,
+    host: hostInfo.hasWorkersInPlace
+      ? { ...merged(objects, tproxyParts(hostInfo, true)), table: () => joined(table, DRAINING) }
+      : { ...objects, table: () => table },
+    inner: { ...merged(innerEnd(interfaces, hostInfo), kernel), table: innerTable },
+  };
+}
+
+/** Keeps the open connections of former workers that run in place. */
+const DRAINING: TableParts = {
+  sets: [],
+  chains: [{ name: "former_workers", rules: [hook("filter", "prerouting", -150), TAKE_OPEN_CONNECTIONS] }],
+};
+
+const joined = (one: TableParts, other: TableParts): TableParts => ({
+  sets: [...one.sets, ...other.sets],
+  chains: [...one.chains, ...other.chains],
+});
+
+function usedFamilies({ services }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] {
+  const used = new Set(
+    services.flatMap((service) => [
+      ...destinationsOf(service).map(({ family }) => family),
+      ...(usesDhcp(service) || service.interface?.ipv4_cidr !== undefined ? [4] : []),
+      ...(service.interface?.ipv6_cidr === undefined ? [] : [6]),
+    ]),
+  );
+  return familiesOf(hostInfo).filter((family) => used.has(family));
+}
+
+/** @param links by which the clients' and servers' packets from other sites reach the host. */
+function hostEnd(
+  links: readonly string[],
+  families: readonly (4 | 6)[],
+  hostInfo: HostInfo,
+  config: HostConfig,
+): Partial<DesiredObjects> {
+  const isFiltered = (hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
+  const owner = "host";
+  const { name, mac } = VETH.host;
+  const setting = (path: string, value: string): DesiredSysctl => ({ path, value, isForeign: false, owner });
+  const peer = { ...VETH.inner, namespace: config.namespacePath };
+  return {
+    links: [{ kind: "veth", name, mac, peer, alias: `${ALIAS_PREFIX}${owner}`, owner }],
+    addresses: isFiltered ? links.map((link) => ({ link, cidr: UNUSED_CIDR, owner })) : [],
+    sysctls: [
+      setting(disableIpv6Path(name), families.includes(6) ? "0" : "1"),
+      setting(`net/ipv4/conf/${name}/src_valid_mark`, "1"),
+      // The kernel uses the larger value of the link and `all`. 2 accepts any source that has a route.
+      ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, isFiltered ? "2" : "0")),
+    ],
+  };
+}
+
+/** Settings of the whole host. */
+function hostSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo, { isInPlace }: HostConfig): DesiredSysctl[] {
+  // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
+  const switches = [TCP_MTU_PROBING, ...(isInPlace ? [TCP_MIGRATION] : [])].filter((path) => baseSysctl(path) === "0");
+  // A NAT must remember a silent UDP client for two minutes (RFC 4787), and an exit is one.
+  const isNat = isInPlace || services.some(({ role }) => role === "exit");
+  const isShort = isNat && Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) < Number(UDP_TIMEOUT_S);
+  const settings = [
+    ...switches.map((path) => ({ path, value: "1" })),
+    ...(isShort ? [{ path: UDP_TIMEOUT, value: UDP_TIMEOUT_S }] : []),
+  ];
+  return settings.map((setting) => ({ ...setting, isForeign: true, owner: "host" }));
+}

@@ -1,0 +1,28 @@
+/**
+ * Marks and connection labels in the host's namespace. Other programs use marks, too. So a mark of ours takes only the highest
+ * byte, and only from the first hook until the packet is routed. A connection's mark is never changed.
+ */
+
+export const HOST_MARK_MASK = 0xff000000;
+
+export const HOST_MARK = {
+  /**
+   * Routes the packet into the veth, unless it came from there. Packets from the veth have it, too: a reverse path filter then
+   * finds that their source is behind the veth.
+   */
+  veth: 0x61000000,
+  /** Routes the packet into the veth, also if it came from there. */
+  hairpin: 0x62000000,
+  /** Leaves the packet to the host's own routes. */
+  ordinary: 0x63000000,
+} as const;
+
+/** Bits of conntrack's 128 labels. */
+export const LABEL = {
+  /** The connection came out of the veth, so its replies go back there. */
+  fromVeth: 120,
+  /** A server answers a client of an exit from another port. The first packet goes into the veth. */
+  toVeth: 122,
+  /** The connection came from a service's destination by another link, so its replies take the ordinary routes. */
+  outside: 123,
+} as const;

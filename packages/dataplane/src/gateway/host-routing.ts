@@ -1,0 +1,189 @@
+import { createHash } from "node:crypto";
+import { type Cidr, formatCidr } from "../addresses/cidr.ts";
+import type { DesiredNeighbour, DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
+import type { ServiceInterface } from "../planning/macvlan.ts";
+import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
+import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
+import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
+import type { OpenedLinks } from "./forwarding.ts";
+import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
+
+/**
+ * The host's routing rules and tables that lead into the veth. Each source network has a table of its destinations. A `throw`
+ * route in it leaves a more specific route of the host to the host's own rules. An `unreachable` route stands behind each
+ * destination, so nothing takes the default route while the veth is away.
+ */
+
+export interface RoutingInput {
+  readonly captures: Captures;
+  readonly interfaces: readonly ServiceInterface[];
+  readonly openedLinks: OpenedLinks;
+  readonly hostInfo: HostInfo;
+  readonly config: HostConfig;
+  /** The families that services use. */
+  readonly families: readonly (4 | 6)[];
+}
+
+/** The order of the rules. Each step has its own priority. */
+const STEPS = ["hairpin", "marked", "exempt", "interfaces", "networks", "own", "everything", "end", "closed"] as const;
+type Step = (typeof STEPS)[number];
+
+const USUAL_PRIORITY = 900;
+const FIRST_SOURCE_TABLE = 1_000_000;
+const SOURCE_TABLES = 9_000_000;
+const owner = "host";
+
+/** Pure. */
+export function hostRouting(input: RoutingInput): Pick<DesiredObjects, "routes" | "rules" | "neighbours"> {
+  const parts = input.families.flatMap((family) => {
+    const first = firstPriority(family, input.hostInfo);
+    const priority = (step: Step): number => first + STEPS.indexOf(step);
+    const rule: MakeRule = (step, match, action) => ({
+      ...{ family, priority: priority(step), owner, ...match },
+      action: typeof action === "number" ? `lookup ${action}` : isStep(action) ? `goto ${priority(action)}` : action,
+    });
+    return [fixedParts(family, rule, input), networkParts(family, rule, input), interfaceParts(family, rule, input)];
+  });
+  return {
+    routes: parts.flatMap(({ routes }) => routes),
+    rules: parts.flatMap(({ rules }) => rules),
+    neighbours: parts.flatMap(({ neighbours = [] }) => neighbours),
+  };
+}
+
+type Match = Partial<Omit<DesiredRule, "family" | "priority" | "action">>;
+/** The action is a table, a step to continue at, or the name of a rule's type. */
+type MakeRule = (step: Step, match: Match, action: number | Step | "nop" | "blackhole") => DesiredRule;
+
+interface Parts {
+  readonly routes: readonly DesiredRoute[];
+  readonly rules: readonly DesiredRule[];
+  readonly neighbours?: readonly DesiredNeighbour[];
+}
+
+const isStep = (text: string): text is Step => STEPS.some((step) => step === text);
+
+/** Before the rules of other programs. A VPN's rule for all packets would take the services' packets otherwise. */
+function firstPriority(family: 4 | 6, { foreignRulePriorities }: HostInfo): number {
+  const foreign = foreignRulePriorities[family].filter((priority) => priority > 0);
+  return Math.max(1, Math.min(USUAL_PRIORITY, ...foreign.map((priority) => priority - STEPS.length)));
+}
+
+function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, config }: RoutingInput): Parts {
+  const marked = (mark: number): Match => ({ mark, mask: HOST_MARK_MASK });
+  const hasNetworks = captures.routes.some(({ destination }) => destination.family === family);
+  const own = { inLink: "lo" };
+  const exempt = captures.exempt
+    .filter((endpoint) => endpoint.family === family)
+    .map(({ address, port, isOwnOnly }) => ({ ...(isOwnOnly ? own : {}), destination: address, dport: port }));
+  const ownExempt = config.capturesOwnTraffic ? captures.ownPorts.map((sport) => ({ ...own, sport })) : [own];
+  const inner = innerCidr(family);
+  return {
+    neighbours: [{ link: VETH.host.name, address: VETH_GATEWAY[family], mac: VETH.inner.mac, owner }],
+    routes: intoVeth(family, VETH_TABLE, "default"),
+    rules: [
+      rule("hairpin", marked(HOST_MARK.hairpin), VETH_TABLE),
+      rule("hairpin", { ...marked(HOST_MARK.veth), inLink: VETH.host.name }, "exempt"),
+      rule("marked", marked(HOST_MARK.veth), VETH_TABLE),
+      ...(config.exitPolicy.allowHost.length === 0
+        ? []
+        : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
+      rule("exempt", marked(HOST_MARK.ordinary), "end"),
+      ...(hasNetworks ? [...ownExempt, ...exempt].map((match) => rule("exempt", match, "end")) : []),
+      // A route to all addresses would take the host's own traffic to its peers, its name server and its operator.
+      ...(hasNetworks ? [rule("own", own, "end")] : []),
+      rule("end", {}, "nop"),
+      ...openedLinks[family].map((inLink) => rule("closed", { inLink }, "blackhole")),
+    ],
+  };
+}
+
+function networkParts(family: 4 | 6, rule: MakeRule, { captures }: RoutingInput): Parts {
+  const stepOf = ({ destination }: CapturedRoute) => (destination.prefix === 0 ? "everything" : "networks");
+  const groups = Map.groupBy(
+    captures.routes.filter(({ destination }) => destination.family === family),
+    (route) => `${stepOf(route)} ${route.source === undefined ? "all" : formatCidr(route.source)}`,
+  );
+  const taken = new Set<number>();
+  const parts = [...groups.keys()].sort().flatMap((key): Parts[] => {
+    const [route, ...others] = groups.get(key) ?? [];
+    if (route === undefined) return [];
+    const table = tableFor(key, taken);
+    const destinations = [route, ...others].map(({ destination }) => destination);
+    const match = route.source === undefined ? {} : { source: ruleNetwork(route.source) };
+    return [{ routes: tableRoutes(family, table, destinations, captures), rules: [rule(stepOf(route), match, table)] }];
+  });
+  return { routes: parts.flatMap(({ routes }) => routes), rules: parts.flatMap(({ rules }) => rules) };
+}
+
+/** The number follows from the source, so a table keeps it while others come and go. */
+function tableFor(key: string, taken: Set<number>): number {
+  let table = FIRST_SOURCE_TABLE + (createHash("sha256").update(key).digest().readUInt32BE() % SOURCE_TABLES);
+  while (taken.has(table)) table += 1;
+  taken.add(table);
+  return table;
+}
+
+function tableRoutes(
+  family: 4 | 6,
+  table: number,
+  destinations: readonly Cidr[],
+  { hostRoutes }: Captures,
+): DesiredRoute[] {
+  const prefixes = new Prefixes(destinations);
+  const winners = hostRoutes.filter(({ network, isConnected }) => {
+    const around = prefixes.longestAround(network);
+    return around !== undefined && (around.prefix < network.prefix || isConnected);
+  });
+  const thrown = new Set(winners.map(({ network }) => formatCidr(network)));
+  const textOf = (network: Cidr): string => (network.prefix === 0 ? "default" : formatCidr(network));
+  return [
+    ...[...thrown].map((destination): DesiredRoute => ({ family, table, type: "throw", destination, owner })),
+    ...destinations.map(textOf).flatMap((text) => (thrown.has(text) ? [] : intoVeth(family, table, text))),
+  ];
+}
+
+/** All that a service's interface forwards goes to the service's own next hop. Its own address answers through that interface. */
+function interfaceParts(family: 4 | 6, rule: MakeRule, { interfaces, hostInfo, config }: RoutingInput): Parts {
+  const parts = interfaces.map((one): Required<Parts> => {
+    const { serviceIndex, service } = one.numbered;
+    const of = { owner: service.service_id };
+    const [high, low] = [one.capturePort >> 8, one.capturePort & 0xff];
+    const gateway = family === 4 ? `169.254.${high}.${low}` : `fe80::${one.capturePort.toString(16)}`;
+    const addresses = one.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
+    const table = nextHopTable(serviceIndex);
+    const isRouted = !config.isInPlace && familiesOf(hostInfo).includes(family);
+    return {
+      neighbours: isRouted ? [{ link: VETH.host.name, address: gateway, mac: innerMacOf(one), ...of }] : [],
+      routes: intoVeth(family, table, "default", isRouted ? gateway : undefined),
+      rules: [
+        rule("interfaces", { inLink: one.link, ...of }, table),
+        ...addresses.map((cidr) =>
+          rule("interfaces", { source: cidr.split("/")[0] ?? "", ...of }, serviceTable(serviceIndex)),
+        ),
+      ],
+    };
+  });
+  return {
+    routes: parts.flatMap(({ routes }) => routes),
+    rules: parts.flatMap(({ rules }) => rules),
+    neighbours: parts.flatMap(({ neighbours }) => neighbours),
+  };
+}
+
+function intoVeth(
+  family: 4 | 6,
+  table: number,
+  destination: string,
+  gateway: string = VETH_GATEWAY[family],
+): DesiredRoute[] {
+  return [
+    { family, table, type: "unicast", destination, gateway, link: VETH.host.name, owner },
+    { family, table, type: "unreachable", destination, metric: LAST_RESORT_METRIC, owner },
+  ];
+}
+
+/** `ip` prints a single address without its length. */
+const ruleNetwork = (network: Cidr): string =>
+  formatCidr(network).replace(network.family === 4 ? /\/32$/ : /\/128$/, "");

@@ -1,0 +1,259 @@
+import { type Cidr, formatAddress, formatCidr } from "../addresses/cidr.ts";
+import type { TableParts } from "../nftables/nft.ts";
+import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
+import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
+import { STUN_PORT } from "../planning/allocation.ts";
+import type { HostConfig, HostRoute } from "../planning/host-info.ts";
+import { VXLAN_PREFIX } from "../planning/names.ts";
+import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
+import type { OpenedLinks } from "./forwarding.ts";
+import { HOST_MARK, LABEL } from "./host-marks.ts";
+import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK } from "./way-back.ts";
+
+/** The host's nftables table. It accepts nothing that the host's firewall drops. It drops services' packets that would leave in the clear. */
+
+export interface HostRuleset {
+  readonly captures: Captures;
+  /** The interfaces of services. */
+  readonly serviceLinks: readonly string[];
+  readonly openedLinks: OpenedLinks;
+  readonly hasExits: boolean;
+  /** The host's networks that exits lead into. */
+  readonly exitNetworks: readonly Cidr[];
+  readonly routes: readonly HostRoute[];
+  readonly config: HostConfig;
+}
+
+const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
+
+/** Pure. */
+export function hostTable(ruleset: HostRuleset): TableParts {
+  const lookups = lookupsFrom(ruleset.captures.routes);
+  return {
+    sets: [...lookups.map(({ set }) => set), ...(ruleset.hasExits ? [requestMap("host_clients", "ipv4_addr")] : [])],
+    chains: [
+      ...WAY_BACK,
+      ...leakChains(lookups, ruleset),
+      ...outsideChains(ruleset.captures),
+      keepSourceChain(lookups, ruleset),
+      ...forwardChains(ruleset),
+      ...(ruleset.hasExits ? UDP_ANSWER_CHAINS : []),
+    ],
+  };
+}
+
+/** Lets Pegasus exchange STUN on the tunnel's port, next to WireGuard. */
+export function stunChains({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
+  if (cannotRewritePorts === true) return [];
+  // STUN's first bytes are never WireGuard's.
+  const arrived = [1, 257].map(
+    (type) => `udp dport ${tunnelPort} @th,64,16 ${type} @th,96,32 0x2112a442 udp dport set ${STUN_PORT}`,
+  );
+  return [
+    { name: "stun_out", rules: [hook("filter", "output", -300), `udp sport ${STUN_PORT} udp sport set ${tunnelPort}`] },
+    // After the rules of firewalls, which see a packet for the tunnel's port.
+    { name: "stun_in", rules: [hook("filter", "input", 50), ...arrived] },
+  ];
+}
+
+/** The captured routes of one family and the same prefix lengths. */
+interface Lookup {
+  readonly family: 4 | 6;
+  readonly length: number;
+  readonly hasSource: boolean;
+  readonly set: NftSet;
+  /** The part of a rule that matches them. */
+  readonly match: string;
+}
+
+function lookupsFrom(routes: readonly CapturedRoute[]): Lookup[] {
+  const groups = Map.groupBy(routes, ({ source, destination: to }) => `${to.family} ${to.prefix} ${source?.prefix}`);
+  return [...groups.values()].flatMap((group): Lookup[] => {
+    const [first] = group;
+    if (first === undefined) return [];
+    const { family, prefix: destinationLength } = first.destination;
+    const lengths = { family, sourceLength: first.source?.prefix, destinationLength };
+    const sides = ({ source, destination }: CapturedRoute) => [source, destination].filter((one) => one !== undefined);
+    const types = sides(first).map(() => FAMILY[family].type);
+    const keys = group.map((route) => sides(route).map(({ network }) => formatAddress({ family, value: network })));
+    const name = mapName("captured", lengths);
+    const set = setOf(
+      name,
+      types.join(" . "),
+      keys.map((key) => key.join(" . ")),
+    );
+    const match = `${keyExpression(lengths)} @${name}`;
+    return [{ family, length: destinationLength, hasSource: first.source !== undefined, set, match }];
+  });
+}
+
+/** A rule, and its place in an order from the longest prefix to the shortest. */
+interface Ranked {
+  readonly rank: number;
+  readonly rule: string;
+}
+
+const longestFirst = (rules: readonly Ranked[]): string[] =>
+  rules.toSorted((a, b) => b.rank - a.rank).map(({ rule }) => rule);
+
+/** Returns from the chain if a packet leaves by the link of one of these routes. */
+function returnBy<R extends HostRoute>(routes: readonly R[], rankOf: (route: R) => number): Ranked[] {
+  const ways = routes.flatMap((route) => route.links.map((link) => ({ link, route, rank: rankOf(route) })));
+  const groups = Map.groupBy(ways, ({ link, route, rank }) => `${link} ${route.network.family} ${rank}`);
+  return [...groups.values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const networks = [first, ...others].map(({ route }) => route.network);
+    return [{ rank: first.rank, rule: `oifname "${first.link}" ${addressIn("daddr", networks)} return` }];
+  });
+}
+
+/** The networks must be of one family, and none may lie inside another. */
+function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): string {
+  const { ip } = FAMILY[networks[0]?.family ?? 4];
+  return `${ip} ${side} { ${[...new Set(networks.map(formatCidr))].join(", ")} }`;
+}
+
+/** The safeguard beside the routes: it sees a captured packet that does not go into the veth. */
+function leakChains(lookups: readonly Lookup[], { captures, config }: HostRuleset): Chain[] {
+  const winners = returnBy(
+    captures.hostRoutes,
+    ({ network, isConnected }) => network.prefix + (isConnected ? 0.5 : -0.5),
+  );
+  const captured = (only: readonly Lookup[], verdict: (length: number) => string): string[] => [
+    `oifname ${OUR_LINKS} return`,
+    'oifname "lo" return',
+    ...longestFirst([
+      ...winners,
+      ...only.map(({ length, match }) => ({ rank: length, rule: `${match} ${verdict(length)}` })),
+    ]),
+  ];
+  const exempt = (isOwn: boolean): string[] =>
+    FAMILIES.flatMap((family) => {
+      const endpoints = captures.exempt.filter((one) => one.family === family && (isOwn || !one.isOwnOnly));
+      const elements = endpoints.map(({ address, port }) => `${address} . ${port}`).join(", ");
+      return elements === ""
+        ? []
+        : [`meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport { ${elements} } accept`];
+    });
+  const notCaptured = [
+    `ct direction reply ct label ${LABEL.outside} accept`,
+    "fib daddr type { broadcast, multicast } accept",
+  ];
+  const ownExempt = config.capturesOwnTraffic
+    ? [...notCaptured, `meta l4proto { tcp, udp } th sport { ${captures.ownPorts.join(", ")} } accept`, ...exempt(true)]
+    : ["accept"];
+  const bySource = lookups.filter(({ hasSource, length }) => hasSource && length > 0);
+  return [
+    { name: "own_leak", rules: [...ownExempt, "drop"] },
+    { name: "forwarded_leak", rules: ["fib saddr type local accept", ...notCaptured, ...exempt(false), "drop"] },
+    { name: "leak", rules: ["fib saddr type local goto own_leak", "goto forwarded_leak"] },
+    {
+      name: "leaving",
+      rules: [
+        hook("filter", "postrouting", FIRST + 1),
+        ...captured(lookups, (length) => (length > 0 ? "goto leak" : "goto forwarded_leak")),
+      ],
+    },
+    // The kernel routes a datagram of an unbound socket before it has a source, so a rule by source misses it.
+    { name: "own_rerouted", rules: [...ownExempt, setMark(HOST_MARK.veth)] },
+    { name: "own_sent", rules: [hook("route", "output", LAST - 1), ...captured(bySource, () => "goto own_rerouted")] },
+  ];
+}
+
+/** A connection that reaches the host by another link is answered by that link, as a port forward needs it. */
+function outsideChains({ routes }: Captures): Chain[] {
+  const fromDestinations = FAMILIES.flatMap((family) => {
+    const own = routes.map(({ destination }) => destination).filter((one) => one.family === family);
+    const prefixes = new Prefixes(own);
+    const widest = own.filter(
+      (one) => one.prefix === 0 || prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
+    );
+    return widest.length === 0 ? [] : [addressIn("saddr", widest)];
+  });
+  const answer = `ct direction reply ct label ${LABEL.outside} meta mark 0 ${setMark(HOST_MARK.ordinary)}`;
+  return [
+    {
+      name: "outside",
+      rules: [
+        hook("filter", "prerouting", LAST - 1),
+        ...fromDestinations.map(
+          (match) => `ct state new iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
+        ),
+        `iifname != ${OUR_LINKS} ${answer}`,
+      ],
+    },
+    { name: "own_outside", rules: [hook("route", "output", LAST - 1), answer] },
+  ];
+}
+
+/**
+ * A service that takes packets by their source or by its interface needs their real source. Docker, for one, masquerades on
+ * every link. The first NAT rule that matches decides, so this one translates the source to itself.
+ */
+function keepSourceChain(lookups: readonly Lookup[], { serviceLinks }: HostRuleset): Chain {
+  const keep = (family: 4 | 6): string => `snat ${FAMILY[family].ip} to ${FAMILY[family].ip} saddr`;
+  return {
+    name: "keep_source",
+    rules: [
+      hook("nat", "postrouting", 90),
+      `oifname != ${VETH_NAME} return`,
+      ...lookups.filter(({ hasSource }) => hasSource).map(({ family, match }) => `${match} ${keep(family)}`),
+      ...(serviceLinks.length === 0 ? [] : FAMILIES.map((family) => `iifname ${names(serviceLinks)} ${keep(family)}`)),
+    ],
+  };
+}
+
+const names = (links: readonly string[]): string => `{ ${links.map((link) => `"${link}"`).join(", ")} }`;
+
+function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes }: HostRuleset): Chain[] {
+  const remembered = new Prefixes(exitNetworks);
+  const inside = routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
+  const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
+  const refusals = [...byLength.values()].map((networks) => ({
+    rank: networks[0]?.prefix ?? 0,
+    rule: `${addressIn("daddr", networks)} reject with icmpx type host-unreachable`,
+  }));
+  const closed = FAMILIES.flatMap((family) => {
+    const isAll = family === 6 && openedLinks.areAll6;
+    const links = isAll ? `!= ${OUR_LINKS}` : names(openedLinks[family]);
+    return isAll || openedLinks[family].length > 0 ? [`meta nfproto ${FAMILY[family].nf} iifname ${links} drop`] : [];
+  });
+  return [
+    {
+      name: "to_exit_networks",
+      rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
+    },
+    {
+      name: "forwarded",
+      rules: [
+        hook("filter", "forward", FIRST + 1),
+        `oifname ${OUR_LINKS} return`,
+        `iifname ${OUR_LINKS} goto to_exit_networks`,
+        ...(serviceLinks.length === 0 ? [] : [`iifname ${names(serviceLinks)} drop`]),
+        ...closed,
+      ],
+    },
+  ];
+}
+
+/** Sends a server's answer from another port into the veth, to the client that asked. nftables/udp-answers.ts explains why. */
+const UDP_ANSWER_CHAINS: readonly Chain[] = [
+  {
+    name: "udp_asked",
+    rules: [
+      hook("filter", "postrouting", LAST),
+      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @host_clients { ${REQUEST_KEY} : ct original ip saddr }`,
+    ],
+  },
+  {
+    // After the host's own port forwards, which win.
+    name: "udp_answered",
+    rules: [
+      hook("nat", "prerouting", -90),
+      `iifname ${VETH_NAME} return`,
+      // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
+      "meta l4proto udp fib daddr type local socket transparent 0 return",
+      `meta l4proto udp ${ANSWER_KEY} @host_clients ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @host_clients`,
+    ],
+  },
+];

@@ -1,0 +1,81 @@
+import { type Chain, FAMILIES, FAMILY } from "../nftables/nft-objects.ts";
+import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
+import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
+import { HOST_MARK, HOST_MARK_MASK, LABEL } from "./host-marks.ts";
+
+/**
+ * The host's chains that return the replies of a connection into the veth, if the connection came from there. So an exit needs no
+ * routes to its clients, and its firewall sees their real addresses. These chains do not depend on the plan.
+ */
+
+export const VETH_NAME = `"${VETH.host.name}"`;
+const OTHER_BITS = markText(~HOST_MARK_MASK >>> 0);
+
+export const setMark = (mark: number): string => `meta mark set meta mark & ${OTHER_BITS} | ${markText(mark)}`;
+
+const OUR_MARKS = Object.values(HOST_MARK).map(markText);
+const CLEAR_MARK = `meta mark & ${markText(HOST_MARK_MASK)} { ${OUR_MARKS.join(", ")} } meta mark set meta mark & ${OTHER_BITS}`;
+
+/** The packets that must go into the veth. */
+const RETURNING = [`ct direction reply ct label ${LABEL.fromVeth}`, `ct direction original ct label ${LABEL.toVeth}`];
+
+/** Before all other programs' chains, and after them. */
+export const FIRST = -450;
+export const LAST = 450;
+
+export const hook = (type: string, name: string, priority: number): string =>
+  `type ${type} hook ${name} priority ${priority}; policy accept;`;
+
+export const WAY_BACK: readonly Chain[] = [
+  {
+    name: "veth_arrived",
+    rules: [hook("filter", "prerouting", FIRST), `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`],
+  },
+  {
+    name: "veth_return",
+    rules: [
+      hook("filter", "prerouting", LAST),
+      `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
+      `iifname ${VETH_NAME} ct state new ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
+      ...RETURNING.flatMap((packets) => [
+        `${packets} iifname ${VETH_NAME} ${setMark(HOST_MARK.hairpin)} accept`,
+        `${packets} ${setMark(HOST_MARK.veth)} accept`,
+      ]),
+    ],
+  },
+  {
+    name: "veth_own_return",
+    rules: [hook("route", "output", LAST), `${RETURNING[0]} ${setMark(HOST_MARK.veth)}`],
+  },
+  { name: "veth_delivered", rules: [hook("filter", "input", FIRST), CLEAR_MARK] },
+  { name: "veth_forwarded", rules: [hook("filter", "forward", FIRST), CLEAR_MARK] },
+  {
+    name: "veth_routed",
+    rules: [
+      hook("filter", "postrouting", FIRST),
+      CLEAR_MARK,
+      ...RETURNING.map((packets) => `${packets} oifname != ${VETH_NAME} drop`),
+    ],
+  },
+  {
+    // After the host's own source NAT, which wins.
+    name: "veth_masquerade",
+    rules: [
+      hook("nat", "postrouting", 110),
+      // At a hub, the next service needs the client's address. Without ports, the two legs need different addresses.
+      `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ipv6-icmp } accept`,
+      `ct label ${MASQUERADE_LABEL} masquerade`,
+    ],
+  },
+  {
+    // A server on the host needs a route to its client, and the host may have none to the real one.
+    name: "veth_to_host",
+    rules: [
+      hook("nat", "input", 110),
+      ...FAMILIES.map(
+        (family) =>
+          `ct label ${MASQUERADE_LABEL} meta l4proto tcp snat ${FAMILY[family].ip} to ${INNER_ADDRESS[family]}`,
+      ),
+    ],
+  },
+];

@@ -1,0 +1,23 @@
+import { HERE, type InnerNamespace } from "./linux/namespace.ts";
+import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
+import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
+import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
+import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
+import { createRunner, runnerInside } from "./linux/runner.ts";
+import { procSysctls } from "./linux/sysctl.ts";
+import type { KernelAccess } from "./reconcile/namespace-writer.ts";
+
+/** The real kernel, in the inner namespace or else in the host's. */
+export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
+  const within = namespace?.within ?? HERE;
+  const [generation, changeWatch, htbCounters] = [kernelGeneration(), kernelChangeWatch(), kernelHtbCounters()];
+  const udpGro = kernelUdpGro(namespace !== undefined);
+  return {
+    runner: namespace === undefined ? createRunner() : runnerInside(createRunner(), namespace.path),
+    generation: { read: () => within(generation.read), hasTable: (name) => within(() => generation.hasTable(name)) },
+    changeWatch: { hasChanged: () => within(changeWatch.hasChanged) },
+    htbCounters: { read: (link) => within(() => htbCounters.read(link)) },
+    sysctls: procSysctls(within),
+    udpGro: { enable: (link, tunnel) => within(() => udpGro.enable(link, tunnel)) },
+  };
+}

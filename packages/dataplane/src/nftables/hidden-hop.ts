@@ -1,0 +1,27 @@
+import type { Chain } from "./nft-objects.ts";
+
+/** More than the 30 hops that traceroute tries. */
+const HIGHEST = 32;
+
+/**
+ * Adds one to a low hop limit before the inner namespace forwards the packet and takes one away. So traceroute shows each
+ * gateway once. nft cannot add, so each value has its own chain.
+ */
+export function hiddenHopChains(): Chain[] {
+  const limits = Array.from({ length: HIGHEST }, (_, at) => at + 1);
+  const byLimit = `vmap { ${limits.map((limit) => `${limit} : goto hop_${limit}`).join(", ")} }`;
+  return [
+    ...limits.map((limit) => ({
+      name: `hop_${limit}`,
+      rules: [`ip ttl set ${limit + 1}`, `ip6 hoplimit set ${limit + 1}`],
+    })),
+    {
+      name: "hidden_hop",
+      rules: [
+        "type filter hook prerouting priority filter; policy accept;",
+        `ip ttl ${byLimit}`,
+        `ip6 hoplimit ${byLimit}`,
+      ],
+    },
+  ];
+}

@@ -1,0 +1,91 @@
+import { macFrom } from "../addresses/overlay.ts";
+import type { DesiredNeighbour, DesiredObjects, DesiredRoute, DesiredSysctl } from "./desired.ts";
+import { disableIpv6Path, familiesOf, type HostInfo } from "./host-info.ts";
+import type { ServiceInterface } from "./macvlan.ts";
+import { MASQUERADE_MARK } from "./mark.ts";
+import { ALIAS_PREFIX, MASQUERADE_TABLE, RULE_PRIORITY, UDP_TIMEOUT } from "./names.ts";
+
+/**
+ * The veth pair between the host and the inner namespace, and the objects at its inner end. Neither a packet's mark nor its
+ * link crosses a veth, but its MAC addresses do. So each kind of traffic has its own MACVLAN on the inner end. All neighbour
+ * entries are permanent, and no firewall has to allow ARP or neighbour discovery.
+ */
+
+export const VETH = {
+  /** Firewall rules for `arx-*` cover it. */
+  host: { name: "arx-0", mac: "02:61:72:63:00:01" },
+  inner: { name: "arctic-host", mac: "02:61:72:63:00:02" },
+  /** The host masquerades connections that come from this MACVLAN. */
+  masqueraded: { name: "arctic-masq", mac: "02:61:72:63:00:03" },
+} as const;
+
+/** The next hop at either end. No packet contains it. */
+export const VETH_GATEWAY = { 4: "169.254.77.1", 6: "fe80::1" } as const;
+
+/** The source of the inner namespace's ICMP errors. For IPv4 it is the dummy address of RFC 7600. */
+export const INNER_ADDRESS = { 4: "192.0.0.8", 6: "fd61:7263:7469::8" } as const;
+
+export const innerCidr = (family: 4 | 6): string => `${INNER_ADDRESS[family]}/${family === 4 ? 32 : 128}`;
+
+/** The MAC address of a service's MACVLAN on the inner end. It has the same name as the one on the LAN. */
+export const innerMacOf = ({ numbered }: ServiceInterface): string =>
+  macFrom(`arctic inner ${numbered.service.service_id}`);
+
+export const UDP_TIMEOUT_S = "120";
+
+/** The inner namespace's way to the host. */
+export function innerEnd(interfaces: readonly ServiceInterface[], hostInfo: HostInfo): Partial<DesiredObjects> {
+  const owner = "host";
+  const families = familiesOf(hostInfo);
+  const { inner, masqueraded } = VETH;
+  const onInnerEnd = (name: string, mac: string, of: string) =>
+    ({ kind: "macvlan", name, mac, lower: inner.name, alias: `${ALIAS_PREFIX}${of}`, owner: of }) as const;
+  const toHost = (link: string, table?: number): DesiredRoute[] =>
+    families.map((family) => ({
+      ...{ family, type: "unicast", destination: "default", gateway: VETH_GATEWAY[family], link, owner },
+      ...(table === undefined ? {} : { table }),
+    }));
+  const links = [
+    { kind: "given", name: inner.name, alias: `${ALIAS_PREFIX}${owner}`, mtu: 1500, owner } as const,
+    onInnerEnd(masqueraded.name, masqueraded.mac, owner),
+    ...interfaces.map((one) => onInnerEnd(one.link, innerMacOf(one), one.numbered.service.service_id)),
+  ];
+  return {
+    links,
+    addresses: families.map((family) => ({ link: inner.name, cidr: innerCidr(family), owner })),
+    neighbours: [inner.name, masqueraded.name].flatMap((link) =>
+      families.map((family): DesiredNeighbour => ({ link, address: VETH_GATEWAY[family], mac: VETH.host.mac, owner })),
+    ),
+    routes: [...toHost(inner.name), ...toHost(masqueraded.name, MASQUERADE_TABLE)],
+    rules: families.map((family) => ({
+      ...{ family, priority: RULE_PRIORITY.tunnel, owner },
+      ...{ mark: MASQUERADE_MARK, mask: 0xffff, action: `lookup ${MASQUERADE_TABLE}` },
+    })),
+    sysctls: innerSysctls(
+      links.map(({ name }) => name),
+      hostInfo,
+    ),
+  };
+}
+
+/** A new namespace copies some settings from the host's first one, so none is left to its default. */
+function innerSysctls(links: readonly string[], { baseSysctl }: HostInfo): DesiredSysctl[] {
+  const settings: Readonly<Record<string, string>> = {
+    "net/ipv4/conf/all/forwarding": "1",
+    "net/ipv6/conf/all/forwarding": "1",
+    [disableIpv6Path("all")]: "0",
+    ...Object.fromEntries(["all", "lo", ...links].map((link) => [`net/ipv4/conf/${link}/rp_filter`, "0"])),
+    // The ICMP errors of an exit come from the same address as this host's.
+    "net/ipv4/conf/all/accept_local": "1",
+    "net/ipv4/icmp_ratelimit": baseSysctl("net/ipv4/icmp_ratelimit") ?? "1000",
+    "net/ipv6/icmp/ratelimit": baseSysctl("net/ipv6/icmp/ratelimit") ?? "1000",
+    // An exit connects from the client's own port, which NFS wants below 1024, and which a client may use again at once.
+    "net/ipv4/ip_unprivileged_port_start": "0",
+    "net/ipv4/tcp_tw_reuse": "1",
+    "net/ipv4/tcp_mtu_probing": "1",
+    // The workers of a new data plane accept the connections that came to the former one.
+    "net/ipv4/tcp_migrate_req": "1",
+    [UDP_TIMEOUT]: UDP_TIMEOUT_S,
+  };
+  return Object.entries(settings).map(([path, value]) => ({ path, value, isForeign: false, owner: "host" }));
+}

@@ -1,0 +1,64 @@
+import type { NetworkPlan } from "../contract/plan.ts";
+import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
+import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
+import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
+import type { HostLink } from "../planning/host-links.ts";
+import { usesDhcp } from "../planning/macvlan.ts";
+import { TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
+import type { KernelAccess } from "./namespace-writer.ts";
+import type { ObservedKernel } from "./observed.ts";
+
+/** The part of {@link HostInfo} that the host itself tells. */
+export type HostReading = Pick<
+  HostInfo,
+  "links" | "routes" | "localNetworks" | "foreignRulePriorities" | "missingDhcpClient" | "baseSysctl"
+>;
+
+export async function readHost(
+  plan: NetworkPlan,
+  { links, foreign }: ObservedKernel,
+  journal: SysctlJournal,
+  { runner, sysctls }: Pick<KernelAccess, "runner" | "sysctls">,
+): Promise<HostReading> {
+  return {
+    links,
+    routes: foreign.routes,
+    localNetworks: foreign.localNetworks,
+    foreignRulePriorities: foreign.rulePriorities,
+    missingDhcpClient: plan.services.some(usesDhcp) ? await findMissingDhcpClient(runner) : undefined,
+    baseSysctl: await readBaseSysctls(sysctls, journal, links),
+  };
+}
+
+/** Reads the values that the settings would have without the data plane. */
+async function readBaseSysctls(
+  sysctls: Sysctls,
+  journal: SysctlJournal,
+  links: readonly HostLink[],
+): Promise<HostInfo["baseSysctl"]> {
+  const names = ["all", "default", ...links.map((link) => link.name)];
+  const ofLinks = names.flatMap((name) => [
+    `net/ipv4/conf/${name}/forwarding`,
+    `net/ipv4/conf/${name}/rp_filter`,
+    `net/ipv6/conf/${name}/forwarding`,
+    `net/ipv6/conf/${name}/force_forwarding`,
+    `net/ipv6/conf/${name}/accept_ra`,
+  ]);
+  const switches = ["all", "default", "lo"].map(disableIpv6Path);
+  const paths = [
+    ...switches,
+    TCP_MIGRATION,
+    TCP_MTU_PROBING,
+    UDP_TIMEOUT,
+    "net/ipv4/icmp_ratelimit",
+    "net/ipv6/icmp/ratelimit",
+    ...ofLinks,
+  ];
+  const values = new Map<string, string | undefined>();
+  for (const path of paths) {
+    const entry = journal[path];
+    const isOurs = entry !== undefined && (await isStillOurs(sysctls, path, entry));
+    values.set(path, isOurs ? entry.before : await sysctls.read(path));
+  }
+  return (path) => values.get(path);
+}

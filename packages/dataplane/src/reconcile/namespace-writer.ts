@@ -1,0 +1,159 @@
+import type { DesiredNamespace } from "../gateway/desired-state.ts";
+import { type Log, logCommand } from "../linux/log.ts";
+import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
+import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
+import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { UdpGro } from "../linux/netlink/udp-gro.ts";
+import type { Runner } from "../linux/runner.ts";
+import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
+import type { DesiredObjects, DesiredSysctl } from "../planning/desired.ts";
+import { NFT_TABLE } from "../planning/names.ts";
+import { type Change, changesBetween, FAMILY_FLAG } from "./changes.ts";
+import { type ObservedKernel, observeKernel } from "./observed.ts";
+import { TableWriter } from "./table-writer.ts";
+
+/** Access to the kernel's objects in one network namespace. Tests replace these. */
+export interface KernelAccess {
+  readonly runner: Runner;
+  readonly generation: NftGeneration;
+  readonly changeWatch: ChangeWatch;
+  readonly htbCounters: HtbCounters;
+  readonly sysctls: Sysctls;
+  readonly udpGro: UdpGro;
+}
+
+/** Remembers the values that foreign settings had before. */
+export interface JournalStore {
+  journal: SysctlJournal;
+  save(journal: SysctlJournal): Promise<void>;
+}
+
+/** Kernel state that is missing, with the error of the program, if any. */
+export type Pending = Change & { readonly error?: string };
+
+/** wireguard-go listens to the events of all links, and exits if a burst of them overflows its netlink socket. */
+const LINK_CHANGES_AT_ONCE = 16;
+
+/** Makes one network namespace match its desired state. Call one method at a time. */
+export class NamespaceWriter {
+  readonly access: KernelAccess;
+  readonly table: TableWriter;
+  sysctlFailures: readonly SysctlFailure[] = [];
+  readonly #log: Log;
+  readonly #store: JournalStore;
+  readonly #errorsByLine = new Map<string, string>();
+  #observed: ObservedKernel | undefined;
+  #isChangedSinceApply = false;
+
+  constructor(access: KernelAccess, log: Log, store: JournalStore = { journal: {}, save: async () => {} }) {
+    this.access = access;
+    this.table = new TableWriter({ ...access, log });
+    this.#log = log;
+    this.#store = store;
+  }
+
+  /** @returns the lines that were missing, and whether another program had removed or changed the table. */
+  async apply(desired: DesiredNamespace): Promise<{ readonly added: string[]; readonly lostTables: string[] }> {
+    this.#errorsByLine.clear();
+    const changes = changesBetween(desired, await this.observe());
+    await this.#runIp([...changes.linkRemovals, ...changes.creations]);
+    // Foreign settings are restored while the old table still protects them, and written when the new table does.
+    await this.#setSysctls(desired.sysctls.filter(({ path, isForeign }) => !isForeign || path in this.#store.journal));
+    await this.#runIp(changes.foundations);
+    const isTableLost = desired.table !== undefined && (await this.table.write(desired.table));
+    if (desired.table === undefined) await this.table.remove();
+    await this.#setSysctls(desired.sysctls);
+    await this.#runIp(changes.additions);
+    await this.runTc(changes.limits);
+    await this.#runIp(changes.removals);
+    // The kernel does not report all changes, for example of aliases and neighbours.
+    if (Object.values(changes).some((lines) => lines.length > 0)) this.forget();
+    // Until here the changes were our own. Continue if something is missing although no program reported an error.
+    const pending = await this.pending(desired);
+    this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
+    return {
+      added: [...changes.creations, ...changes.foundations, ...changes.additions].map(({ line }) => line),
+      lostTables: isTableLost ? [`table inet ${NFT_TABLE}`] : [],
+    };
+  }
+
+  async pending(desired: DesiredObjects): Promise<Pending[]> {
+    const { creations, foundations, additions, limits } = changesBetween(desired, await this.observe());
+    return [...creations, ...foundations, ...additions, ...limits].map((change) => {
+      const error = this.#errorsByLine.get(change.line);
+      return error === undefined ? change : { ...change, error };
+    });
+  }
+
+  /** Checks for changes first. Changes during the reading cause another one next time. */
+  async observe(): Promise<ObservedKernel> {
+    if (!this.#hasKernelChanged() && this.#observed !== undefined) return this.#observed;
+    const observed = await observeKernel(this.access.runner);
+    this.#observed = observed;
+    return observed;
+  }
+
+  /** Forgets the last observation, so that everything is read again. */
+  forget(): void {
+    this.#observed = undefined;
+  }
+
+  /** Whether another program may have changed anything since the last {@link apply}. Fast. */
+  mayHaveChanged(): boolean {
+    return this.#hasKernelChanged() || this.#isChangedSinceApply || this.table.mayHaveChanged();
+  }
+
+  runTc(changes: readonly Change[]): Promise<void> {
+    return this.#runLines(["tc"], changes.map(lineOf));
+  }
+
+  #hasKernelChanged(): boolean {
+    if (!this.access.changeWatch.hasChanged()) return false;
+    this.forget();
+    this.#isChangedSinceApply = true;
+    return true;
+  }
+
+  async #runIp(changes: readonly Change[]): Promise<void> {
+    const byFamily = Map.groupBy(changes.map(lineOf), (line) => FAMILY_FLAG.exec(line)?.[0].trim());
+    // Links and addresses have no family. Routes need them, but the families are independent.
+    const linkLines = byFamily.get(undefined) ?? [];
+    while (linkLines.length > 0) await this.#runLines(["ip"], linkLines.splice(0, LINK_CHANGES_AT_ONCE));
+    await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
+  }
+
+  async #runLines(command: readonly string[], lines: readonly string[]): Promise<void> {
+    if (lines.length === 0) return;
+    const texts = lines.map((line) => line.replace(FAMILY_FLAG, ""));
+    const { stderr } = await this.access.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
+    const errors = batchErrors(stderr, lines);
+    for (const [line, error] of errors) this.#errorsByLine.set(line, error);
+    for (const line of lines) logCommand(this.#log, command[0] ?? "", line, errors.get(line));
+  }
+
+  async #setSysctls(wanted: readonly DesiredSysctl[]): Promise<void> {
+    const store = this.#store;
+    const { journal, failures } = await applySysctls(this.access.sysctls, wanted, store.journal, store.save);
+    store.journal = journal;
+    this.sysctlFailures = failures;
+  }
+}
+
+const lineOf = ({ line }: Change): string => line;
+
+/** Parses the errors of `ip -force -batch`. Each ends with `Command failed -:LINE`. */
+export function batchErrors(stderr: string, lines: readonly string[]): Map<string, string> {
+  const errors = new Map<string, string>();
+  let messages: string[] = [];
+  for (const text of stderr.split("\n")) {
+    const failed = /^Command failed -:(\d+)/.exec(text);
+    if (failed === null) {
+      if (text.trim() !== "") messages.push(text.trim());
+      continue;
+    }
+    const line = lines[Number(failed[1]) - 1];
+    if (line !== undefined) errors.set(line, messages.join("; ") || "failed");
+    messages = [];
+  }
+  return errors;
+}

@@ -1,0 +1,46 @@
+import type { NetworkPlan } from "../contract/plan.ts";
+import { type Log, messageOf } from "../linux/log.ts";
+import type { StateDir } from "../linux/state-dir.ts";
+import { EMPTY_PLAN, PLAN_FILE, readPlan } from "./state-files.ts";
+
+/** The agent's last plan. It applies even if the disk does not take it, and an outdated plan never stays on the disk. */
+export class StoredPlan {
+  readonly #state: StateDir;
+  readonly #log: Log;
+  #isOnDisk = true;
+  /** Undefined if the file was damaged and the agent has not sent a plan since. */
+  plan: NetworkPlan | undefined;
+
+  constructor(state: StateDir, log: Log) {
+    this.#state = state;
+    this.#log = log;
+  }
+
+  async open(): Promise<NetworkPlan | undefined> {
+    try {
+      this.plan = (await readPlan(this.#state)) ?? EMPTY_PLAN;
+    } catch (error) {
+      this.#log.warn({ reason: messageOf(error) }, "plan_unreadable");
+    }
+    return this.plan;
+  }
+
+  async set(plan: NetworkPlan): Promise<void> {
+    this.plan = plan;
+    try {
+      await this.#state.write(PLAN_FILE, plan);
+      this.#isOnDisk = true;
+    } catch (error) {
+      const reason = `${messageOf(error)}: the plan applies, but a restart waits for the agent. Free some space in ${this.#state.path}`;
+      if (this.#isOnDisk) this.#log.error({ reason }, "plan_not_stored");
+      this.#isOnDisk = false;
+      // The previous plan may carry traffic that this one refuses.
+      await this.#state.empty(PLAN_FILE).catch(() => {});
+    }
+  }
+
+  /** Writes the plan again if the disk has refused it. */
+  async retry(): Promise<void> {
+    if (!this.#isOnDisk && this.plan !== undefined) await this.set(this.plan);
+  }
+}
