@@ -32,7 +32,7 @@ for (const text of ["127.0.0.1", "::1"]) {
         host,
         port: destination.port,
         timeoutMs: 5_000,
-        sources: [() => bindTransparent(source), () => bindTransparent({ ...source, port: 0 })],
+        sources: [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, 0, take)),
       },
       flow: far,
       limit,
@@ -45,7 +45,7 @@ for (const text of ["127.0.0.1", "::1"]) {
       watcher: { connected: () => {}, fromSocket: () => {}, toSocket: count, finished: () => {} },
     });
   });
-  server.listen({ fd: listenTransparent({ address, port: PORT }, 1024) });
+  server.listen({ fd: await listenTransparent({ address, port: PORT }, 1024) });
 }
 process.stdin.on("data", () => process.stdout.write(`carried ${carried}\n`));
 process.stdout.write("listening\n");

@@ -24,7 +24,7 @@ if (role === "entry") {
   const server = createServer({ noDelay: true }, (socket) => {
     join(socket, connect({ ...tls, host, port: LINK_PORT, checkServerIdentity: () => undefined }));
   });
-  server.listen({ fd: listenTransparent({ address, port: 8701 }, 1024) });
+  server.listen({ fd: await listenTransparent({ address, port: 8701 }, 1024) });
 } else {
   createTlsServer({ ...tls, requestCert: true, rejectUnauthorized: true, noDelay: true }, (socket) => {
     join(socket, dial({ host, port: Number(port), noDelay: true }));

@@ -31,7 +31,7 @@ export async function readHost(
 }
 
 /** Reads the values that the settings would have without the data plane. */
-async function readBaseSysctls(
+export async function readBaseSysctls(
   sysctls: Sysctls,
   journal: SysctlJournal,
   links: readonly HostLink[],

@@ -125,7 +125,7 @@ describeUnlessMissing(missing, "a connection to a transparent listener", () => {
     cleanUps.push(() => server.close());
     const accepted = once(server, "connection") as Promise<[net.Socket]>;
     const port = await freePort();
-    server.listen({ fd: listenTransparent(at("127.0.0.1", port), 16) });
+    server.listen({ fd: await listenTransparent(at("127.0.0.1", port), 16) });
     await once(server, "listening");
     const client = net.connect(port, "127.0.0.1");
     cleanUps.push(() => client.destroy());
@@ -148,12 +148,17 @@ function optionOf(fd: number, level: number, name: number): number {
   return value[0] ?? Number.NaN;
 }
 
+const bound = (source: Parameters<typeof bindTransparent>[0]): Promise<number> =>
+  new Promise((resolve, reject) =>
+    bindTransparent(source, 0, (socket) => (typeof socket === "number" ? resolve(socket) : reject(socket))),
+  );
+
 describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
   test("uses that address and port, reads nothing until it is resumed, and reports when it is connected", async () => {
     const port = await echoServer();
     const sourcePort = await freePort();
     const { onread, text } = collector(() => true);
-    const socket = socketFromFd(bindTransparent(at("127.0.0.1", sourcePort)), onread);
+    const socket = socketFromFd(await bound(at("127.0.0.1", sourcePort)), onread);
     cleanUps.push(() => socket.destroy());
     socket.connect({ host: "127.0.0.1", port });
     await once(socket, "connect");
@@ -166,7 +171,7 @@ describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
   test("can use an address that no interface has", async () => {
     const port = await echoServer();
     const { onread, text } = collector(() => true);
-    const socket = socketFromFd(bindTransparent(at("127.9.9.9", 0)), onread);
+    const socket = socketFromFd(await bound(at("127.9.9.9", 0)), onread);
     cleanUps.push(() => socket.destroy());
     socket.connect({ host: "127.0.0.1", port });
     await once(socket, "connect");
@@ -174,20 +179,15 @@ describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
     await expect.poll(text, { timeout: 60_000 }).toMatch(/^127\.9\.9\.9 \d+\n$/);
   });
 
-  test("uses another port if the client's own is taken", async () => {
-    const port = await echoServer();
+  test("reports a port that is taken, so that the splice tries the next source", async () => {
     const taken = net.createServer();
     cleanUps.push(() => taken.close());
     const takenPort = await listen(taken);
-    const socket = socketFromFd(bindTransparent(at("127.0.0.1", takenPort)), collector(() => true).onread);
-    cleanUps.push(() => socket.destroy());
-    socket.connect({ host: "127.0.0.1", port });
-    await once(socket, "connect");
-    expect(socket.localPort).not.toBe(takenPort);
+    await expect(bound(at("127.0.0.1", takenPort))).rejects.toMatchObject({ code: "EADDRINUSE" });
   });
 
   test("reports a refused connection as an error with its code", async () => {
-    const socket = socketFromFd(bindTransparent(at("127.0.0.1", 0)), collector(() => true).onread);
+    const socket = socketFromFd(await bound(at("127.0.0.1", 0)), collector(() => true).onread);
     socket.connect({ host: "127.0.0.1", port: await freePort() });
     const [error] = (await once(socket, "close").then(
       () => [undefined],
@@ -202,7 +202,7 @@ describeUnlessMissing(missing, "a transparent listener", () => {
     "at %s shares its port with other workers and serves Node's own server",
     async (host) => {
       const port = await freePort();
-      const fds = [listenTransparent(at(host, port), 16), listenTransparent(at(host, port), 16)];
+      const fds = [await listenTransparent(at(host, port), 16), await listenTransparent(at(host, port), 16)];
       let accepted = 0;
       for (const fd of fds) {
         const server = net.createServer((socket) => {
@@ -226,7 +226,7 @@ describeUnlessMissing(missing, "a transparent listener", () => {
     const taken = net.createServer();
     cleanUps.push(() => taken.close());
     const port = await listen(taken);
-    expect(() => listenTransparent(at("127.0.0.1", port), 16)).toThrow(
+    await expect(listenTransparent(at("127.0.0.1", port), 16)).rejects.toThrow(
       new SocketError("bind", `127.0.0.1 port ${port}`, 98),
     );
   });

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, expect, test } from "vitest";
 import { FormerWorkers } from "../../src/pegasus/workers/former-workers.ts";
+import { workerCommand } from "../../src/pegasus/workers/worker-command.ts";
 import { WorkerPool, type WorkerPoolOptions } from "../../src/pegasus/workers/worker-pool.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "arctic-workers-"));
@@ -29,7 +30,14 @@ test("Pegasus reports why its workers do not start, until one does", async () =>
   writeFileSync(workerPath, worker);
   chmodSync(folder, 0o755);
   const pool = await WorkerPool.start({
-    ...{ workers: 1, workerPath, log, folder, packetLog: undefined, onExits: () => {} },
+    ...{
+      workers: 1,
+      command: workerCommand(process.execPath, workerPath, undefined),
+      log,
+      folder,
+      packetLog: undefined,
+      onExits: () => {},
+    },
     former: await FormerWorkers.find(folder, log),
     settings: {} as WorkerPoolOptions["settings"],
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { ConflictInput } from "../../src/diagnose/conflict-findings.ts";
 import { chainsFrom } from "../../src/diagnose/foreign-ruleset.ts";
-import { findingsOn } from "./support/conflict-findings.ts";
+import { findingsOn, HOME } from "./support/conflict-findings.ts";
 
 type Expression = Record<string, unknown>;
 
@@ -12,7 +12,7 @@ function listing(
   chains: Record<string, { hook?: string; policy?: string; rules: Expression[][] }>,
 ) {
   const entries = Object.entries(chains);
-  return JSON.stringify({
+  return {
     nftables: [
       { metainfo: { json_schema_version: 1 } },
       { table: { family, name: table } },
@@ -26,7 +26,7 @@ function listing(
       })),
       ...entries.flatMap(([chain, { rules }]) => rules.map((expr) => ({ rule: { family, table, chain, expr } }))),
     ],
-  });
+  };
 }
 
 const match = (left: Expression, right: unknown, op = "=="): Expression => ({ match: { op, left, right } });
@@ -44,8 +44,8 @@ const docker = (userRules: Expression[][]) =>
     FORWARD: { hook: "forward", policy: "drop", rules: [[jump("DOCKER-USER")], [jump("DOCKER-FORWARD")]] },
   });
 
-const firewalld = (inputRules: Expression[][], forwardRules: Expression[][]) =>
-  listing("inet", "firewalld", {
+const rejecting = (inputRules: Expression[][], forwardRules: Expression[][]) =>
+  listing("inet", "site", {
     filter_INPUT: {
       hook: "input",
       rules: [[established, accept], [link("iifname", "lo"), accept], ...inputRules, [reject]],
@@ -53,33 +53,32 @@ const firewalld = (inputRules: Expression[][], forwardRules: Expression[][]) =>
     filter_FORWARD: { hook: "forward", rules: [[established, accept], ...forwardRules, [reject]] },
   });
 
-const OUR_LINKS = [
-  [link("iifname", "arx-*"), accept],
-  [link("oifname", "arx-*"), accept],
-];
 const OUR_INPUT = [
   [port("tcp", { set: [22, 61_000] }), accept],
-  [link("iifname", "tempest0"), accept],
   [port("udp", { range: [51_800, 51_900] }), accept],
-  [match({ "&": [{ meta: { key: "mark" } }, 15] } as Expression, 1), accept],
 ];
+const FROM_LAN = [link("iifname", "lan0"), link("oifname", "arx-*"), accept];
+const to = (addr: string, len: number) =>
+  match({ payload: { protocol: "ip", field: "daddr" } }, { prefix: { addr, len } });
 
-const find = (json: string | undefined, more: Partial<ConflictInput> = {}) =>
-  findingsOn({ chains: json === undefined ? [] : chainsFrom(json), ...more });
+const find = (table: unknown, more: Partial<ConflictInput> = {}) => findingsOn({ chains: chainsFrom(table), ...more });
 
 test("a host without other programs' rules has no conflicts", () => {
   expect(find(undefined)).toEqual([]);
 });
 
 describe("a rule set like Docker's", () => {
-  test("drops the tunnels' traffic, and the finding names Docker's chain for own rules", () => {
+  test("drops a service, and the finding names Docker's chain for own rules, the incoming link and the replies", () => {
     expect(find(docker([]))).toEqual([
-      'tunnel: the firewall\'s chain FORWARD of table ip filter drops by its policy packets into and out of the tunnels; add to its own configuration, so that it stays: nft insert rule ip filter DOCKER-USER iifname "arx-*" accept; nft insert rule ip filter DOCKER-USER oifname "arx-*" accept',
+      "all: the firewall's chain FORWARD of table ip filter drops the packets of office from lan0 to 10.71.3.0/24; if they should pass, add to its own configuration, so that it stays: " +
+        'nft insert rule ip filter DOCKER-USER iifname "lan0" oifname "arx-0" ip daddr 10.71.3.0/24 accept; ' +
+        'nft insert rule ip filter DOCKER-USER iifname "arx-0" oifname "lan0" ct state established,related accept',
     ]);
   });
 
-  test("with the suggested rules is not a conflict", () => {
-    expect(find(docker(OUR_LINKS))).toEqual([]);
+  test("is a conflict until it lets the replies pass, too", () => {
+    expect(find(docker([FROM_LAN]))).toHaveLength(1);
+    expect(find(docker([FROM_LAN, [established, accept]]))).toEqual([]);
   });
 
   test("with an unknown rule is not a conflict", () => {
@@ -88,26 +87,37 @@ describe("a rule set like Docker's", () => {
   });
 });
 
-describe("a rule set like firewalld's", () => {
-  test("stops captured connections, links and tunnels, each with its own line", () => {
-    const findings = find(firewalld([], []));
-    expect(findings.map((text) => text.split(";")[0])).toEqual([
-      "tcp: the firewall's chain filter_INPUT of table inet firewalld drops at its end captured TCP connections",
-      "tcp: the firewall's chain filter_INPUT of table inet firewalld drops at its end the links of other hosts on TCP port 61000",
-      "tunnel: the firewall's chain filter_INPUT of table inet firewalld drops at its end the tunnel's packets on UDP port 51840",
-      "tunnel: the firewall's chain filter_INPUT of table inet firewalld drops at its end packets from WireGuard on tempest0",
-      "tunnel: the firewall's chain filter_FORWARD of table inet firewalld drops at its end packets into and out of the tunnels",
+describe("a rule set that rejects at its end", () => {
+  test("stops an exit's traffic, links and tunnels, each with its own line", () => {
+    expect(find(rejecting([], []), { services: [HOME] }).map((text) => text.replace(/; if .* stays/, ""))).toEqual([
+      'all: the firewall\'s chain filter_FORWARD of table inet site drops the packets of home from arx-0 to 10.71.1.0/24: nft insert rule inet site filter_FORWARD iifname "arx-0" oifname "lan0" ip daddr 10.71.1.0/24 accept',
+      "tcp: the firewall's chain filter_INPUT of table inet site drops the links of other hosts on TCP port 61000: nft insert rule inet site filter_INPUT tcp dport 61000 accept",
+      "tunnel: the firewall's chain filter_INPUT of table inet site drops the tunnel's packets on UDP port 51840: nft insert rule inet site filter_INPUT udp dport 51840 accept",
     ]);
-    expect(findings[0]).toContain("nft insert rule inet firewalld filter_INPUT meta mark and 0xf == 0x1 accept");
   });
 
-  test("that accepts the services' traffic is not a conflict", () => {
-    expect(find(firewalld(OUR_INPUT, OUR_LINKS))).toEqual([]);
+  test.each([
+    ["the LAN", FROM_LAN],
+    ["one port", [link("iifname", "lan0"), port("tcp", 443), accept]],
+    ["a part of the network", [link("iifname", "lan0"), to("10.71.3.0", 28), accept]],
+    ["the LAN by a map", [{ vmap: { key: { meta: { key: "iifname" } }, data: { set: [["lan0", accept]] } } }]],
+  ])("that accepts %s is not a conflict", (_, rule) => {
+    expect(find(rejecting(OUR_INPUT, [rule]))).toEqual([]);
   });
 
-  test("that accepts one port still drops captured connections to all others", () => {
-    expect(find(firewalld([[port("tcp", 22), accept], ...OUR_INPUT.slice(0, 3)], OUR_LINKS))).toEqual([
-      expect.stringContaining("captured TCP connections"),
+  test.each([
+    ["another network", [to("10.72.0.0", 16), accept], "all"],
+    ["the LAN to the uplink", [link("iifname", "lan0"), link("oifname", "wan0"), accept], "all"],
+    ["only UDP", [link("iifname", "lan0"), match({ meta: { key: "l4proto" } }, "udp"), accept], "tcp"],
+  ])("that accepts %s is a conflict", (_, rule, part) => {
+    expect(find(rejecting(OUR_INPUT, [rule]))).toEqual([expect.stringMatching(new RegExp(`^${part}: .* office`))]);
+  });
+
+  test("that accepts the veth without an incoming link lets the uplink in", () => {
+    expect(find(rejecting(OUR_INPUT, [[link("oifname", "arx-*"), accept]]))).toEqual([
+      expect.stringMatching(
+        /^nothing: .* uplink wan0 out of lan0, but lets them into arx-0 .* name the incoming link lan0$/,
+      ),
     ]);
   });
 });
@@ -118,36 +128,7 @@ test("tables of other families, other hooks and NAT are ignored", () => {
   expect(find(listing("bridge", "filter", { FORWARD: { hook: "forward", policy: "drop", rules: [] } }))).toEqual([]);
 });
 
-describe("reverse-path filtering for all links", () => {
-  test("names the file and line that sets it", () => {
-    const settingIn = () => "/etc/sysctl.d/99-hardening.conf, line 3";
-    expect(find(undefined, { reversePathFilter: "1", settingIn })).toEqual([
-      'tunnel: net.ipv4.conf.all.rp_filter is 1 and this host has no default route, so it drops packets from a tunnel if it has no route to their source; it is set in /etc/sysctl.d/99-hardening.conf, line 3: write "net.ipv4.conf.all.rp_filter = 0" there and run: sysctl -w net.ipv4.conf.all.rp_filter=0',
-    ]);
-  });
-
-  test("suggests a new file if none contains the setting, and is not a conflict with a default route", () => {
-    expect(find(undefined, { reversePathFilter: "2" })[0]).toContain("/etc/sysctl.d/60-arctic.conf");
-    expect(find(undefined, { reversePathFilter: "1", hasDefaultRoute: true })).toEqual([]);
-    expect(find(undefined, { reversePathFilter: "1", tunnels: [] })).toEqual([]);
-  });
-});
-
 test("a peer behind another program's tunnel is reported for information only", () => {
   const peersBehindVpn = [{ peer: "b", address: "10.71.2.2", link: "vpn0" }];
   expect(find(undefined, { peersBehindVpn })).toEqual([expect.stringMatching(/^nothing: the way to b .* vpn0/)]);
-});
-
-test("a bridge whose packets pass the firewall hides its clients' connections", () => {
-  const bridgeFilters = ["net.bridge.bridge-nf-call-iptables"];
-  expect(find(undefined, { bridgeFilters })).toEqual([]);
-  expect(find(undefined, { bridgeFilters, bridges: ["vmbr0"] })).toEqual([
-    expect.stringMatching(
-      /^tcp: net\.bridge\.bridge-nf-call-iptables is 1, .* vmbr0 .*-w net\.bridge\.bridge-nf-call-iptables=0$/,
-    ),
-  ]);
-});
-
-test("a kernel without BBR slows TCP down", () => {
-  expect(find(undefined, { hasBbr: false })).toEqual([expect.stringMatching(/^speed: .* module tcp_bbr/)]);
 });

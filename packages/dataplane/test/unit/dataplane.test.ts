@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -60,9 +60,11 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     htbCounters: { read: () => new Map() },
     sysctls: memorySysctls({}),
     udpGro: { enable: () => {} },
+    inner: undefined,
+    wayBack: { set: async () => {} },
     startPegasus,
     log: createLog({ format: "json", level: "error", write: () => {} }),
-    host: CONFIG,
+    host: { ...CONFIG, isInPlace: true, namespacePath: undefined },
     pegasusPort: 61_000,
     workers: 1,
     flowLog: false,
@@ -116,26 +118,45 @@ test("the table is on disk for the next boot as long as there are services", asy
   expect(await table()).toBeUndefined();
 });
 
-test("a plan that cannot be stored changes nothing", async () => {
-  const runner = blindHost();
+test("a plan that cannot be stored applies, and the outdated one does not stay on the disk", async () => {
   const state = await openStateDir(join(folder, "state"));
   let isFull = false;
   const write: typeof state.write = async (name, value) => {
     if (isFull && name === "plan.json") throw new Error("ENOSPC: no space left on device");
     await state.write(name, value);
   };
-  const running = await start(runner, { state: { ...state, write } });
-  await running.apply(plan([routed("entry")]));
-  const written = () => runner.recorded.filter(({ argv }) => argv[1] === "-f").length;
-  const before = written();
+  const running = await start(blindHost(), { state: { ...state, write }, reconcileEveryMs: 20 });
+  await running.apply(plan([routed("entry"), onLan("entry")]));
   isFull = true;
-  await expect(running.apply(plan([routed("entry"), onLan("entry")]))).rejects.toThrow("ENOSPC");
-  expect(written()).toBe(before);
+  await running.apply(plan([routed("entry")]));
   expect(taken.at(-1)?.services.map(({ serviceId }) => serviceId)).toEqual([ROUTED]);
-  expect((await running.observe()).services.map(({ service_id }) => service_id)).toEqual([ROUTED]);
+  const stored = () => readFile(join(state.path, "plan.json"), "utf8");
+  expect(await stored()).toBe("");
   isFull = false;
-  expect((await running.apply(plan([routed("entry"), onLan("entry")]))).services).toHaveLength(2);
+  await expect.poll(stored).toBe(`${JSON.stringify(plan([routed("entry")]))}\n`);
 });
+
+test.each(["", "{", '{"format":7}'])(
+  "a plan file with %j leaves the kernel alone until the agent sends a plan",
+  async (text) => {
+    const state = await openStateDir(join(folder, "state"));
+    for (const name of [
+      "plan.json",
+      "numbers.json",
+      "sysctls.json",
+      "peer-keys.json",
+      "leases.json",
+      "exit-networks.json",
+    ])
+      await writeFile(join(state.path, name), text);
+    const runner = blindHost();
+    const running = await start(runner);
+    expect((await running.observe()).services).toEqual([]);
+    expect(runner.recorded.filter(({ argv }) => argv.includes("-f") || argv.includes("-force"))).toEqual([]);
+    expect((await running.apply(plan([routed("entry")]))).services).toHaveLength(1);
+    expect(await state.read("plan.json", networkPlanSchema)).toEqual(plan([routed("entry")]));
+  },
+);
 
 test("the identity contains only public keys", async () => {
   const runner = blindHost();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { chainsFromSave } from "../../src/diagnose/legacy-ruleset.ts";
+import { chainsFromSave } from "../../src/diagnose/iptables-ruleset.ts";
 import { findingsOn } from "./support/conflict-findings.ts";
 
 /** As `iptables-legacy-save -t filter` prints it. */
@@ -23,36 +23,31 @@ const saved = (input: readonly string[], forward: readonly string[], policy = "D
     "",
   ].join("\n");
 
-const find = (text: string, family: "ip" | "ip6" = "ip") => findingsOn({ chains: chainsFromSave(text, family) });
+const find = (text: string, family: "ip" | "ip6" = "ip") =>
+  findingsOn({ chains: chainsFromSave(text, family, "iptables-legacy") });
 
-const OUR_INPUT = [
-  "-m mark --mark 0x1/0xf -j ACCEPT",
-  "-p tcp -m multiport --dports 80,61000 -j ACCEPT",
-  "-i tempest0 -j ACCEPT",
-  "-p udp -m udp --dport 51800:51900 -j ACCEPT",
+const OUR_INPUT = ["-p tcp -m multiport --dports 80,61000 -j ACCEPT", "-p udp -m udp --dport 51800:51900 -j ACCEPT"];
+const OUR_LINKS = [
+  "-d 10.71.0.0/16 -i lan0 -o arx-+ -j ACCEPT",
+  "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT",
 ];
-const OUR_LINKS = ["-i arx-+ -j ACCEPT", "-o arx-+ -j ACCEPT"];
 
 describe("rules of iptables-legacy with a policy of DROP", () => {
-  test("drop captured connections, links and tunnels, and each finding names the rule to add", () => {
+  test("drop a service and its tunnel, and each finding names the rule to add", () => {
     const findings = find(saved([], []));
     expect(findings.map((text) => text.split(";")[0])).toEqual([
-      "tcp: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy captured TCP connections",
-      "tcp: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy the links of other hosts on TCP port 61000",
-      "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy the tunnel's packets on UDP port 51840",
-      "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops by its policy packets from WireGuard on tempest0",
-      "tunnel: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops by its policy packets into and out of the tunnels",
+      "all: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops the packets of office from lan0 to 10.71.3.0/24",
+      "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops the tunnel's packets on UDP port 51840",
     ]);
-    expect(findings[0]).toContain("iptables-legacy -I INPUT -m mark --mark 0x1/0xf -j ACCEPT");
-    expect(findings[4]).toContain("iptables-legacy -I FORWARD -i arx-+ -j ACCEPT");
-    expect(find(saved([], []), "ip6")[0]).toContain("ip6tables-legacy -I INPUT");
+    expect(findings[0]).toContain("iptables-legacy -I FORWARD -i lan0 -o arx-0 -d 10.71.3.0/24 -j ACCEPT");
+    expect(find(saved([], []), "ip6")[0]).toContain("ip6tables-legacy -I INPUT -p udp --dport 51840 -j ACCEPT");
   });
 
   test("that accept the services' traffic are not a conflict", () => {
     expect(find(saved(OUR_INPUT, OUR_LINKS))).toEqual([]);
   });
 
-  test("that drop only the links of clients and servers are a conflict", () => {
+  test("that drop the tunnel on every link are a conflict", () => {
     expect(find(saved(["! -i wan0 -j ACCEPT", "-i wan0 -j ACCEPT"], OUR_LINKS))).toEqual([]);
     expect(find(saved(["! -i lan0 -j DROP", "-i lan0 -j DROP"], OUR_LINKS, "ACCEPT"))).not.toEqual([]);
   });
@@ -69,5 +64,5 @@ test("rules of iptables-legacy that accept everything are not a conflict", () =>
 });
 
 test("only the table filter is read", () => {
-  expect(chainsFromSave("*nat\n:INPUT DROP [0:0]\nCOMMIT\n", "ip")).toEqual([]);
+  expect(chainsFromSave("*nat\n:INPUT DROP [0:0]\nCOMMIT\n", "ip", "iptables-legacy")).toEqual([]);
 });

@@ -1,98 +1,66 @@
 import { describe, expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
-import { nftTable, nftTransaction } from "../../src/nftables/nft.ts";
+import { type DesiredNamespace, desiredState } from "../../src/gateway/desired-state.ts";
+import { nftTable, nftTransaction, tableParts } from "../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
 import { type Changes, changesBetween } from "../../src/reconcile/changes.ts";
-import type { ObservedKernel } from "../../src/reconcile/observed.ts";
+import { NOTHING_OBSERVED, type ObservedKernel } from "../../src/reconcile/observed.ts";
 import { CONFIG, hostInfoFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
 
-const NOTHING: ObservedKernel = {
-  links: LINKS,
-  neighbours: [],
-  routes: [],
-  rules: [],
-  limits: [],
-  forwardBlocks: [],
-};
+const NOTHING: ObservedKernel = { ...NOTHING_OBSERVED, links: LINKS };
 
 const desiredFor = (...services: PlanService[]) => {
   const of = plan(services);
   return desiredFromPlan(of, hostInfoFor(of), CONFIG);
 };
 
-/** With the WireGuard interface just made, as it is when links are compared. */
-const freshHost: ObservedKernel = {
-  ...NOTHING,
-  links: [...LINKS, link("tempest0", [], { kind: "tun", isUp: false, mtu: 1420 })],
+const stateFor = (...services: PlanService[]) => {
+  const of = plan(services);
+  return desiredState(of, hostInfoFor(of), CONFIG);
 };
 
-const text = ({ linkRemovals, foundations, additions, limits, removals }: Changes): string =>
+/** With the veth and the WireGuard interface just made, as they are when its links are compared. */
+const freshInside: ObservedKernel = {
+  ...NOTHING_OBSERVED,
+  links: [
+    link("arctic-host", [], { kind: "veth", isUp: false }),
+    link("tempest0", [], { kind: "tun", isUp: false, mtu: 1420 }),
+  ],
+};
+
+const text = ({ linkRemovals, creations, foundations, additions, limits, removals }: Changes): string =>
   [
-    ...linkRemovals.map(({ line }) => `ip ${line}`),
-    ...foundations.map(({ line }) => `ip ${line}`),
-    ...additions.map(({ line }) => `ip ${line}`),
+    ...[...linkRemovals, ...creations, ...foundations, ...additions].map(({ line }) => `ip ${line}`),
     ...limits.map(({ line }) => `tc ${line}`),
     ...removals.map(({ line }) => `ip ${line}`),
     "",
   ].join("\n");
 
-describe("a host where two services enter", () => {
-  const desired = desiredFor(routed("entry"), onLan("entry"));
+describe.each(["entry", "exit"] as const)("a host that is the %s of two services", (role) => {
+  const { host, inner = host } = stateFor(routed(role), onLan(role));
+  const tableOf = ({ table }: DesiredNamespace): string => (table === undefined ? "" : nftTable(table()));
+  const sysctlsOf = ({ sysctls }: DesiredNamespace): string =>
+    sysctls.map(({ path, value, isForeign }) => `sysctl ${path}=${value}${isForeign ? " # foreign" : ""}\n`).join("");
 
-  test("gets this nftables table", async () => {
-    await expect(`${nftTable(desired.ruleset)}\n`).toMatchFileSnapshot("golden/entry.nft");
+  test("gets these nftables tables", async () => {
+    await expect(`# host\n${tableOf(host)}\n# inside\n${tableOf(inner)}\n`).toMatchFileSnapshot(`golden/${role}.nft`);
   });
 
-  test("gets these links, addresses, routes and rules", async () => {
-    await expect(text(changesBetween(desired, freshHost))).toMatchFileSnapshot("golden/entry.ip");
-  });
-
-  test("gets these sysctls, foreign ones marked", () => {
-    expect(
-      desired.sysctls.map(({ path, value, isForeign }) => `${isForeign ? "foreign " : ""}${path}=${value}`),
-    ).toEqual([
-      "net/ipv4/conf/arx-WEVGEMMVRZ/forwarding=1",
-      "net/ipv4/conf/svc-EVGEMMVR2/forwarding=1",
-      "net/ipv4/conf/arx-WEVGEMMVRZ/rp_filter=0",
-      "foreign net/ipv4/conf/lan0/forwarding=1",
-      "foreign net/ipv4/conf/wan0/forwarding=1",
-      "net/ipv6/conf/arx-WEVGEMMVRZ/force_forwarding=1",
-      "net/ipv6/conf/svc-EVGEMMVR2/force_forwarding=1",
-      "foreign net/ipv6/conf/lan0/force_forwarding=1",
-      "foreign net/ipv6/conf/wan0/force_forwarding=1",
-      "net/ipv4/conf/svc-EVGEMMVR2/arp_ignore=1",
-      "net/ipv4/conf/svc-EVGEMMVR2/arp_announce=2",
-      "foreign net/ipv4/conf/lan0/arp_ignore=1",
-      "foreign net/ipv4/conf/lan0/arp_announce=2",
-      "foreign net/ipv4/tcp_mtu_probing=1",
-      "foreign net/ipv4/tcp_migrate_req=1",
-      "foreign net/netfilter/nf_conntrack_udp_timeout=120",
-    ]);
-  });
-});
-
-describe("a host where two services leave", () => {
-  const desired = desiredFor(routed("exit"), onLan("exit"));
-
-  test("gets this nftables table", async () => {
-    await expect(`${nftTable(desired.ruleset)}\n`).toMatchFileSnapshot("golden/exit.nft");
-  });
-
-  test("gets these links, addresses, routes and rules", async () => {
-    await expect(text(changesBetween(desired, freshHost))).toMatchFileSnapshot("golden/exit.ip");
+  test("gets these links, addresses, routes, rules and settings", async () => {
+    const onHost = text(changesBetween(host, NOTHING)) + sysctlsOf(host);
+    const inside = text(changesBetween(inner, freshInside)) + sysctlsOf(inner);
+    await expect(`# host\n${onHost}# inside\n${inside}`).toMatchFileSnapshot(`golden/${role}.ip`);
   });
 });
 
 test("an existing table is replaced in one transaction, and its counters continue", () => {
   const desired = desiredFor(routed("entry"));
-  const transaction = nftTransaction(
-    desired.ruleset,
-    { chains: ["capture"], sets: ["counted"], maps: ["limited"], counters: ["theirs"] },
-    new Map([
-      ["original 65554", { packets: 5, bytes: 500 }],
-      ["reply 131090", { packets: 6, bytes: 600 }],
-    ]),
-  );
+  const counts = new Map([
+    ["original 65554", { packets: 5, bytes: 500 }],
+    ["reply 131090", { packets: 6, bytes: 600 }],
+  ]);
+  const observed = { chains: ["capture"], sets: ["counted"], maps: ["limited"], counters: ["theirs"] };
+  const transaction = nftTransaction(tableParts(desired.ruleset, counts), observed);
   expect(transaction.split("\n").slice(0, 8)).toEqual([
     "add table inet arctic",
     "flush table inet arctic",
@@ -106,7 +74,7 @@ test("an existing table is replaced in one transaction, and its counters continu
 });
 
 test("a host without services gets no links, routes or rules, and existing ones of the data plane are deleted", () => {
-  const desired = desiredFor();
+  const desired = stateFor().host;
   const ours = link("arx-WEVGEMMVRZ", [], { kind: "vxlan", isOurs: true, alias: "arctic:peer" });
   const changes = changesBetween(desired, {
     ...NOTHING,
@@ -131,7 +99,7 @@ test("a host without services gets no links, routes or rules, and existing ones 
         metric: 4_000_000,
       },
     ],
-    rules: [{ family: 4, priority: 1010, table: "61001", source: "all", mark: 0x10, mask: 0xfff0 }],
+    rules: [{ family: 4, priority: 1010, action: "lookup 61001", mark: 0x10, mask: 0xfff0 }],
   });
   expect(text(changes).trim().split("\n")).toEqual([
     "ip link delete dev arx-WEVGEMMVRZ",
@@ -152,7 +120,7 @@ test("without a tunnel to the peer, nftables refuses everything except TCP", () 
 
 test("packets of a refusing service are matched and get the mark for refusal", () => {
   const desired = desiredFor({ ...routed("entry"), refuse: "the license has expired" });
-  expect(nftTable(desired.ruleset)).toContain("10.71.1.0 . 10.71.3.0 : 0x0001001a");
+  expect(nftTable(tableParts(desired.ruleset))).toContain("10.71.1.0 . 10.71.3.0 : 0x0001001a");
   expect(desired.tunnel).toBeUndefined();
   expect(desired.links).toEqual([]);
 });
@@ -164,7 +132,7 @@ test("the host owner's restrictions come before the lookup of the service", () =
     allow: ["10.71.0.0/16"],
     sources: ["10.71.1.0/24", "fd71:1::/64"],
   };
-  const table = nftTable(desiredFromPlan(of, hostInfoFor(of), { ...CONFIG, exitPolicy }).ruleset);
+  const table = nftTable(tableParts(desiredFromPlan(of, hostInfoFor(of), { ...CONFIG, exitPolicy }).ruleset));
   expect(table).toContain(
     "    ip daddr 10.71.3.1/32 meta l4proto udp th dport 53 goto exit_lookup\n    goto exit_denied\n",
   );
@@ -177,7 +145,7 @@ test("the host owner's restrictions come before the lookup of the service", () =
 });
 
 test("a link whose address changes gets its routes again, because the kernel deletes them with the last address", () => {
-  const desired = desiredFor(onLan("entry"));
+  const desired = stateFor(onLan("entry")).host;
   const made = desired.links.find((one) => one.kind === "macvlan");
   if (made?.kind !== "macvlan") throw new Error("the service has an interface");
   const held = link(made.name, ["10.71.1.99/24"], {
@@ -192,8 +160,8 @@ test("a link whose address changes gets its routes again, because the kernel del
     metric: 0,
   } as const;
   const { additions } = changesBetween(desired, {
-    ...freshHost,
-    links: [...freshHost.links, held],
+    ...NOTHING,
+    links: [...NOTHING.links, held],
     routes: [{ ...route, link: made.name }],
   });
   const lines = additions.map(({ line }) => line).filter((line) => line.includes(made.name));

@@ -73,9 +73,9 @@ function kernel() {
 
 test("an unchanged table is neither listed nor written again", async () => {
   const { keeper, listings, written } = kernel();
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   const before = listings();
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(await keeper.isCurrent()).toBe(true);
   expect([listings() - before, written().length]).toEqual([0, 1]);
 });
@@ -83,23 +83,23 @@ test("an unchanged table is neither listed nor written again", async () => {
 test("after its removal the table is written without listing it, unless another program changed nftables since", async () => {
   const { keeper, others, listings } = kernel();
   await keeper.remove();
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(listings()).toBe(0);
   await keeper.remove();
   others(true);
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(listings()).toBe(1);
 });
 
 test("changes of other tables and of the data plane's own are distinguished", async () => {
   const { keeper, others, written } = kernel();
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   await keeper.counts(true);
   others(false);
   expect(await keeper.isCurrent()).toBe(true);
   others(true);
   expect(await keeper.isCurrent()).toBe(false);
-  await keeper.write(rulesetFor(routed("entry")));
+  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(written().at(-1)).toContain("flush table inet arctic");
 });
 

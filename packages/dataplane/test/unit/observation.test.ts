@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
 import { observationSchema } from "../../src/contract/plan.ts";
-import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
+import { desiredState } from "../../src/gateway/desired-state.ts";
 import type { KernelReport } from "../../src/reconcile/reconciler.ts";
 import { observationFrom } from "../../src/report/observation.ts";
 import type { PegasusReport } from "../../src/report/service-state.ts";
-import { CONFIG, hostInfoFor, LINKS, link, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
+import { CONFIG, hostInfoFor, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
 
 const NOW = Date.parse("2026-01-01T00:00:00Z");
 const PLAN = plan([routed("entry")]);
+const SILENT = { bytesIn: 0, bytesOut: 0, probeAgeMs: undefined, mtu: 1350 };
 const KEY = PLAN.peers[0]?.tunnel?.public_key ?? "";
 
 const running = (lastError?: string): PegasusReport => ({
@@ -27,15 +28,8 @@ const running = (lastError?: string): PegasusReport => ({
 });
 
 const kernel = (more: Partial<KernelReport> = {}): KernelReport => ({
-  desired: desiredFromPlan(PLAN, hostInfoFor(PLAN), CONFIG),
-  observed: {
-    links: [...LINKS, link("arx-WEVGEMMVRZ", [], { kind: "vxlan", isOurs: true })],
-    neighbours: [],
-    routes: [],
-    rules: [],
-    limits: [],
-    forwardBlocks: [],
-  },
+  desired: desiredState(PLAN, hostInfoFor(PLAN), CONFIG),
+  hostInfo: hostInfoFor(PLAN),
   counts: new Map([
     ["original 65554", { packets: 5, bytes: 500 }],
     ["reply 65554", { packets: 6, bytes: 600 }],
@@ -47,7 +41,7 @@ const kernel = (more: Partial<KernelReport> = {}): KernelReport => ({
   pending: [],
   sysctlFailures: [],
   tunnelError: undefined,
-  tunnelPeers: new Map([[KEY, { handshakeAt: NOW - 30_000, bytesIn: 7, bytesOut: 8 }]]),
+  tunnelPeers: new Map([[KEY, { handshakeAt: NOW - 30_000, bytesIn: 7, bytesOut: 8, probeAgeMs: 4_000, mtu: 1350 }]]),
   ...more,
 });
 
@@ -66,6 +60,7 @@ test("a service is active if all its parts are in the kernel, and the report con
         service_id: ROUTED,
         role: "entry",
         state: "active",
+        probed_at: "2025-12-31T23:59:56.000Z",
         pegasus: { flows_open: 1, flows_total: 2, bytes_in: 3, bytes_out: 4 },
         connects: { connected: 1, timed_out: 1 },
         tempest: { packets_in: 5, bytes_in: 500, packets_out: 6, bytes_out: 600 },
@@ -76,7 +71,7 @@ test("a service is active if all its parts are in the kernel, and the report con
       {
         peer_id: PEER_B,
         links_open: 4,
-        tunnel: { handshake_at: "2025-12-31T23:59:30.000Z", bytes_in: 7, bytes_out: 8 },
+        tunnel: { handshake_at: "2025-12-31T23:59:30.000Z", bytes_in: 7, bytes_out: 8, mtu: 1350 },
       },
     ],
   });
@@ -94,8 +89,13 @@ test("without a handshake the tunnel is reported, with the address that was trie
   expect(stateOf(kernel({ tunnelPeers: new Map() }))).toBe(
     "degraded: traffic other than TCP is not carried: no tunnel handshake with b at 10.71.2.2:51840 yet; UDP must pass between the two hosts on that port",
   );
-  const old = new Map([[KEY, { handshakeAt: NOW - 181_000, bytesIn: 0, bytesOut: 0 }]]);
+  const old = new Map([[KEY, { handshakeAt: NOW - 181_000, ...SILENT }]]);
   expect(stateOf(kernel({ tunnelPeers: old }))).toContain("since 2025-12-31T23:56:59.000Z");
+});
+
+test("a handshake is not enough: a probe must have come back", () => {
+  const tunnelPeers = new Map([[KEY, { handshakeAt: NOW - 1_000, ...SILENT }]]);
+  expect(stateOf(kernel({ tunnelPeers }))).toMatch(/^degraded: .* probes through the tunnel to b get no answer/);
 });
 
 test("without a link to the peer TCP is reported", () => {
@@ -127,9 +127,9 @@ test("missing kernel objects are reported with the program's error", () => {
 });
 
 test("a setting that could not be written is reported with its command", () => {
-  const setting = kernel().desired.sysctls[0];
+  const setting = kernel().desired.host.sysctls[0];
   if (setting === undefined) throw new Error("the plan sets something");
   expect(stateOf(kernel({ sysctlFailures: [{ setting, command: "sysctl -w a=1" }] }))).toBe(
-    "degraded: traffic other than TCP is not carried: a setting could not be written: sysctl -w a=1",
+    "inactive: a setting could not be written: sysctl -w a=1",
   );
 });

@@ -1,9 +1,15 @@
 import { expect, test } from "vitest";
 import { linkInNetworkOf, linksFromIp } from "../../src/planning/host-links.ts";
-import { limitsFromTc, observeKernel, observeTable, tableFromNft } from "../../src/reconcile/observed.ts";
-import { batchErrors } from "../../src/reconcile/reconciler.ts";
+import { batchErrors } from "../../src/reconcile/namespace-writer.ts";
+import {
+  limitsFromTc,
+  observeKernel,
+  observeTable,
+  routingFromIp,
+  tableFromNft,
+} from "../../src/reconcile/observed.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
-import { link } from "./support/example.ts";
+import { link, route } from "./support/example.ts";
 
 const VXLAN = {
   ifname: "arx-WEVGEMMVRZ",
@@ -39,6 +45,48 @@ test("links are parsed as ip prints them", () => {
   ]);
 });
 
+test.each([
+  [
+    "sit0",
+    { link: null, address: "0.0.0.0", linkinfo: { info_kind: "sit", info_data: { proto: "ip6ip", remote: "any" } } },
+  ],
+  ["a tunnel over a deleted link", { link_index: 7, linkinfo: { info_kind: "gre", info_data: { link: 7 } } }],
+  ["a VLAN", { link: "eth0", linkinfo: { info_kind: "vlan", info_data: { id: 5, flags: ["REORDER_HDR"] } } }],
+  [
+    "a link with other types",
+    { linkinfo: { info_kind: "macsec", info_data: { id: "0x1", port: "1" } }, addr_info: [{}, 1] },
+  ],
+])("%s does not stop the reading of links", (_, fields) => {
+  const links = linksFromIp(JSON.stringify([{ ifname: "odd", flags: ["NOARP"], mtu: 1480, ...fields }, VXLAN]));
+  expect(links.map(({ name }) => name)).toEqual(["odd", VXLAN.ifname]);
+});
+
+test("the host's routes are read with their links, whatever else ip prints", () => {
+  const routes = [
+    { dst: "default", protocol: "dhcp", nexthops: [{ gateway: "10.0.0.1", dev: "wan0" }, { dev: "wan1" }] },
+    {
+      dst: "10.9.0.1",
+      nhid: 3,
+      via: { family: "inet6", host: "fe80::1" },
+      dev: "core0",
+      table: "101",
+      metrics: [{ mtu: 1400 }],
+    },
+    { type: "blackhole", dst: "10.8.0.0/16" },
+    { type: "local", dst: "10.71.1.1", dev: "lan0", table: "local" },
+    { type: "local", dst: "default", dev: "lo", table: "100" },
+    { unknown: true },
+  ];
+  const rules = [
+    { priority: 1000, src: "all", l3mdev: null },
+    { priority: 5, not: null, sport_start: 1, sport_end: 9, table: 7 },
+  ];
+  expect(routingFromIp(4, JSON.stringify(rules), JSON.stringify(routes))).toEqual({
+    ...{ routes: [], rules: [], rulePriorities: [1000, 5], localNetworks: ["10.71.1.1/32"] },
+    foreignRoutes: [route("0.0.0.0/0", "wan0", "wan1"), route("10.9.0.1/32", "core0"), route("10.8.0.0/16")],
+  });
+});
+
 test("the parent of an address is the foreign link with the narrowest network that contains it", () => {
   const links = [
     link("wide", ["10.0.0.1/8"]),
@@ -65,14 +113,14 @@ test("only the data plane's own rules and routes are observed", async () => {
       };
     }
     if (command === "ip -6 -j -batch -") {
-      return { stdout: `[]\n${JSON.stringify([{ dst: "fd61::b", dev: "tempest0", metric: 1024, flags: [] }])}\n` };
+      return {
+        stdout: `[]\n${JSON.stringify([{ dst: "fd61::b", dev: "tempest0", metric: 1024, protocol: "97", flags: [] }])}\n`,
+      };
     }
     return argv[0] === "nft" ? { code: 1, stderr: "Error: No such file or directory" } : { stdout: "[]" };
   });
   const observed = await observeKernel(runner);
-  expect(observed.rules).toEqual([
-    { family: 4, priority: 1010, table: "61001", source: "all", mark: 0x10, mask: 0xfff0 },
-  ]);
+  expect(observed.rules).toEqual([{ family: 4, priority: 1010, action: "lookup 61001", mark: 0x10, mask: 0xfff0 }]);
   expect(observed.routes).toEqual([
     {
       family: 6,

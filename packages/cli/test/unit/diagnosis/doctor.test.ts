@@ -1,7 +1,7 @@
 import type { Report } from "@arctic/agent/client";
 import { expect, test } from "vitest";
 import { type HostHealth, healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
-import { findingsOn } from "../../../../dataplane/test/unit/support/conflict-findings.ts";
+import { findingsOn, HOME } from "../../../../dataplane/test/unit/support/conflict-findings.ts";
 import type { MemberReply } from "../../../src/diagnosis/ask-members.ts";
 import { diagnose } from "../../../src/diagnosis/diagnose.ts";
 import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
@@ -60,16 +60,13 @@ const service = sampleService("lan");
 
 /** Faults to inject into a healthy cluster, each with the expected diagnosis. */
 const FAULTS: readonly (readonly [fault: string, answers: readonly MemberReply<Report>[], told: RegExp])[] = [
-  ["a firewall drops captured connections", onHost(dropping("input")), /failing beta: .* captured TCP connections/],
-  ["a firewall drops the links of Pegasus", onHost(dropping("input")), /failing beta: .* on TCP port 61000/],
-  ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
-  ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* into and out of the tunnels/],
   [
-    "bridged packets pass the firewall",
-    onHost({ chains: [], bridges: ["vmbr0"], bridgeFilters: ["net.bridge.bridge-nf-call-iptables"] }),
-    /failing beta: .*bridge-nf-call-iptables is 1.*-w net/,
+    "a firewall drops the links of Pegasus",
+    onHost({ ...dropping("input"), services: [HOME] }),
+    /failing beta: .* on TCP port 61000/,
   ],
-  ["reverse-path filtering", onHost({ chains: [], reversePathFilter: "1" }), /failing beta: .*rp_filter is 1/],
+  ["a firewall drops the tunnel", onHost(dropping("input")), /failing beta: .* on UDP port 51840/],
+  ["Docker drops what is forwarded", onHost(dropping("forward")), /failing beta: .* of office from lan0/],
   ["a kernel without BBR", onHost({ chains: [], hasBbr: false }), /warning beta: .*tcp_bbr/],
   [
     "a peer behind another VPN",

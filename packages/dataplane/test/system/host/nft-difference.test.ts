@@ -2,15 +2,17 @@ import { execFileSync } from "node:child_process";
 import { expect, test as it } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import type { PlanService } from "../../../src/contract/plan.ts";
-import { nftTable, tableParts } from "../../../src/nftables/nft.ts";
+import { desiredState } from "../../../src/gateway/desired-state.ts";
+import { nftTable } from "../../../src/nftables/nft.ts";
 import { nftDifference } from "../../../src/nftables/nft-difference.ts";
-import { desiredFromPlan } from "../../../src/planning/desired-from-plan.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
 import { missingForWorld } from "../support/world.ts";
 
 const rulesetFor = (...services: PlanService[]) => {
   const of = plan(services);
-  return desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset;
+  // In place, one table has the chains of the host and of the inner part.
+  const { table } = desiredState(of, hostInfoFor(of), { ...CONFIG, isInPlace: true }).host;
+  return table?.() ?? { sets: [], chains: [{ name: "none", rules: [] }] };
 };
 const rulesets = {
   empty: rulesetFor(),
@@ -37,7 +39,7 @@ describeUnlessMissing(await missingForWorld(), "a table that was changed equals 
   it.each(names)("%s", (to) => {
     const expected = kernelAfter(nftTable(rulesets[to]));
     for (const from of names) {
-      const difference = nftDifference(tableParts(rulesets[from]), tableParts(rulesets[to]));
+      const difference = nftDifference(rulesets[from], rulesets[to]);
       expect(kernelAfter(nftTable(rulesets[from]), difference), `from ${from}`).toEqual(expected);
     }
   });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
-import { nftTable } from "../../../src/nftables/nft.ts";
+import { desiredState } from "../../../src/gateway/desired-state.ts";
+import { nftTable, tableParts } from "../../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../../src/planning/desired-from-plan.ts";
 import type { HostInfo } from "../../../src/planning/host-info.ts";
 import {
@@ -14,47 +15,65 @@ import {
   peer,
   plan,
   ROUTED,
+  route,
   routed,
+  routesOf,
   service,
 } from "../support/example.ts";
 
 const faultsOf = (of: NetworkPlan, more: Partial<HostInfo> = {}): string[] =>
-  desiredFromPlan(of, hostInfoFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
+  desiredState(of, hostInfoFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
+
+const GATEWAY = { routes: [...routesOf(LINKS), route("0.0.0.0/0", "wan0")] };
+const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
+const hostOf = (of: NetworkPlan, more: Partial<HostInfo> = {}) => desiredState(of, hostInfoFor(of, more), CONFIG).host;
+
+const tableOf = ({ table }: ReturnType<typeof hostOf>): string => (table === undefined ? "" : nftTable(table()));
 
 test("a feasible plan has no faults", () => {
   expect(faultsOf(plan([routed("entry"), onLan("entry")]))).toEqual([]);
 });
 
-test("an interface without an address gets one by DHCP on the link of the default route", () => {
+test("an interface without an address gets one by DHCP on the LAN, not on the uplink", () => {
   const of = plan([service(ON_LAN, "entry", { interface: {} })]);
-  expect(faultsOf(of, { defaultLink: "wan0" })).toEqual([
-    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on wan0: is there a DHCP server?",
+  expect(faultsOf(of, GATEWAY)).toEqual([
+    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on lan0: is there a DHCP server?",
   ]);
-  expect(faultsOf(of, { defaultLink: "wan0", missingDhcpClient: "install the package busybox" })).toEqual([
-    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on wan0: install the package busybox",
+  expect(faultsOf(of, { ...GATEWAY, missingDhcpClient: "install the package busybox" })).toEqual([
+    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on lan0: install the package busybox",
   ]);
-  const leased = hostInfoFor(of, { defaultLink: "wan0", leasedCidrs: new Map([[ON_LAN, "10.71.2.77/24"]]) });
-  const desired = desiredFromPlan(of, leased, CONFIG);
+  const leased = hostInfoFor(of, { ...GATEWAY, leasedCidrs: new Map([[ON_LAN, "10.71.1.77/24"]]) });
+  const desired = desiredState(of, leased, CONFIG);
   expect(desired.faults).toEqual([]);
-  expect(desired.addresses.at(-1)).toMatchObject({ link: "svc-EVGEMMVR2", cidr: "10.71.2.77/24" });
-  expect(desired.rules.at(-1)).toMatchObject({ source: "10.71.2.77" });
+  expect(desired.host.addresses.at(-1)).toMatchObject({ link: "svc-EVGEMMVR2", cidr: "10.71.1.77/24" });
+  expect(desired.host.rules.at(-1)).toMatchObject({ source: "10.71.1.77" });
 });
 
 test("an interface with DHCP needs a named parent on a host with several links and no default route", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: {} })]))).toEqual([
-    "all: its interface uses DHCP, and this host has no default route to choose the link by: name the interface's parent",
+    `all: its interface uses DHCP, and this host cannot tell which link is its LAN (it has lan0, wan0): ${NAME_PARENT}`,
+  ]);
+});
+
+test("an interface with DHCP uses a host's only link, but not the uplink of a gateway whose LAN is down", () => {
+  const of = plan([service(ON_LAN, "entry", { interface: {} })]);
+  const uplink = link("wan0", ["10.71.2.1/24"]);
+  expect(faultsOf(of, { ...GATEWAY, links: [uplink] })).toEqual([expect.stringContaining("from DHCP on wan0")]);
+  const links = [uplink, link("lan0", ["10.71.1.1/24"], { isUp: false })];
+  expect(faultsOf(of, { ...GATEWAY, links })).toEqual([
+    expect.stringContaining("lan0, the parent of its interface, is down"),
   ]);
 });
 
 test("an interface whose address is in no network of the host needs a named parent", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24" } })]))).toEqual([
-    "all: no link of this host is in the network of 192.0.2.5: name the interface's parent",
+    `all: no link of this host is in the network of 192.0.2.5: ${NAME_PARENT}`,
   ]);
 });
 
 test("a named parent is used even if its network is different", () => {
   const of = plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24", parent: "wan0" } })]);
-  expect(desiredFromPlan(of, hostInfoFor(of), CONFIG).links.at(-1)).toMatchObject({ kind: "macvlan", lower: "wan0" });
+  expect(hostOf(of).links.at(-1)).toMatchObject({ kind: "macvlan", lower: "wan0" });
 });
 
 test("a missing parent, or one that is down, is reported", () => {
@@ -83,7 +102,7 @@ test("an address of another host on the LAN is not given to a service", () => {
         "10.71.1.50 belongs to another host on the LAN, whose MAC is 02:00:00:00:00:09: give its interface another",
     },
   ]);
-  expect(desired.links.map(({ kind }) => kind)).not.toContain("macvlan");
+  expect(desired.interfaces.links.map(({ kind }) => kind)).not.toContain("macvlan");
 });
 
 test("a duplicate IPv6 address is reported", () => {
@@ -96,9 +115,9 @@ test("a duplicate IPv6 address is reported", () => {
 });
 
 test("a foreign link with the same name is not changed", () => {
-  const links = [...LINKS, link("svc-EVGEMMVR2", []), link("arx-WEVGEMMVRZ", [])];
+  const links = [...LINKS, link("svc-EVGEMMVR2", []), link("tempest0", [])];
   expect(faultsOf(plan([onLan("entry")]), { links })).toEqual([
-    "tunnel: a link named arx-WEVGEMMVRZ already exists and belongs to another program: remove it or give it another name",
+    "tunnel: a link named tempest0 already exists and belongs to another program: remove it or give it another name",
     "all: a link named svc-EVGEMMVR2 already exists and belongs to another program: remove it or give it another name",
   ]);
 });
@@ -120,22 +139,23 @@ describe("on a kernel that cannot forward IPv6 link by link", () => {
   };
   const desiredWith = (forwarding: string) => {
     const of = plan([routed("entry")]);
-    return desiredFromPlan(of, hostInfoFor(of, { baseSysctl: settingsWith(forwarding) }), CONFIG);
+    return hostOf(of, { baseSysctl: settingsWith(forwarding) });
   };
   const ipv6SettingsOf = ({ sysctls }: ReturnType<typeof desiredWith>): string[] =>
-    sysctls.filter(({ path }) => path.startsWith("net/ipv6")).map(({ path, value }) => `${path}=${value}`);
+    sysctls
+      .filter(({ path }) => path.startsWith("net/ipv6") && !path.includes("arx-0"))
+      .map(({ path, value }) => `${path}=${value}`);
 
   test("all links forward, and those that get their route from a router keep it", () => {
     const desired = desiredWith("0");
-    expect(desired.faults).toEqual([]);
     expect(ipv6SettingsOf(desired)).toEqual(["net/ipv6/conf/wan0/accept_ra=2", "net/ipv6/conf/all/forwarding=1"]);
-    expect(nftTable(desired.ruleset)).toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");
+    expect(tableOf(desired)).toContain('\n    meta nfproto ipv6 iifname != "arx-*" drop\n');
   });
 
   test("a host that already forwards keeps its settings", () => {
     const desired = desiredWith("1");
     expect(ipv6SettingsOf(desired)).toEqual([]);
-    expect(nftTable(desired.ruleset)).not.toContain("\n    meta nfproto ipv6 meta mark & 0x0000fff0 == 0 drop\n");
+    expect(tableOf(desired)).not.toContain('\n    meta nfproto ipv6 iifname != "arx-*" drop\n');
   });
 });
 
@@ -149,7 +169,7 @@ test("a route to a network that the host is in itself is reported", () => {
 test("a network that the host is in wins against a wider route, and not against a narrower one", () => {
   const captureRule = (destination: string): string | undefined => {
     const of = plan([service(ROUTED, "entry", { routes: [{ route_id: 1, priority: 0, dest_cidr: destination }] })]);
-    const table = nftTable(desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset);
+    const table = nftTable(tableParts(desiredFromPlan(of, hostInfoFor(of), CONFIG).ruleset));
     return table
       .split("\n")
       .find((line) => line.includes("map @entry4"))
@@ -162,11 +182,11 @@ test("a network that the host is in wins against a wider route, and not against 
 test("strict reverse-path filtering is loosened only on the links that need it", () => {
   const of = plan([onLan("entry")]);
   const baseSysctl = (path: string) => (path === "net/ipv4/conf/all/rp_filter" ? "1" : "0");
-  const settings = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).sysctls;
+  const settings = hostOf(of, { baseSysctl }).sysctls;
   expect(
     settings.filter(({ path }) => path.endsWith("rp_filter")).map(({ path, value }) => `${path}=${value}`),
   ).toEqual([
-    "net/ipv4/conf/arx-WEVGEMMVRZ/rp_filter=2",
+    "net/ipv4/conf/arx-0/rp_filter=2",
     "net/ipv4/conf/svc-EVGEMMVR2/rp_filter=2",
     "net/ipv4/conf/lan0/rp_filter=2",
   ]);
@@ -176,16 +196,28 @@ test("strict reverse-path filtering is loosened only on the links that need it",
 test("unrelated traffic is blocked only on links whose forwarding the data plane has enabled", () => {
   const of = plan([routed("entry")]);
   const baseSysctl = (path: string) => (path === "net/ipv4/conf/wan0/forwarding" ? "1" : "0");
-  expect(desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).ruleset.openedLinks).toEqual({
-    4: ["lan0"],
-    6: ["lan0", "wan0"],
-  });
+  const closed = hostOf(of, { baseSysctl }).rules.filter(({ action }) => action === "blackhole");
+  expect(closed.map(({ family, inLink }) => `${family} ${inLink}`)).toEqual(["4 lan0", "6 lan0", "6 wan0"]);
 });
 
 test("a kernel without IPv6 gets no IPv6 routes or rules, and its services say why only TCP is carried", () => {
   const of = plan([routed("entry")]);
   const baseSysctl = (path: string) => (path.includes("ipv6") ? undefined : "0");
-  const { routes, rules } = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG);
-  expect(new Set([...routes, ...rules].map(({ family }) => family))).toEqual(new Set([4]));
+  const { host, inner = host } = desiredState(of, hostInfoFor(of, { baseSysctl }), CONFIG);
+  expect(new Set([...host.routes, ...host.rules, ...inner.routes, ...inner.rules].map(({ family }) => family))).toEqual(
+    new Set([4]),
+  );
   expect(faultsOf(of, { baseSysctl })).toEqual([expect.stringMatching(/^tunnel: .*remove ipv6.disable=1/)]);
+});
+
+test("an exit remembers its network, and says so when only the default route is left", () => {
+  const of = plan([service(ROUTED, "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/25" }] })]);
+  const { exitNetworks } = desiredState(of, hostInfoFor(of, GATEWAY), CONFIG);
+  expect(exitNetworks).toEqual(["10.71.1.0/24"]);
+  const lost = { links: [link("wan0", ["10.71.2.1/24"])], routes: [route("0.0.0.0/0", "wan0")] };
+  expect(faultsOf(of, lost)).toEqual([]);
+  expect(faultsOf(of, { ...lost, exitNetworks })).toEqual([
+    expect.stringMatching(/^exit: .* lost its route to 10.71.1.0\/24/),
+  ]);
+  expect(desiredState(plan([]), hostInfoFor(plan([]), { exitNetworks }), CONFIG).exitNetworks).toEqual([]);
 });

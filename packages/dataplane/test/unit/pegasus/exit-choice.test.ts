@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import type { ExitReport } from "../../../src/contract/exit-report.ts";
 import { createMatcher, type RoutedService } from "../../../src/contract/match.ts";
+import { desiredState } from "../../../src/gateway/desired-state.ts";
 import { ExitWatch } from "../../../src/pegasus/link/exit-watch.ts";
-import { lostExits } from "../../../src/planning/faults.ts";
-import { hostInfoFor, LINKS, link, plan, service } from "../support/example.ts";
+import { CONFIG, hostInfoFor, LINKS, link, plan, service } from "../support/example.ts";
 
 const to = (
   serviceId: string,
@@ -102,7 +102,9 @@ test("an exit that stops answering counts as down at once, and is used again whe
 test("an exit without a carrier into a service's network reports it", () => {
   const exits = plan([service("svc_1", "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }] })]);
   const lostBy = (...links: ReturnType<typeof link>[]) =>
-    lostExits(exits, hostInfoFor(exits, { links: [...LINKS, ...links] }));
+    desiredState(exits, hostInfoFor(exits, { links: [...LINKS, ...links] }), CONFIG).faults.filter(
+      ({ part }) => part === "exit",
+    );
   expect(lostBy()).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"]))).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false }))).toMatchObject([

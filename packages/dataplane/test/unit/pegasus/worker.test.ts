@@ -2,38 +2,22 @@ import { describe, expect, test } from "vitest";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
 import { flowsAtMost } from "../../../src/pegasus/workers/start-pegasus.ts";
-import { rightsToTry, workerCommand, workerPathFrom } from "../../../src/pegasus/workers/worker-command.ts";
+import { workerCommand, workerPathFrom } from "../../../src/pegasus/workers/worker-command.ts";
 
 describe("a worker", () => {
-  test("gets a user id of its own and only CAP_NET_RAW from root", () => {
-    expect(workerCommand("own_user", "/node", "/x/worker.ts")).toEqual({
-      command: "setpriv",
-      args: [
-        "--reuid=60961",
-        "--regid=60961",
-        "--clear-groups",
-        "--inh-caps=-all,+net_raw",
-        "--ambient-caps=-all,+net_raw",
-        "--bounding-set=-all,+net_raw",
-        "--no-new-privs",
-        "/node",
-        "--conditions=arctic-source",
-        "--no-warnings",
-        "/x/worker.ts",
-      ],
-    });
+  test("starts in the inner namespace, and can gain no rights", () => {
+    expect(workerCommand("/node", "/x/worker.ts", "/proc/1/fd/3").args).toEqual([
+      ...["--no-new-privs", "nsenter", "--net=/proc/1/fd/3"],
+      ...["/node", "--conditions=arctic-source", "--no-warnings", "/x/worker.ts"],
+    ]);
   });
 
   test("is started without the flags for sources if it is bundled", () => {
-    expect(workerCommand("parent", "/node", "/x/pegasus-worker.js")).toEqual({
-      command: "/node",
-      args: ["/x/pegasus-worker.js"],
+    expect(workerCommand("/node", "/x/pegasus-worker.js", undefined)).toEqual({
+      command: "setpriv",
+      args: ["--no-new-privs", "/node", "/x/pegasus-worker.js"],
+      isInside: false,
     });
-  });
-
-  test("gets more rights only if fewer do not work, and its parent's if that is not root", () => {
-    expect(rightsToTry(0)).toEqual(["own_user", "root_without_capabilities", "parent"]);
-    expect(rightsToTry(1000)).toEqual(["parent"]);
   });
 
   test("is found next to its parent, in the source tree and in the bundle", () => {

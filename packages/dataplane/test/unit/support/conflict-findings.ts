@@ -1,20 +1,23 @@
 import { type ConflictInput, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
+import { LINKS, ROUTED, route, routesOf, service } from "./example.ts";
 
-/** The conflicts on a host with an entry and an exit. `input` overrides its defaults, which cause none. */
+const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }];
+export const OFFICE = service(ROUTED, "entry", { name: "office", routes });
+export const HOME = service(ROUTED, "exit", {
+  name: "home",
+  routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/24" }],
+});
+
+/** The conflicts on a gateway with an entry. `input` overrides its defaults, which cause none. */
 export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
   return findingsFrom({
-    links: ["lan0", "wan0"],
-    bridges: [],
-    bridgeFilters: [],
+    links: LINKS,
+    routes: [...routesOf(LINKS), route("0.0.0.0/0", "wan0")],
+    services: [OFFICE],
+    interfaces: [],
+    hasVeth: true,
     pegasusPort: 61_000,
     tunnelPort: 51_840,
-    tunnelInterface: "tempest0",
-    tunnels: ["arx-WEVGEMMVRZ"],
-    hasExit: true,
-    hasEntry: true,
-    reversePathFilter: "0",
-    hasDefaultRoute: false,
-    settingIn: () => undefined,
     hasBbr: true,
     peersBehindVpn: [],
     ...input,

@@ -1,7 +1,9 @@
+import { expect } from "vitest";
+import { networkOf } from "../../../src/addresses/cidr.ts";
 import type { NetworkPlan, PlanPeer, PlanService } from "../../../src/contract/plan.ts";
 import { allocate, NO_ALLOCATIONS } from "../../../src/planning/allocation.ts";
-import type { HostConfig, HostInfo } from "../../../src/planning/host-info.ts";
-import type { HostLink } from "../../../src/planning/host-links.ts";
+import type { HostConfig, HostInfo, HostRoute } from "../../../src/planning/host-info.ts";
+import { connectedNetworksOf, type HostLink } from "../../../src/planning/host-links.ts";
 
 /** A made-up host with two links, and the plan of one routed service and one with an interface of its own. */
 
@@ -13,7 +15,10 @@ export const ON_LAN = "svc_01CX5ZZKBKACTAV9WEVGEMMVR2";
 export const CONFIG: HostConfig = {
   tunnelInterface: "tempest0",
   tunnelPort: 51_840,
+  pegasusPort: 61_000,
   capturePort: 61_001,
+  isInPlace: false,
+  namespacePath: "/proc/1/fd/3",
   exitPolicy: { allowHost: [], allow: [], sources: [] },
   capturesOwnTraffic: true,
   packetLogGroup: 9700,
@@ -79,7 +84,12 @@ export function hostInfoFor(of: NetworkPlan, more: Partial<HostInfo> = {}): Host
     leasedCidrs: new Map(),
     addressOwners: new Map(),
     exitReports: new Map(),
-    defaultLink: undefined,
+    routes: routesOf(more.links ?? LINKS),
+    localNetworks: ["10.71.1.1/32", "10.71.2.1/32", "fd71:1::1/128", "fd71:2::1/128"],
+    foreignRulePriorities: { 4: [0, 32_766], 6: [0, 32_766] },
+    exitNetworks: [],
+    hasWorkersInPlace: false,
+    pathMtus: new Map(),
     baseSysctl: () => "0",
     ...more,
   };
@@ -101,3 +111,11 @@ export function link(name: string, addresses: string[], more: Partial<HostLink> 
     ...more,
   };
 }
+
+export const cidr = (text: string) => networkOf(text) ?? expect.fail(`${text} is no network`);
+
+export const route = (network: string, ...links: string[]): HostRoute => ({ network: cidr(network), links });
+
+/** The routes that the kernel gives to these links. */
+export const routesOf = (links: readonly HostLink[]): HostRoute[] =>
+  connectedNetworksOf(links.filter(({ isUp }) => isUp)).map(({ link: by, network }) => ({ network, links: [by.name] }));

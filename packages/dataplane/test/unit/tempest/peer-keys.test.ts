@@ -98,3 +98,18 @@ describe("a peer's keys", () => {
     expect(keys.stored).toEqual({});
   });
 });
+
+describe("handshake times in whole seconds, as the kernel's WireGuard gives them", () => {
+  const inSecondOf = (...all: string[]): Map<string, WireguardPeerStatus> =>
+    new Map(all.map((key) => [key, { handshakeAt: NOW, precisionMs: 1000, bytesIn: 0, bytesOut: 0 }]));
+
+  test.each([
+    ["the second in which this host changed its own key", [NEXT], NOW + 400],
+    ["the same second as the last one of the old key", [FIRST, NEXT], 0],
+  ])("count in %s", (_, handshakes, ownKeyAt) => {
+    has(FIRST);
+    has(NEXT);
+    keys.follow(inSecondOf(...handshakes), NOW + 600, ownKeyAt);
+    expect(has(NEXT, NOW + 600)).toEqual(["carrying B"]);
+  });
+});
