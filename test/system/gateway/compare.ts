@@ -1,0 +1,226 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
+import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
+import {
+  configure,
+  type Gateway,
+  makeSites,
+  type Place,
+  type Sites,
+  STRANGER,
+  shell,
+  UPLINK,
+  watchWire,
+} from "./sites.ts";
+
+/**
+ * Builds two sites twice, joined by plain routes and by Arctic. Applies the same configurations and the same event to both,
+ * and compares what the same probes see. Nothing of the far LAN may appear on the wire.
+ */
+
+export interface Scenario {
+  readonly entry: ConfigurationName;
+  readonly exit: ConfigurationName;
+  readonly layout: "gateways" | "one-armed" | "hub";
+  readonly routes: keyof typeof ROUTES;
+  /** Whether the hosts are configured before the service exists, or after. */
+  readonly configured: "before" | "after";
+  readonly event: keyof typeof EVENTS;
+}
+
+interface Build {
+  readonly sites: Sites;
+  readonly join: Join;
+  readonly scenario: Scenario;
+}
+
+const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
+const SERVER = { 4: "10.71.3.10", 6: "fd71:3::10" } as const;
+const SOURCES = { client: ["10.71.1.10", "fd71:1::10"], guest: ["10.71.9.10", "fd71:9::10"], stranger: [STRANGER] };
+const AWAY_MS = 1_000;
+const SETTLE_LIMIT_MS = 40_000;
+
+const onBoth =
+  (script: string) =>
+  async ({ sites }: Build) => {
+    await Promise.all([shell(sites, "entry", script), shell(sites, "exit", script)]);
+  };
+
+const away =
+  (gateway: Gateway, leave: string, back: string) =>
+  async ({ sites }: Build) => {
+    await shell(sites, gateway, leave);
+    await sleep(AWAY_MS);
+    await shell(sites, gateway, back);
+  };
+
+const EVENTS = {
+  none: async () => {},
+  "firewall-reload": async ({ sites, join, scenario }: Build) => {
+    await Promise.all([configure(sites, "entry", scenario.entry, true), configure(sites, "exit", scenario.exit, true)]);
+    await join.afterFlush();
+  },
+  "exit-lan-down": away("exit", "ip link set lan0 down", "ip link set lan0 up"),
+  "exit-address-gone": away(
+    "exit",
+    "sysctl -qw net.ipv4.conf.lan0.promote_secondaries=1; ip address delete 10.71.3.1/24 dev lan0",
+    "ip address add 10.71.3.1/24 dev lan0",
+  ),
+  "routes-flushed": onBoth("ip route flush table all proto 97; ip -6 route flush table all proto 97"),
+  "rules-flushed": onBoth("ip rule flush protocol 97; ip -6 rule flush protocol 97"),
+  "entry-killed": ({ join }: Build) => join.crash("entry"),
+  "exit-killed": ({ join }: Build) => join.crash("exit"),
+};
+
+/** These events end connections through a plain NAT, too, or not, as packets happen to arrive. */
+const MAY_END_CONNECTIONS: readonly Scenario["event"][] = ["exit-lan-down", "exit-address-gone"];
+
+/** @param choose picks one of the values. */
+export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: readonly ConfigurationName[]): Scenario {
+  const keysOf = <T extends object>(object: T) => Object.keys(object) as (keyof T)[];
+  const layout = choose(["gateways", "gateways", "one-armed", "hub"] as const);
+  return {
+    // A bridge would take the only link's uplink away.
+    entry: choose(names.filter((name) => layout !== "one-armed" || name !== "bridge")),
+    exit: choose(names),
+    layout,
+    routes: choose(keysOf(ROUTES)),
+    configured: choose(["before", "after"] as const),
+    event: choose(keysOf(EVENTS)),
+  };
+}
+
+export const scenarioText = (scenario: Scenario): string =>
+  Object.entries(scenario)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(" ");
+
+/** Returns the differences, for a person. */
+export async function compare(scenario: Scenario): Promise<string[]> {
+  const path: Gateway[] = scenario.layout === "hub" ? ["entry", "hub", "exit"] : ["entry", "exit"];
+  const made: Sites[] = [];
+  let join: ArcticJoin | undefined;
+  try {
+    for (let count = 0; count < 2; count += 1) made.push(await makeSites(scenario.layout === "one-armed"));
+    const [plainSites, sites] = made as [Sites, Sites];
+    join = await arcticJoin(sites, path, ROUTES[scenario.routes]);
+    const builds = [
+      { sites: plainSites, join: plainJoin(plainSites, path), scenario },
+      { sites, join, scenario },
+    ] as const;
+    await Promise.all(builds.map(setUp));
+    const clearPackets = await watchWire(sites);
+    const before = await settledOutcomes(builds);
+    const traced = await wrongTraces(join, before.arctic, scenario);
+    const after = scenario.event === "none" || before.differences.length > 0 ? [] : await differencesAfterEvent(builds);
+    const clear = await clearPackets();
+    return [
+      ...before.differences,
+      ...traced,
+      ...after,
+      ...(clear === 0 ? [] : [`${clear} packets crossed the wire in the clear`]),
+    ];
+  } finally {
+    join?.close();
+    await Promise.all(made.map((sites) => sites.destroy()));
+  }
+}
+
+async function setUp({ sites, join, scenario }: Build): Promise<void> {
+  if (scenario.configured === "after") await join.connect();
+  await Promise.all([configure(sites, "entry", scenario.entry), configure(sites, "exit", scenario.exit)]);
+  if (scenario.configured === "before") await join.connect();
+}
+
+async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<string[]> {
+  const [, { sites, scenario }] = builds;
+  const held = sites.start("client", "python3", PROBES, "hold", SERVER[4]);
+  await held.waitFor(/holding/);
+  await Promise.all(builds.map(EVENTS[scenario.event]));
+  const { differences } = await settledOutcomes(builds);
+  if (MAY_END_CONNECTIONS.includes(scenario.event)) return differences;
+  held.process.stdin?.end();
+  const outcome = await held.waitFor(/outcome: .*\n/);
+  return [...differences, ...(outcome.includes("lasted") ? [] : [`an open connection ended, ${outcome.trim()}`])];
+}
+
+type Outcomes = Readonly<Record<string, string>>;
+
+/** Probes both builds until they agree. A busy machine may lose a probe, and a repair takes a moment. */
+async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arctic: Outcomes; differences: string[] }> {
+  const endsAt = performance.now() + SETTLE_LIMIT_MS;
+  for (;;) {
+    const [plain, arctic] = await Promise.all([outcomesIn(builds[0]), outcomesIn(builds[1])]);
+    const differences = [
+      ...Object.keys(plain)
+        .filter((probe) => !isDeepStrictEqual(plain[probe], arctic[probe]))
+        .map((probe) => `${probe}: ${plain[probe]} by plain routes, but ${arctic[probe]} through Arctic`),
+      // Two builds that carry nothing would agree, too.
+      ...[4, 6].flatMap((family) => {
+        const control = `client tcp ${SERVER[family as 4 | 6]} 9000`;
+        return plain[control]?.startsWith("answered") === true ? [] : [`${control} fails by plain routes`];
+      }),
+    ];
+    if (differences.length === 0 || performance.now() > endsAt) return { arctic, differences };
+  }
+}
+
+function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>> {
+  const basic = (address: string) => [`tcp ${address} 9000`, `udp ${address} 9000`, `icmp ${address}`];
+  const servers = Object.values(SERVER);
+  return {
+    client: [
+      ...servers.flatMap((address) => [
+        ...basic(address),
+        ...[`tcp ${address} 9002`, `udp ${address} 9002`, `whole ${address} 9000`, `fragmented ${address} 9000`],
+        `traceroute ${address}`,
+      ]),
+      ...["http", "dns", "tftp"].map((client) => `${client} ${SERVER[4]}`),
+      // Without ports, the second service of a hub sees the hub's address.
+      ...(layout === "hub" && routes !== "destination" ? [] : [`gre ${SERVER[4]}`]),
+      ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
+    ],
+    guest: servers.flatMap(basic),
+    stranger: [`tcp ${UPLINK.entry} 9000`, ...(routes === "destination" ? basic(SERVER[4]) : [])],
+    ...(routes === "destination" ? { entry: servers.flatMap(basic) } : {}),
+  };
+}
+
+async function outcomesIn({ sites, scenario }: Build): Promise<Outcomes> {
+  const all = Object.entries(probesOf(scenario)).map(async ([place, probes]) => {
+    const seen = JSON.parse(await sites.inside(place as Place, "python3", PROBES, ...probes)) as Outcomes;
+    return Object.entries(seen).map(([probe, outcome]) => [`${place} ${probe}`, withGatewayNames(probe, outcome)]);
+  });
+  return Object.fromEntries((await Promise.all(all)).flat());
+}
+
+/** Each gateway has several addresses, and traceroute may show any of them. */
+function withGatewayNames(probe: string, outcome: string): string {
+  if (!probe.startsWith("traceroute") || outcome === "no answer") return outcome;
+  return `${outcome.split(" ").length} hops, ${outcome.split("*").length - 1} silent`;
+}
+
+/** For each probe that a firewall bars, `trace` must name that firewall's host. For those that pass, it must name no hop. */
+async function wrongTraces(join: ArcticJoin, outcomes: Outcomes, scenario: Scenario): Promise<string[]> {
+  const traced = Object.entries(outcomes).flatMap(([probe, outcome]) => {
+    const [place = "", protocol, destination = "", port] = probe.split(" ");
+    const source = SOURCES[place as keyof typeof SOURCES]?.[destination.includes(":") ? 1 : 0];
+    const isTraced = protocol === "tcp" || protocol === "udp" || protocol === "icmp";
+    if (source === undefined || !isTraced || !Object.values<string>(SERVER).includes(destination)) return [];
+    const isFailing = outcome === "no answer";
+    if (!isFailing && (place !== "client" || port === "9002")) return [];
+    const entry: Configuration = CONFIGURATIONS[scenario.entry];
+    const isBarredAtEntry = place !== "client" && (entry.isFirewall === true || scenario.entry === "docker");
+    const request = { source, destination, protocol, ...(port === undefined ? {} : { port: Number(port) }) } as const;
+    return [{ probe, request, expected: isFailing ? (isBarredAtEntry ? "entry" : "exit") : undefined }];
+  });
+  const wrong = traced.map(async ({ probe, request, expected }) => {
+    const failing = (await join.trace(request)).find(({ status }) => status === "failing");
+    return failing?.name === expected
+      ? []
+      : [`${probe}: trace should name ${expected ?? "no hop"}, but says ${JSON.stringify(failing)}`];
+  });
+  return (await Promise.all(wrong)).flat();
+}

@@ -1,0 +1,158 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  connectDataplane,
+  type DataplaneClient,
+  type PlanRoute,
+  type Trace,
+  type TraceRequest,
+} from "@arctic/dataplane";
+import { joinHops } from "../../../packages/cli/src/diagnosis/trace.ts";
+import {
+  PEER_A,
+  PEER_B,
+  PEER_C,
+  planOf,
+  planPeer,
+  service,
+} from "../../../packages/dataplane/test/system/support/plans.ts";
+import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
+import { programArguments } from "../../support/programs.ts";
+import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell, UPLINK } from "./sites.ts";
+
+/** The two ways to join the sites. */
+export interface Join {
+  /** Lets the traffic flow. */
+  connect(): Promise<void>;
+  /** Lays again what a flush of the exit's ruleset has removed, unless that comes back by itself. */
+  afterFlush(): Promise<void>;
+  /** Kills the data plane of a gateway, and starts it again. */
+  crash(gateway: Gateway): Promise<void>;
+}
+
+/** Which traffic the service's routes name. */
+export const ROUTES = {
+  destination: FAR_NETWORKS.map((dest_cidr) => ({ dest_cidr })),
+  "source-and-destination": [
+    { source_cidr: "10.71.0.0/16", dest_cidr: FAR_NETWORKS[0] },
+    { source_cidr: "fd71::/16", dest_cidr: FAR_NETWORKS[1] },
+  ],
+  everything: [1, 9].flatMap((net) => [
+    { source_cidr: `10.71.${net}.0/24`, dest_cidr: "0.0.0.0/0" },
+    { source_cidr: `fd71:${net}::/64`, dest_cidr: "::/0" },
+  ]),
+} satisfies Record<string, Partial<PlanRoute>[]>;
+
+/** Joins the gateways by cables and routes. Like an exit, the last one masquerades, and lets TFTP pass. */
+export function plainJoin(sites: Sites, path: readonly Gateway[]): Join {
+  const back = [
+    "10.71.1.0/24",
+    "10.71.9.0/24",
+    `${STRANGER}/32`,
+    "10.72.0.0/16",
+    "fd71:1::/64",
+    "fd71:9::/64",
+    "fd72::/16",
+  ];
+  const masquerade = () =>
+    shell(
+      sites,
+      "exit",
+      `nft 'add table inet plain; add chain inet plain out { type nat hook postrouting priority 110; }
+      add rule inet plain out iifname "arx-0" masquerade
+      add ct helper inet plain tftp { type "tftp" protocol udp; }; add chain inet plain in { type filter hook prerouting priority 0; }
+      add rule inet plain in udp dport 69 ct helper set "tftp"'`,
+    );
+  const end = (link: string, leg: number, own: 1 | 2, networks: readonly string[]): string =>
+    [
+      `ip link set ${link} up; ip address add 10.72.${leg}.${own}/24 dev ${link}; ip address add fd72:${leg}::${own}/64 dev ${link}`,
+      ...networks.map(
+        (to) => `ip route add ${to} via ${to.includes(":") ? `fd72:${leg}::` : `10.72.${leg}.`}${3 - own}`,
+      ),
+    ].join("\n");
+  return {
+    connect: async () => {
+      for (const [at, far] of path.slice(1).entries()) {
+        const near = path[at] ?? "entry";
+        const link = near === "hub" ? "arx-1" : "arx-0";
+        await shell(sites, near, `${cable(sites, link, far, "arx-0")}\n${end(link, at + 1, 1, FAR_NETWORKS)}`);
+        await shell(sites, far, end("arx-0", at + 1, 2, back));
+      }
+      await masquerade();
+    },
+    afterFlush: async () => void (await masquerade()),
+    crash: async () => {},
+  };
+}
+
+export interface ArcticJoin extends Join {
+  /** The hops as `arctic trace` shows them. */
+  trace(request: TraceRequest): Promise<Trace["hops"]>;
+  close(): void;
+}
+
+const PEER_IDS = { entry: PEER_A, hub: PEER_C, exit: PEER_B } as const;
+const serviceId = (leg: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${leg}`;
+
+/** Starts a data plane on each gateway. `connect` gives each leg of the path a service. */
+export async function arcticJoin(
+  sites: Sites,
+  path: readonly Gateway[],
+  routes: readonly Partial<PlanRoute>[],
+): Promise<ArcticJoin> {
+  const running = new Map<Gateway, { child: Child; client: DataplaneClient }>();
+  const start = async (gateway: Gateway): Promise<void> => {
+    const socket = `${sites.folder}/${gateway}.sock`;
+    const flags = ["--state-dir", `${sites.folder}/${gateway}`, "--control-socket", socket, "--log-format", "text"];
+    const child = sites.start(gateway, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
+    await child.waitFor(/dataplane_started/);
+    running.set(gateway, { child, client: await connectDataplane(socket) });
+  };
+  const clientOf = (gateway: Gateway | undefined): DataplaneClient => {
+    const found = gateway && running.get(gateway);
+    if (found === undefined) throw new Error(`${gateway} has no data plane`);
+    return found.client;
+  };
+  await Promise.all(path.map(start));
+  const more = { routes: routes.map((route, at) => ({ ...route, route_id: at + 1, priority: 0 })) };
+  return {
+    connect: async () => {
+      for (const [at, gateway] of [...path.entries()].reverse()) {
+        const ends = [
+          { role: "exit", leg: at - 1, other: path[at - 1] },
+          { role: "entry", leg: at, other: path[at + 1] },
+        ] as const;
+        const own = ends.flatMap(({ other, ...end }) => (other === undefined ? [] : [{ other, ...end }]));
+        const peers = own.map(async ({ other }) =>
+          planPeer(PEER_IDS[other], other, [UPLINK[other]], await clientOf(other).identity()),
+        );
+        const services = own.map(({ role, leg, other }) => service(serviceId(leg), role, PEER_IDS[other], more));
+        await clientOf(gateway).apply(planOf(PEER_IDS[gateway], await Promise.all(peers), services));
+      }
+      for (const gateway of path) await untilActive(clientOf(gateway));
+    },
+    afterFlush: async () => {},
+    crash: async (gateway) => {
+      clientOf(gateway).close();
+      await running.get(gateway)?.child.end("SIGKILL");
+      await start(gateway);
+    },
+    trace: async (request) => {
+      const near = await clientOf("entry").trace(request);
+      const far = await clientOf("exit").trace({ ...request, service_id: serviceId(path.length - 2) });
+      return joinHops(near.hops, far.hops);
+    },
+    close: () => {
+      for (const { client } of running.values()) client.close();
+    },
+  };
+}
+
+async function untilActive(client: DataplaneClient): Promise<void> {
+  const endsAt = performance.now() + 60_000;
+  for (;;) {
+    const { services } = await client.observe();
+    if (services.every(({ state }) => state === "active")) return;
+    if (performance.now() > endsAt) throw new Error(`not active: ${services.map(({ reason }) => reason).join("; ")}`);
+    await sleep(200);
+  }
+}

@@ -1,0 +1,123 @@
+"""
+probes.py PROBE...: runs the probes at once, and prints what each saw, as JSON. A probe is "KIND ADDRESS [PORT]".
+probes.py hold ADDRESS: keeps a connection busy and sends datagrams until its input ends. Prints whether the connection lasted.
+"""
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+WAIT_S = 2
+IP_MTU_DISCOVER, IPV6_MTU_DISCOVER, DO_NOT_FRAGMENT = 10, 23, 3
+
+
+def family_of(address):
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
+def first_line(data):
+    return data.split(b"\n")[0].decode()
+
+
+def tcp(address, port):
+    with socket.create_connection((address, int(port)), WAIT_S) as connection:
+        reader, sent = connection.makefile("rb"), os.urandom(50_000)
+        seen = first_line(reader.readline())
+        connection.sendall(sent)
+        connection.shutdown(socket.SHUT_WR)
+        return f"answered, seen as {seen}" if reader.read() == sent else "damaged"
+
+
+def datagram(address, port, size, whole=False):
+    with socket.socket(family_of(address), socket.SOCK_DGRAM) as sock:
+        if whole and ":" in address:
+            sock.setsockopt(socket.IPPROTO_IPV6, IPV6_MTU_DISCOVER, DO_NOT_FRAGMENT)
+        elif whole:
+            sock.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, DO_NOT_FRAGMENT)
+        sock.settimeout(WAIT_S)
+        sock.sendto(bytes(size), (address, int(port)))
+        answer = sock.recv(65535)
+        return f"answered, seen as {first_line(answer)}" if len(answer) == size else "damaged"
+
+
+def gre(address):
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, 47) as sock:
+        sock.settimeout(WAIT_S)
+        sock.sendto(b"\0\0\x88\xb5ask", (address, 0))
+        return f"answered, seen as {first_line(sock.recv(99)[24:])}"
+
+
+def output_of(*argv):
+    return subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_S * 2).stdout
+
+
+def finds(text, *argv):
+    return "answered" if text in output_of(*argv) else "no answer"
+
+
+def traceroute(address):
+    hops = re.findall(r"^ *\d+ +(\S+)", output_of("traceroute", "-n", "-I", "-q", "1", "-w", "2", "-m", "6", address), re.M)
+    return " ".join(hops) if address in hops else "no answer"
+
+
+KINDS = {
+    "tcp": tcp,
+    "udp": lambda address, port: datagram(address, port, 64),
+    "whole": lambda address, port: datagram(address, port, 1350 - (48 if ":" in address else 28), True),
+    "fragmented": lambda address, port: datagram(address, port, 4000),
+    "icmp": lambda address: finds(" 1 received", "ping", "-n", "-c", "1", "-W", str(WAIT_S), address),
+    "gre": gre,
+    "traceroute": traceroute,
+    "http": lambda address: finds("a page", "busybox", "wget", "-qO-", f"http://{address}/page"),
+    "dns": lambda address: finds("192.0.2.7", "busybox", "nslookup", "-type=a", "files.test", address),
+    "tftp": lambda address: finds("a page", "busybox", "tftp", "-g", "-r", "page", "-l", "-", address),
+}
+
+
+def outcome(probe):
+    kind, *args = probe.split()
+    try:
+        return KINDS[kind](*args)
+    except (OSError, subprocess.TimeoutExpired):
+        return "no answer"
+
+
+def hold(address):
+    ended = threading.Event()
+    threading.Thread(target=lambda: (sys.stdin.read(), ended.set()), daemon=True).start()
+
+    def send_datagrams():
+        while not ended.wait(0.02):
+            try:
+                with socket.socket(family_of(address), socket.SOCK_DGRAM) as sock:
+                    sock.sendto(b"private words", (address, 9000))
+            except OSError:
+                pass
+
+    threading.Thread(target=send_datagrams, daemon=True).start()
+    try:
+        connection = socket.create_connection((address, 9000), 90)
+        connection.recv(99)
+        print("holding", flush=True)
+        while True:
+            is_last = ended.is_set()
+            connection.sendall(b"x")
+            if connection.recv(1) != b"x":
+                raise OSError("closed")
+            if is_last:
+                return print("outcome: lasted")
+            time.sleep(0.005)
+    except OSError as error:
+        print(f"outcome: {error}")
+
+
+if sys.argv[1] == "hold":
+    hold(sys.argv[2])
+else:
+    with ThreadPoolExecutor(len(sys.argv)) as pool:
+        print(json.dumps(dict(zip(sys.argv[1:], pool.map(outcome, sys.argv[1:])))))

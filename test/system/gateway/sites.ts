@@ -1,0 +1,141 @@
+import { mkdir } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+
+/**
+ *     client, guest ── entry ── wire ── exit ── server
+ *                            hub ┘ └ stranger
+ *
+ * The wire stands for the internet: it is the default route of all gateways.
+ */
+
+const PLACES = ["client", "guest", "entry", "wire", "hub", "stranger", "exit", "server"] as const;
+export type Place = (typeof PLACES)[number];
+export type Gateway = "entry" | "hub" | "exit";
+export type Sites = World<Place>;
+
+export const UPLINK = { entry: "10.70.0.11", hub: "10.70.0.12", exit: "10.70.0.13" } as const;
+export const STRANGER = "10.70.0.66";
+export const FAR_NETWORKS = ["10.71.3.0/24", "fd71:3::/64"] as const;
+const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
+
+export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
+  sites.inside(place, "sh", "-ec", script);
+
+/** @param isOneArmed whether the entry has a single link, and the client reaches it over the wire. */
+export async function makeSites(isOneArmed: boolean): Promise<Sites> {
+  const sites = await makeHosts(PLACES);
+  try {
+    await wireUp(sites, isOneArmed);
+    await startServers(sites);
+    return sites;
+  } catch (error) {
+    await sites.destroy();
+    throw error;
+  }
+}
+
+export const cable = (sites: Sites, link: string, place: Place, peer: string): string =>
+  `ip link add ${link} up type veth peer name ${peer} netns ${sites.name(place)}`;
+
+async function wireUp(sites: Sites, isOneArmed: boolean): Promise<void> {
+  const settings =
+    "net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.keep_addr_on_down=1 net.ipv4.icmp_ratelimit=0 net.ipv6.icmp.ratelimit=0";
+  const noRedirects = "net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.default.send_redirects=0";
+  await Promise.all(
+    PLACES.map((place) => shell(sites, place, `ip link set lo up; sysctl -qw ${settings} ${noRedirects}`)),
+  );
+  const address = (link: string, net: number, host: number): string =>
+    `ip link set ${link} up; ip address add 10.71.${net}.${host}/24 dev ${link}; ip address add fd71:${net}::${host}/64 dev ${link}`;
+  const machine = (net: number): string =>
+    `${address("eth0", net, 10)}; ip route add default via 10.71.${net}.1; ip route add default via fd71:${net}::1`;
+  const gateway = (
+    name: Gateway,
+    link = "wan0",
+  ): string => `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+    ip link set ${link} up; ip address add ${UPLINK[name]}/24 dev ${link}; ip route add default via 10.70.0.1
+    ip address add fd70::${UPLINK[name].slice(-2)}/64 dev ${link}; ip route add default via fd70::1`;
+  const ports: [Place, string][] = [
+    ["entry", isOneArmed ? "lan0" : "wan0"],
+    ["hub", "wan0"],
+    ["exit", "wan0"],
+    ["stranger", "eth0"],
+    ...(isOneArmed ? [["client", "eth0"] as [Place, string]] : []),
+  ];
+  await shell(
+    sites,
+    "wire",
+    `ip link add br0 up type bridge; ip address add 10.70.0.1/24 dev br0; ip address add fd70::1/64 dev br0
+    ${ports.map(([place, link]) => `${cable(sites, place, place, link)}; ip link set ${place} master br0`).join("\n")}`,
+  );
+  const scripts: [Place, string][] = [
+    [
+      "entry",
+      `${isOneArmed ? "" : cable(sites, "lan0", "client", "eth0")}
+      ${cable(sites, "guest0", "guest", "eth0")}; ${gateway("entry", isOneArmed ? "lan0" : "wan0")}
+      ${address("lan0", 1, 1)}; ${address("guest0", 9, 1)}`,
+    ],
+    [
+      "exit",
+      `${cable(sites, "lan0", "server", "eth0")}; ip link add guest0 up type veth peer name guest1
+      ${gateway("exit")}; ${address("lan0", 3, 1)}; ${address("guest0", 8, 1)}`,
+    ],
+    ["hub", gateway("hub")],
+    ["client", machine(1)],
+    ["guest", `${machine(9)}; ip address add 10.71.3.200/32 dev lo`],
+    ["server", machine(3)],
+    [
+      "stranger",
+      `ip link set eth0 up; ip address add ${STRANGER}/24 dev eth0; ip route add default via ${UPLINK.entry}`,
+    ],
+  ];
+  for (const [place, script] of scripts) await shell(sites, place, script);
+}
+
+async function startServers(sites: Sites): Promise<void> {
+  await sites.file("page", "a page\n");
+  const dnsmasq = ["-d", "-C", "/dev/null", "-R", "-h", "--address=/files.test/192.0.2.7", "--enable-tftp"];
+  sites.start("server", "busybox", "httpd", "-f", "-h", sites.folder);
+  await Promise.all([
+    sites.start("server", "dnsmasq", ...dnsmasq, `--tftp-root=${sites.folder}`).waitFor(/TFTP root/),
+    ...(["server", "guest", "client"] as const).map((place) =>
+      sites.start(place, "python3", SERVER).waitFor(/listening/),
+    ),
+  ]);
+}
+
+/** Applies a configuration. With `isReload`, flushes the ruleset first, and loads only the configuration's rules. */
+export async function configure(
+  sites: Sites,
+  gateway: "entry" | "exit",
+  name: ConfigurationName,
+  isReload = false,
+): Promise<void> {
+  const { setup = "", rules = "", daemon }: Configuration = CONFIGURATIONS[name];
+  const folder = `${sites.folder}/${gateway}-configuration`;
+  await mkdir(folder, { recursive: true });
+  const [lan, guest] = gateway === "entry" ? [1, 9] : [3, 8];
+  const variables = `export LAN=10.71.${lan} GUEST=10.71.${guest} UPLINK=${UPLINK[gateway]} DIR=${folder} XTABLES_LOCKFILE=${folder}/lock`;
+  // A daemon reloads its own table, and flushes no other.
+  if (isReload)
+    await shell(sites, gateway, `${variables}\n${daemon === undefined ? `nft flush ruleset\n${rules}` : ""}`);
+  else if (daemon === undefined) await shell(sites, gateway, `${variables}\n${setup}\n${rules}`);
+  else await sites.start(gateway, "sh", "-ec", `${variables}\n${daemon}`).waitFor(/^ready$/m);
+}
+
+/** Counts the packets of the far LAN that the gateways send on the wire, except the answers to machines there. */
+export async function watchWire(sites: Sites): Promise<() => Promise<number>> {
+  const rules = FAR_NETWORKS.flatMap((network) => {
+    const ip = network.includes(":") ? "ip6" : "ip";
+    return [
+      `${ip} daddr ${network} counter name clear`,
+      `iifname != "entry" ${ip} saddr ${network} counter name clear`,
+    ];
+  });
+  const table = `table bridge watch {\ncounter clear {\n}\nchain sent {\ntype filter hook prerouting priority 0;
+    iifname != { "entry", "hub", "exit" } return\n${rules.join("\n")}\n}\n}`;
+  await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
+  return async () =>
+    Number(/packets (\d+)/.exec(await shell(sites, "wire", "nft list counter bridge watch clear"))?.[1]);
+}
