@@ -33,7 +33,7 @@ export default defineConfig({
       project("architecture", ["test/architecture/**/*.test.ts"], computing),
       project("contract", ["test/contracts/**/*.test.ts", "packages/*/test/contract/**/*.test.ts"], waiting),
       project("examples", ["examples/**/*.test.ts", "test/browser/**/*.test.ts"], waiting),
-      project("integration", ["packages/*/test/integration/**/*.test.ts"], waiting),
+      project("integration", ["packages/*/test/integration/**/*.test.ts", "test/compat/*.test.ts"], waiting),
       project("system", ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"], waiting),
     ],
   },

@@ -11,3 +11,4 @@ export {
   type TransportEvent,
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
+export { createClusterNode } from "./node/node.ts";

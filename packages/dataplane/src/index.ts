@@ -12,7 +12,8 @@ export {
   type PlanService,
   type ServiceObservation,
 } from "./contract/plan.ts";
-export { connectDataplane, type DataplaneClient } from "./control/control-client.ts";
+export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
+export { connectDataplane, type ObservedChange } from "./deprecated.ts";
 export { RecentLines } from "./linux/log.ts";
 export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";

@@ -6,7 +6,8 @@ type Arg = Command.Arg.Cached;
 
 /** `docs/cli.md`, from what the commands declare. */
 export async function referenceText(): Promise<string> {
-  const { commands, pjson } = await loadConfig();
+  const { commands: all, pjson } = await loadConfig();
+  const commands = all.filter(({ id, hiddenAliases }) => !hiddenAliases.includes(id));
   const topics = Object.entries(pjson.oclif.topics ?? {}).map(([topic, { description }]) => {
     const own = commands.filter(({ id }) => id.startsWith(`${topic}:`));
     return [`## arctic ${topic}`, description, ...own.map((command) => commandText(command, "###"))].join("\n\n");

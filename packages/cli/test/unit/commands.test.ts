@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { loadConfig } from "../../src/run.ts";
 
-const { commands } = await loadConfig();
+const commands = (await loadConfig()).commands.filter(({ id, hiddenAliases }) => !hiddenAliases.includes(id));
 
 test.each(commands.map((command) => [command.id, command] as const))("%s describes itself", (_, command) => {
   expect(command.summary).toMatch(/^[A-Z].*\.$/);

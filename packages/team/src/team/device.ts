@@ -2,7 +2,6 @@ import {
   base64urlFromBytes,
   type ClusterNode,
   type Crypto,
-  createClusterNode,
   type Identity,
   type Input,
   type JsonObject,
@@ -14,7 +13,7 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
-import { type Clock, Driver, type Log, StoreError, type Transport } from "@arctic/core/host";
+import { type Clock, createClusterNode, Driver, type Log, StoreError, type Transport } from "@arctic/core/host";
 import { errorFrom, removedError, TeamError } from "../base/team-error.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { Profile } from "./profile.ts";

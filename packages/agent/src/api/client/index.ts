@@ -57,6 +57,7 @@ export {
 } from "../schema/service.ts";
 export type { Redeemed } from "../schema/ticket.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
+export type { DeletedPeer, KeptToken, TokenStore } from "./deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";
 export { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 export { fetchCertificate, fetchTlsFingerprint, type Trust } from "./opening.ts";
@@ -157,7 +158,7 @@ function clientOver(session: Session, extra: CallHeaders) {
      * @param check gets the found peer before it is admitted, and throws if it is not the right one
      */
     addPeer: async (
-      { name, ...body }: BodyOf<"addPeer"> & { readonly name?: string | undefined },
+      { name, ...body }: BodyOf<"addPeer">,
       check?: (found: FoundPeer) => Promise<void>,
     ): Promise<Peer> => {
       const peer = await decided(
@@ -175,9 +176,11 @@ function clientOver(session: Session, extra: CallHeaders) {
     redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
-    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. */
-    deletePeer: (peerId: PeerId, reason = "deleted by an operator") =>
-      decided("deletePeer", { params: { peer_id: peerId } }, (by) => revoke(by, peerId, reason)),
+    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. The query of 0.1 in its place has no effect. */
+    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
+      decided("deletePeer", { params: { peer_id: peerId } }, (by) =>
+        revoke(by, peerId, typeof reason === "string" ? reason : "deleted by an operator"),
+      ),
     removeSelf: () => call("removeSelf"),
 
     listServices: (query: QueryOf<"listServices"> = {}) => call("listServices", { query }),

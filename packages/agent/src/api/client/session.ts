@@ -8,6 +8,7 @@ import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
 import { Connection } from "./connection.ts";
+import type { TokenStore } from "./deprecated.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
@@ -32,6 +33,8 @@ export interface ClientOptions {
   readonly peer?: PeerId;
   /** The time limit for a request, including opening its connection. 30 s by default. */
   readonly timeoutMs?: number;
+  /** @deprecated Has no effect. */
+  readonly tokens?: TokenStore;
 }
 
 /** The variable parts of a request. */

@@ -6,6 +6,7 @@ import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
+import { oldStatusFields } from "./deprecated.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<
@@ -95,6 +96,7 @@ function statusOf(peer: LocalPeer): ClusterStatus {
     ...(ending === undefined ? {} : { revoked_by: ending.by, reason: ending.reason }),
     ...(peer.duplicateSeenAt === undefined ? {} : { duplicate_identity_at: rfc3339FromMs(peer.duplicateSeenAt) }),
     dataplane: dataplaneOf(peer),
+    ...oldStatusFields(peer),
   };
 }
 

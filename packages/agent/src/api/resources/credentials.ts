@@ -15,18 +15,20 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { createSecret } from "../access/secret.ts";
-import { type Caller, callerName } from "../access/token.ts";
+import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import type { Credential } from "../schema/credential.ts";
-import { type Handlers, reply } from "./context.ts";
+import { type Call, type Handlers, reply } from "./context.ts";
+import { oldCredentialFields } from "./deprecated.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
-  listCredentials: ({ peer, query, caller }) => {
+  listCredentials: (call) => {
+    const { peer, query } = call;
     const all = [...peer().node.cluster.clients.all()].sort((a, b) => (a.clientId < b.clientId ? -1 : 1));
     const wanted = all.filter(({ ended }) => query.include_revoked === "true" || ended === undefined);
     const { items, ...next } = pageOf(wanted, (client) => client.clientId, query);
-    return reply({ credentials: items.map((client) => credentialFrom(peer(), client, caller)), ...next });
+    return reply({ credentials: items.map((client) => credentialFrom(call, client)), ...next });
   },
   createCredential: (call) => {
     const peer = call.peer();
@@ -43,7 +45,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const client = clientOrProblem(peer, record.id as ClientId);
     const made = client.clientId === key.clientId ? { client_secret: secret } : {};
     const notes = { client_id: client.clientId, scopes: client.scopes.join(" ") };
-    return reply({ ...credentialFrom(peer, client, call.caller), ...made }, notes);
+    return reply({ ...credentialFrom(call, client), ...made }, notes);
   },
   deleteCredential: (call) => {
     const peer = call.peer();
@@ -80,7 +82,12 @@ function scopesFor(named: readonly string[], granted: readonly Scope[]): readonl
   );
 }
 
-function credentialFrom(peer: LocalPeer, client: Client, caller: Caller | undefined): Credential {
+function credentialFrom(
+  call: Pick<Call<"listCredentials">, "peer" | "caller" | "context">,
+  client: Client,
+): Credential {
+  const { caller, context } = call;
+  const peer = call.peer();
   const { clientId, scopes, createdAt, madeBy, ended } = client;
   return {
     client_id: clientId,
@@ -90,5 +97,6 @@ function credentialFrom(peer: LocalPeer, client: Client, caller: Caller | undefi
     is_shared: clientId === founderOf(peer.node.cluster.id),
     is_current: clientId === caller?.clientId,
     ...(ended === undefined ? {} : { revoked_at: rfc3339FromMs(ended.at), revoked_by: ended.by, reason: ended.reason }),
+    ...oldCredentialFields(peer, client, context.clock.now()),
   };
 }

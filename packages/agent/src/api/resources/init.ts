@@ -22,7 +22,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
       );
     const until = context.clock.now() + LIMITS.openMs;
     peer().open(until, body.accept_key);
-    return reply({ open_until: rfc3339FromMs(until) });
+    return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until) });
   },
   upgradeCluster: ({ peer, body }) => {
     // The secrets have 256 random bits and are hashed, so the time of a comparison reveals nothing useful.

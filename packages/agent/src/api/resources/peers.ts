@@ -16,6 +16,7 @@ import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import type { Peer } from "../schema/peer.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
+import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<
@@ -54,7 +55,7 @@ export const peerHandlers: Pick<
       const reason = `deleted by ${callerName(call.caller)}`;
       applyDecisions(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
     }
-    return reply(peerOrProblem(peer, peer_id));
+    return reply({ ...peerOrProblem(peer, peer_id), ...oldDeletedPeerFields(peer_id) });
   },
   removeSelf: ({ peer }) => {
     throwIfRejected(peer().feed({ type: "leave" }));
@@ -86,7 +87,9 @@ async function addPeer(call: Call<"addPeer">) {
   if (outcome.type === "failed") throw joinProblem(address, outcome.rejection);
   if (connectedBefore.has(outcome.peer)) throw alreadyExists(address, outcome.peer);
   await waitForRecord(call, peer, outcome.peer);
-  return reply(peerOrProblem(peer, outcome.peer));
+  const isNamed = await nameAddedPeer(call, outcome.peer);
+  const added = peerOrProblem(peer, outcome.peer);
+  return reply(isNamed ? { ...added, name: call.body.name ?? added.name } : added);
 }
 
 function admission(call: Call<"addPeer">, address: string, found: FoundPeer) {

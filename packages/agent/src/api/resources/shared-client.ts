@@ -15,6 +15,7 @@ import { createSecret } from "../access/secret.ts";
 import { Problem } from "../http/problem.ts";
 import type { ClusterCredentials } from "../schema/credential.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
+import { oldClusterCredentialsFields, oldSecretFields } from "./deprecated.ts";
 
 export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rotateClusterCredentials"> = {
   getClusterCredentials: ({ peer, context }) => {
@@ -24,7 +25,8 @@ export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rot
       cluster_id: peer().node.cluster.id,
       scopes: client.scopes.map(scopeName),
       created_at: rfc3339FromMs(client.createdAt),
-      secrets: secretsOf(client, context.clock.now()),
+      secrets: secretsOf(peer(), client, context.clock.now()),
+      ...oldClusterCredentialsFields(peer()),
     });
   },
   rotateClusterCredentials: rotate,
@@ -39,7 +41,7 @@ function sharedClient(peer: LocalPeer): Client {
 }
 
 /** The secrets that are accepted now, the one that is valid longest first. */
-function secretsOf(client: Client, now: Millis): ClusterCredentials["secrets"] {
+function secretsOf(peer: LocalPeer, client: Client, now: Millis): ClusterCredentials["secrets"] {
   return client.keys
     .filter(({ opensUntil }) => now < opensUntil)
     .toSorted((a, b) => (a.opensUntil === b.opensUntil ? 0 : b.opensUntil - a.opensUntil))
@@ -47,6 +49,7 @@ function secretsOf(client: Client, now: Millis): ClusterCredentials["secrets"] {
       secret_id: keyId,
       is_current: opensUntil === Number.POSITIVE_INFINITY,
       ...(opensUntil === Number.POSITIVE_INFINITY ? {} : { accepted_until: rfc3339FromMs(opensUntil) }),
+      ...oldSecretFields(peer, client, keyId),
     }));
 }
 

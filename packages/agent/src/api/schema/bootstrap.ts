@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import {
   address,
   clientId,
@@ -36,7 +37,7 @@ export const bootstrapSchema = z.strictObject({
 export type Bootstrap = z.infer<typeof bootstrapSchema>;
 
 export const reopenSchema = z.strictObject(takeoverFields);
-export const reopenedSchema = z.object({ open_until: instant });
+export const reopenedSchema = z.object({ open_until: instant, ...OLD_FIELDS.reopened });
 
 export const bootstrappedSchema = z.object({
   peer_id: peerId,

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
 import { eventSchema } from "./event.ts";
 import { clientId, clusterId, customerId, instant, licenseId, peerId, publicKey, tlsFingerprint } from "./fields.ts";
@@ -81,6 +82,7 @@ const statusSchema = z.object({
     tunnel_backend: z.string().optional(),
     relay_engine: z.string().optional(),
   }),
+  ...OLD_FIELDS.status,
 });
 export type ClusterStatus = z.infer<typeof statusSchema>;
 

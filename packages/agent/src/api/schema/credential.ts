@@ -1,5 +1,6 @@
 import { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import { clientId, clusterId, instant, nextCursor, pageQuery, queryFlag } from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
 
@@ -39,6 +40,7 @@ const credentialSchema = z.object({
   /** The client that revoked it, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
+  ...OLD_FIELDS.credential,
 });
 export type Credential = z.infer<typeof credentialSchema>;
 
@@ -62,6 +64,7 @@ const secretSchema = z.object({
   is_current: z.boolean(),
   /** Absent if the secret has no end. */
   accepted_until: instant.optional(),
+  ...OLD_FIELDS.secret,
 });
 
 const clusterCredentialsSchema = z.object({
@@ -71,6 +74,7 @@ const clusterCredentialsSchema = z.object({
   created_at: instant,
   /** The secrets that are accepted now, the current one first. The entries do not contain the secrets. */
   secrets: z.array(secretSchema),
+  ...OLD_FIELDS.clusterCredentials,
 });
 export type ClusterCredentials = z.infer<typeof clusterCredentialsSchema>;
 

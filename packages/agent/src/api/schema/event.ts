@@ -1,5 +1,6 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import { clusterId, instant, licenseId, peerId, serviceId } from "./fields.ts";
 import { licenseStateSchema } from "./license.ts";
 import { peerStateSchema } from "./peer.ts";
@@ -34,7 +35,7 @@ export const eventSchema = z.discriminatedUnion("type", [
     reason: z.string().optional(),
   }),
   z.object({ type: z.literal("license"), license_id: licenseId, state: licenseStateSchema }),
-  z.object({ type: z.literal("cluster"), cluster_id: clusterId }),
+  z.object({ type: z.literal("cluster"), cluster_id: clusterId, ...OLD_FIELDS.clusterEvent }),
   /** The last event, with the reason why the stream ends. */
   z.object({ type: z.literal("closed"), code: z.string(), error: z.string() }),
 ]);

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import {
   address,
   apiAccess,
@@ -54,6 +55,7 @@ const peerSchema = z.object({
   dashboard: z.boolean().optional(),
   /** Whether its data plane has announced the keys that traffic needs. */
   has_dataplane: z.boolean(),
+  ...OLD_FIELDS.peer,
 });
 export type Peer = z.infer<typeof peerSchema>;
 
@@ -64,6 +66,7 @@ export const addPeerSchema = z.strictObject({
   address,
   /** The key that the peer at the address must have. */
   expect_key: publicKey.optional(),
+  ...OLD_FIELDS.addPeer,
 });
 export type AddPeer = z.infer<typeof addPeerSchema>;
 
@@ -167,6 +170,7 @@ export const peerOperations = {
     license: "exempt",
     summary: "Revokes a peer everywhere",
     params: onePeer,
-    reply: peerSchema,
+    query: z.strictObject(OLD_FIELDS.deletePeerQuery),
+    reply: peerSchema.extend(OLD_FIELDS.deletedPeer),
   },
 } as const satisfies Record<string, Operation>;

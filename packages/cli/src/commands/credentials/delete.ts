@@ -1,5 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { OLD_NAMES } from "../../flags/deprecated.ts";
 import { timeFrom } from "../../flags/time-flag.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -11,6 +12,7 @@ export default class CredentialsDelete extends ClusterCommand {
     "The peers and clients that it added stay. If its secret was stolen, add --decisions-until with the last time when the " +
     "secret was safe: everything that the client added later is revoked too. A client can be revoked by the client that created " +
     "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
+  static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
     "arctic credentials delete cli_01JD0000000000000000000000 --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",

@@ -1,5 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { oldPeersDeleteFlags } from "../../flags/deprecated.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickPeer } from "../../session/pick.ts";
@@ -16,6 +17,7 @@ export default class PeersDelete extends ClusterCommand {
   ];
   static override flags = {
     reason: Flags.string({ helpValue: "TEXT", summary: "Reason, visible to all peers." }),
+    ...oldPeersDeleteFlags,
   };
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
@@ -29,6 +31,6 @@ export default class PeersDelete extends ClusterCommand {
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     const revoked = await session.client.deletePeer(peer.id, flags.reason);
     savePeers(session, await session.client.allPeers());
-    this.print(flags, revoked, () => `Revoked ${name}.`);
+    this.print(flags, { ...revoked, deleted: peer.id }, () => `Revoked ${name}.`);
   }
 }

@@ -1,0 +1,58 @@
+/** The values of the fields of version 0.1, which `deprecated/fields.ts` declares. */
+import { type Client, type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, versionAt } from "@arctic/core";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "../access/sign-token.ts";
+import { relay } from "../relaying/relay.ts";
+import type { Call } from "./context.ts";
+
+export function oldStatusFields({ node, duplicateSeenAt }: LocalPeer) {
+  const { openUntil, standing } = node.cluster;
+  return {
+    cluster_id_aliases: [],
+    ...(openUntil === undefined ? {} : { fresh_until: rfc3339FromMs(openUntil) }),
+    is_cloned: duplicateSeenAt !== undefined,
+    has_left: standing === "left",
+  };
+}
+
+export function oldDeletedPeerFields(peer_id: PeerId) {
+  return { peer_id, introduced: [], credentials: [] };
+}
+
+export function oldCredentialFields({ node }: LocalPeer, { keys }: Client, now: Millis) {
+  return { license_id: node.cluster.license.license_id, is_open: keys.some(({ opensUntil }) => now < opensUntil) };
+}
+
+export function oldSecretFields({ node }: LocalPeer, client: Client, keyId: OperatorKeyId) {
+  const rotation = node.registry.live("rotation").find(({ id }) => id === keyId);
+  return { rotated_at: rfc3339FromMs(rotation === undefined ? client.createdAt : versionAt(rotation.version)) };
+}
+
+export function oldClusterCredentialsFields({ node }: LocalPeer) {
+  const [first] = node.registry.live("admission").toSorted((a, b) => a.version - b.version);
+  return { created_by: first?.id as PeerId | undefined, outlived: [] };
+}
+
+/**
+ * Asks a peer that was just added to take the name in the request. That needs the caller's signature, so it works only
+ * with a token that this peer issued. If it fails, the add still stands. Returns true if the peer has the name.
+ */
+export async function nameAddedPeer(call: Call<"addPeer">, id: PeerId): Promise<boolean> {
+  const { context, caller, body } = call;
+  const { crypto, clock, log } = context;
+  if (body.name === undefined) return false;
+  try {
+    if (caller?.operator === undefined) throw new Error("this peer cannot sign for the caller");
+    const request = { method: "PUT", path: `/v1/peers/${id}`, body: JSON.stringify({ name: body.name }) };
+    const tokenId = createRequestId(crypto);
+    const digest = requestDigest(request.method, request.path, request.body);
+    const terms = { tokenId, ttlSeconds: REQUEST_TTL_SECONDS, scopes: caller.scopes, request: digest, peer: id };
+    const token = signToken(crypto, caller.operator, terms, clock.now());
+    const { status } = await relay(call.peer(), id, { ...request, id: tokenId, token, decision: undefined, hops: 1 });
+    if (status !== 200) throw new Error(`the peer answered ${status}`);
+    return true;
+  } catch (error) {
+    log.warn("peer.not_named", { peer_id: id, reason: String(error) });
+    return false;
+  }
+}

@@ -1,0 +1,14 @@
+/** Names and flags of version 0.1. */
+import * as Flags from "@oclif/core/flags";
+
+export const OLD_NAMES = { credentialsDelete: ["credentials:revoke"] };
+
+/** Both are fulfilled already: a peer admits no other peers and creates no clients. */
+export const oldPeersDeleteFlags = { introduced: noLongerNeeded(), credentials: noLongerNeeded() };
+
+function noLongerNeeded() {
+  return Flags.boolean({
+    deprecated: true,
+    summary: "Deprecated. No effect: only operators admit peers and create clients.",
+  });
+}
