@@ -1,4 +1,4 @@
-import { chmodSync, copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { root } from "./release.ts";
@@ -7,6 +7,7 @@ import type { Runtime } from "./runtime.ts";
 /** Where the programs are installed on a host. */
 export const LIBRARY = "/usr/lib/arctic";
 const NODE = `${LIBRARY}/node`;
+const LAUNCHER = ["main.js", "launch.js"];
 
 /** The entry file of each program, relative to `LIBRARY`. */
 export const programs = {
@@ -27,10 +28,12 @@ export async function writePrograms(library: string, runtime: Runtime): Promise<
   // The build of the command already bundles its dependencies.
   cpSync(packageFile("cli", "dist"), join(library, "cli", "dist"), { recursive: true });
   cpSync(packageFile("cli", "bin"), join(library, "cli", "bin"), { recursive: true });
-  copyFileSync(packageFile("agent", "dist/main.js"), join(library, "agent", "dist", "main.js"));
+  for (const name of ["agent", "dataplane"])
+    for (const file of LAUNCHER) copyFileSync(packageFile(name, `dist/${file}`), join(library, name, "dist", file));
   cpSync(packageFile("agent", "dist/dashboard"), join(library, "agent", "dist", "dashboard"), { recursive: true });
   await bundle("agent", ["program.cjs"], "cjs", library, runtime);
-  await bundle("dataplane", ["main.js", "pegasus-worker.js"], "esm", library, runtime);
+  const isEntry = (file: string) => /^(?!chunk-|index\.).*\.js$/.test(file) && !LAUNCHER.includes(file);
+  await bundle("dataplane", readdirSync(packageFile("dataplane", "dist")).filter(isEntry), "esm", library, runtime);
   for (const file of Object.values(programs)) useOwnNode(join(library, file));
 }
 

@@ -1,5 +1,7 @@
-import { chmodSync, cpSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { defineConfig } from "tsup";
+import { writeLauncher } from "../../packaging/bundle/launcher.ts";
+import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 
 /** Node's options for the program. They keep it below 100 MB, even under a flood of requests, and cost some speed. */
 const NODE_OPTIONS = "--optimize-for-size --max-semi-space-size=1 --no-maglev --v8-pool-size=1";
@@ -31,14 +33,14 @@ export default defineConfig(() => {
       noExternal: [/^(?!koffi$)/],
       external: ["koffi"],
       shims: true,
+      esbuildPlugins: [noticesPlugin],
       esbuildOptions(options) {
         options.conditions = ["arctic-source"];
       },
       // If a file has one non-ASCII character, V8 keeps two bytes for each of its characters.
       plugins: [{ name: "ascii", renderChunk: (code) => ({ code: code.replace(/[^\0-\x7f]/g, escaped) }) }],
       onSuccess: async () => {
-        writeFileSync("dist/main.js", `#!/usr/bin/env -S node ${NODE_OPTIONS}\nimport "./program.cjs";\n`);
-        chmodSync("dist/main.js", 0o755);
+        writeLauncher("dist/main.js", "arctic-agent", "program.cjs", NODE_OPTIONS);
         cpSync("../dashboard/dist", "dist/dashboard", { recursive: true });
       },
     },

@@ -2,6 +2,8 @@ import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { Config, type Plugin } from "@oclif/core/config";
 import { defineConfig } from "tsup";
+import { writeLauncher } from "../../packaging/bundle/launcher.ts";
+import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 import manifest from "./package.json" with { type: "json" };
 
 export default defineConfig({
@@ -20,7 +22,11 @@ export default defineConfig({
     options.conditions = ["arctic-source"];
     options.alias = { "wsl-utils": resolve("src/oclif/no-wsl.ts") };
   },
-  onSuccess: writeManifest,
+  esbuildPlugins: [noticesPlugin],
+  onSuccess: async () => {
+    writeLauncher("dist/start.js", "arctic", "main.js");
+    await writeManifest();
+  },
 });
 
 /** Writes what oclif knows of every command to a file, as `oclif manifest` does. A start then loads one command only. */

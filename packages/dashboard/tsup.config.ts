@@ -3,6 +3,7 @@ import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { defineConfig } from "tsup";
+import { NOTICES, noticesPlugin } from "../../packaging/bundle/notices.ts";
 
 export default defineConfig({
   entry: { dashboard: "src/main.tsx" },
@@ -17,6 +18,7 @@ export default defineConfig({
     options.jsx = "automatic";
     options.jsxImportSource = "preact";
   },
+  esbuildPlugins: [noticesPlugin],
   onSuccess: async () => writePage("dist"),
 });
 
@@ -24,7 +26,7 @@ export default defineConfig({
 function writePage(folder: string): void {
   copyFileSync("src/icon.svg", join(folder, "icon.svg"));
   let page = readFileSync("src/index.html", "utf8");
-  for (const name of readdirSync(folder)) {
+  for (const name of readdirSync(folder).filter((file) => file !== NOTICES)) {
     const bytes = readFileSync(join(folder, name));
     const hash = createHash("sha256").update(bytes).digest("hex").slice(0, 12);
     const named = name.replace(/\.(?=\w+$)/, `-${hash}.`);

@@ -1,5 +1,7 @@
-import { rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { defineConfig } from "tsup";
+import { writeLauncher } from "../../packaging/bundle/launcher.ts";
+import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 
 const common = {
   format: "esm",
@@ -24,6 +26,11 @@ export default defineConfig(() => {
       banner: { js: 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);' },
       esbuildOptions(options) {
         options.conditions = ["arctic-source"];
+      },
+      esbuildPlugins: [noticesPlugin],
+      onSuccess: async () => {
+        renameSync("dist/main.js", "dist/program.js");
+        writeLauncher("dist/main.js", "arctic-dataplane", "program.js");
       },
     },
   ];

@@ -18,27 +18,29 @@ export const packageNames = packages.map(({ name }) => name);
 
 const stampPath = join(root, "var", "built.json");
 
-/** Builds the packages whose sources have changed since their last build. */
-export async function ensureBuilt() {
+/** Builds the packages whose sources have changed since their last build, with or without their declarations. */
+export async function ensureBuilt({ types }) {
   const built = readStamps();
   const wanted = stampsOfSources();
   for (const { name } of packages) {
-    if (built[name] === wanted[name] && existsSync(join(root, "packages", name, "dist"))) continue;
-    await step(`build ${name}`, () => build(name));
-    writeStamps({ ...readStamps(), [name]: wanted[name] });
+    const stamp = types ? wanted[name] : `${wanted[name]} without types`;
+    if ([stamp, wanted[name]].includes(built[name]) && existsSync(join(root, "packages", name, "dist"))) continue;
+    await step(`build ${name}`, () => build(name, types));
+    writeStamps({ ...readStamps(), [name]: stamp });
   }
 }
 
-async function build(name) {
+async function build(name, types) {
   const tsup = join(root, "node_modules", "tsup", "dist", "cli-default.js");
-  await runOrFail(pinnedNode(), [tsup], {
+  await runOrFail(pinnedNode(), types ? [tsup] : [tsup, "--no-dts"], {
     cwd: join(root, "packages", name),
     env: { PATH: pathOfPinnedNode() },
   });
 }
 
 function stampsOfSources() {
-  const shared = ["package-lock.json", "tsconfig.base.json"].map((path) => join(root, path));
+  const bundling = readdirSync(join(root, "packaging/bundle")).map((name) => `packaging/bundle/${name}`);
+  const shared = ["package-lock.json", "tsconfig.base.json", ...bundling].map((path) => join(root, path));
   const stamps = {};
   for (const { name, on } of packages) {
     const hash = createHash("sha256");

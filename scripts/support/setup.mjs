@@ -10,7 +10,7 @@ import { Failure } from "./progress.mjs";
  * Prepares this checkout with only git, Node 20 and npm. Installs the dependencies, the pinned Node and the Debian
  * packages in `debian`, and builds the packages unless `build` is false. Does only the missing steps.
  */
-export async function setup({ debian = [], build = true } = {}) {
+export async function setup({ debian = [], build = true, types = true } = {}) {
   if (Number(process.versions.node.split(".")[0]) < 20) {
     throw new Failure(
       `Arctic's scripts need Node 20 or newer; this is ${process.version}. Install a newer Node and start again.`,
@@ -20,7 +20,7 @@ export async function setup({ debian = [], build = true } = {}) {
     if (debian.length > 0) await ensureDebianPackages(debian);
     await ensureModules();
     checkRuntime();
-    if (build) await ensureBuilt();
+    if (build) await ensureBuilt({ types });
   });
 }
 
