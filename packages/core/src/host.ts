@@ -12,3 +12,4 @@ export {
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
 export { createClusterNode } from "./node/node.ts";
+export { isRestriction } from "./registry/merge.ts";

@@ -29,7 +29,7 @@ export function receiverOptions(held: readonly SignedRecord[]): NodeOptions {
     license: licenseOf(),
     cluster: clusterOf(FOUNDER),
     bootId: "boot",
-    stored: { records: held, book: [], flags: {} },
+    stored: { records: held, book: [], flags: { time: { agreed: { at: STARTED_AT }, settled: { at: STARTED_AT } } } },
     heartbeatEveryMs: 60_000,
     startedAt: { wall: STARTED_AT, monotonic: STARTED_AT },
   };
@@ -53,6 +53,7 @@ export function validate(
   const apply = new Apply(state, {
     onApplied: ({ key }) => void current.push(key),
     onHeld: () => undefined,
+    onOwnSuperseded: () => undefined,
     onOwnReceived: (record) => own.received(record),
   });
   const codes = apply.applyAll(records, "link", 20).map(({ code }) => code);

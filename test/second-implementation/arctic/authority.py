@@ -141,9 +141,10 @@ class Authority:
                 if decider is None or not client.is_below(decider):
                     continue
             until = ms_from_time(body["replaced_until"])
+            opens_until = until if until > ms_from_time(body["rotated_at"]) else 0
             for replaced in client.keys:
                 if replaced.key_id in body["replaces"]:
-                    replaced.opens_until = min(replaced.opens_until, until)
+                    replaced.opens_until = min(replaced.opens_until, opens_until)
                     end = max(record["version"], last_version_at(until))
                     replaced.decides_until = min(replaced.decides_until, end)
             self._add_key(client, record["id"])

@@ -96,10 +96,11 @@ class Receiver:
         public_key = bytes_or_none(record["key"], 32)
         if public_key is None or not ids.commits(record["owner"], public_key):
             return "record_key_mismatch"
-        if ids.is_ahead(record["version"], self.now_ms):
+        if ids.is_ahead(record["version"], self.now_ms, ids.RECORD_AHEAD_MS):
             return "record_ahead"
         is_own = record["owner"] == self.self_id
-        is_excepted = is_durable(record) or (is_own and not is_tombstone(record))
+        ends_later_write = is_tombstone(record) and held is not None and held["version"] > record["version"]
+        is_excepted = is_durable(record) or (is_own and not ends_later_write)
         if not is_excepted and ids.is_expired(record["version"], self.now_ms):
             return "record_too_old"
         code = None if is_own else self._owner_code(record)

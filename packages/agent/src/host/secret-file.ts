@@ -10,7 +10,7 @@ import {
   renameSync,
   statSync,
   unlinkSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
 
@@ -60,8 +60,12 @@ function withSecretFile<T>(path: string, use: (descriptor: number) => T): T | un
 export function createSecretFile(path: string, text: string): void {
   const descriptor = openSync(path, CREATE_EXCLUSIVE, 0o600);
   try {
-    writeSync(descriptor, `${text}\n`);
+    // Unlike `writeSync`, this fails if a full disk takes only a part.
+    writeFileSync(descriptor, `${text}\n`);
     fsyncSync(descriptor);
+  } catch (error) {
+    unlinkSync(path);
+    throw error;
   } finally {
     closeSync(descriptor);
   }

@@ -16,8 +16,7 @@ export type DataplaneLink = Pick<DataplaneClient, "identity" | "apply" | "observ
 
 export interface DataplaneSyncOptions {
   readonly connect: () => Promise<DataplaneLink>;
-  /** Undefined while there is no reliable plan. The data plane then continues with its last one. */
-  readonly plan: () => NetworkPlan | undefined;
+  readonly plan: () => NetworkPlan;
   readonly clock: Clock;
   readonly log: Log;
   /** Called with the data plane's public keys after each connect, and when they change. */
@@ -180,7 +179,7 @@ export class DataplaneSync {
     const text = JSON.stringify(plan);
     const isNew = text !== this.#appliedText;
     const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_MS;
-    if (plan === undefined || !isDue) return link.observe();
+    if (!isDue) return link.observe();
     const observation = await link.apply(plan);
     this.#appliedText = text;
     this.#appliedAtMs = clock.elapsedMs();

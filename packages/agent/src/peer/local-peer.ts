@@ -10,12 +10,10 @@ import {
   type Input,
   isTombstone,
   type JsonObject,
-  LIMITS,
   type LicenseRoot,
   type LicenseState,
   type LiveRecord,
   type Millis,
-  msFromRfc3339,
   type Notice,
   type Now,
   type PeerBody,
@@ -78,6 +76,7 @@ export interface FoundPeer {
 
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
+const CLONE_REPORTED_MS = 3_600_000;
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
@@ -93,6 +92,7 @@ export class LocalPeer {
   #metadata: LocalMetadata;
   /** When another running host last used this peer's key. */
   duplicateSeenAt: Millis | undefined;
+  #duplicateElapsedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LocalPeerOptions) {
     this.identity = options.identity;
@@ -131,6 +131,11 @@ export class LocalPeer {
 
   get storageError(): StoreError | undefined {
     return this.#driver.storageError;
+  }
+
+  /** True if another running host has used this peer's key within the last hour. */
+  get isCloned(): boolean {
+    return this.#options.clock.elapsedMs() < this.#duplicateElapsedMs + CLONE_REPORTED_MS;
   }
 
   /** The roots that may sign licenses on this host. */
@@ -276,11 +281,8 @@ export class LocalPeer {
     this.#ownRecord.update();
   }
 
-  /** A host without a battery for its clock starts in the past. Until the clock is set, others' records seem invalid. */
-  #plan(): NetworkPlan | undefined {
+  #plan(): NetworkPlan {
     const { node } = this;
-    const licensedAt = msFromRfc3339(node.cluster.license.issued_at) ?? 0;
-    if (this.#options.clock.now() < licensedAt - LIMITS.clockToleranceMs) return undefined;
     return planFromRegistry({
       self: this.identity.peerId,
       services: node.registry.live("service"),
@@ -327,6 +329,7 @@ export class LocalPeer {
       case "peer_unlinked":
       case "peer_ended":
       case "license_changed":
+      case "license_state":
         this.dataplane.changed();
         return;
       case "peer_unreachable":
@@ -336,6 +339,7 @@ export class LocalPeer {
         return;
       case "duplicate_identity":
         this.duplicateSeenAt = this.#options.clock.now();
+        this.#duplicateElapsedMs = this.#options.clock.elapsedMs();
         return;
     }
   }

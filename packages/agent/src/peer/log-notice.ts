@@ -26,6 +26,7 @@ export function logNotice(log: Log, notice: Notice): void {
       return;
     case "peer_ended":
       log.warn("cluster.peer_ended", {
+        affects: "gossip",
         peer_id: notice.peer,
         how: notice.how,
         by: notice.ending?.by,
@@ -37,6 +38,7 @@ export function logNotice(log: Log, notice: Notice): void {
       return;
     case "join_failed":
       log.warn("cluster.join_failed", {
+        affects: "gossip",
         address: notice.address,
         code: notice.rejection.code,
         reason: notice.rejection.message,
@@ -58,7 +60,7 @@ export function logNotice(log: Log, notice: Notice): void {
       return;
     }
     case "equivocation":
-      log.error("registry.equivocation", { key: notice.key });
+      log.error("registry.equivocation", { affects: "gossip", key: notice.key });
       return;
     case "cluster_changed":
       log.warn("cluster.id_changed", { cluster_id: notice.clusterId });
@@ -71,11 +73,21 @@ export function logNotice(log: Log, notice: Notice): void {
       return;
     case "duplicate_identity":
       log.error("identity.duplicate", {
+        affects: "gossip",
         reason:
           "another running host uses this peer's key: stop one of the two, or delete this peer if its key was stolen",
         reported_by: notice.reportedBy,
         record: notice.record === undefined ? undefined : recordKey(notice.record),
       });
+      return;
+    case "clock_skew":
+      if (notice.skewMs === undefined) log.info("clock.agrees");
+      else
+        log.warn("clock.disagrees", {
+          affects: "gossip",
+          behind_seconds: Math.round(notice.skewMs / 1000),
+          reason: "set this host's clock, and use NTP",
+        });
       return;
     case "called":
       log.debug("relay.called", { peer_id: notice.peer });

@@ -1,13 +1,15 @@
+import { existsSync } from "node:fs";
 import type { Crypto, Identity } from "@arctic/core";
 import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { prepareStateDir, replaceSecretFile } from "../host/secret-file.ts";
+import { incompleteError, isDiskFull, sizeOf } from "../store/database-file.ts";
 import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";
 import { createFileReserve } from "../store/reserve.ts";
 import { openSqliteStore } from "../store/sqlite-store.ts";
 import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
-import { databasePath, recoveryTokenPath, reservePath } from "./agent-files.ts";
+import { databasePath, peerKeyPath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
 import { loadTlsIdentity } from "./tls-files.ts";
 
@@ -23,7 +25,16 @@ export interface AgentState {
 }
 
 /** Opens the state directory, even on a full disk. `names` are those of the host. Throws an Error that says what is wrong and what to do. */
-export function openState(
+export function openState(...parts: Parameters<typeof openFiles>): AgentState {
+  try {
+    return openFiles(...parts);
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    throw new Error(`the disk of ${parts[0]} is full, and nothing is lost: free 2 MB there, and start the agent again`);
+  }
+}
+
+function openFiles(
   stateDir: string,
   recoveryToken: string,
   names: readonly string[],
@@ -31,6 +42,8 @@ export function openState(
 ): AgentState {
   const { clock, crypto, log, meters } = dependencies;
   prepareStateDir(stateDir);
+  if (sizeOf(databasePath(stateDir)) === 0 && existsSync(peerKeyPath(stateDir)))
+    throw incompleteError(databasePath(stateDir), peerKeyPath(stateDir));
   // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
   reserve.release();

@@ -1,4 +1,4 @@
-import { chmodSync, closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
+import { chmodSync, closeSync, existsSync, fdatasync, fdatasyncSync, openSync, statSync, truncateSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { StoreError } from "@arctic/core/host";
@@ -11,7 +11,9 @@ import { type Migration, migrate } from "./migrations.ts";
  * survives a power cut once the write-ahead log is synced.
  */
 export function openDatabaseFile(path: string, migrations?: readonly Migration[]): DatabaseSync {
-  closeSync(openSync(path, "a", 0o600));
+  // SQLite would take an empty file for a new database, and delete its log.
+  if (sizeOf(path) === 0 && sizeOf(`${path}-wal`) > 0) throw incompleteError(path, `${path}-wal`);
+  createIfMissing(path);
   chmodSync(path, 0o600);
   const database = new DatabaseSync(path);
   try {
@@ -24,6 +26,22 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
     database.close();
     throw error;
   }
+}
+
+/** The error for a database that is missing or empty, although another file of its peer is there. */
+export function incompleteError(path: string, other: string): Error {
+  return new Error(
+    `${path} is missing or empty, but ${other} exists, and was left unchanged: copy all of ${dirname(path)} again, or move it away and restore a backup in its place with arctic-agent restore FILE`,
+  );
+}
+
+export function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}
+
+/** Does not open an existing file: closing any descriptor of it would release this process's locks on it. */
+function createIfMissing(path: string): void {
+  if (!existsSync(path)) closeSync(openSync(path, "a", 0o600));
 }
 
 /** Throws an Error that says what to do if SQLite finds the file damaged. */
@@ -39,14 +57,16 @@ function verdictOn(database: DatabaseSync): string {
   try {
     return String(database.prepare("PRAGMA quick_check(1)").get()?.quick_check);
   } catch (error) {
-    if (isSqliteError(error)) return error.message;
+    if (isSqliteError(error) && !isSpaceError(error)) return error.message;
     throw error;
   }
 }
 
 /** Locks the database for this process, so that two agents never write it. The kernel releases the lock when the process ends. */
 export function lockFor(path: string): DatabaseSync {
-  closeSync(openSync(`${path}.lock`, "a", 0o600));
+  // The file never has content. SQLite would refuse one that a crash has filled with garbage.
+  if (sizeOf(`${path}.lock`) > 0) truncateSync(`${path}.lock`);
+  createIfMissing(`${path}.lock`);
   const lock = new DatabaseSync(`${path}.lock`);
   try {
     lock.exec("PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
@@ -111,8 +131,14 @@ export function openWriteAheadLog(path: string): WriteAheadLog {
   };
 }
 
+/** True for an error of SQLite or of a system call that a full disk causes. */
+export function isDiskFull(error: unknown): boolean {
+  if (isSqliteError(error)) return isSpaceError(error);
+  return error instanceof Error && "code" in error && (error.code === "ENOSPC" || error.code === "EDQUOT");
+}
+
 /** Translates an error of SQLite or of a system call. */
 export function storeErrorFrom(error: SqliteError | NodeJS.ErrnoException): StoreError {
-  const isFull = isSqliteError(error) ? isSpaceError(error) : error.code === "ENOSPC" || error.code === "EDQUOT";
+  const isFull = isDiskFull(error);
   return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);
 }

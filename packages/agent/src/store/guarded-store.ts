@@ -1,5 +1,12 @@
-import { type NodeFlags, type PeerBookEntry, type RecordKey, recordKey, type SignedRecord } from "@arctic/core";
-import { StoreError } from "@arctic/core/host";
+import {
+  type License,
+  type NodeFlags,
+  type PeerBookEntry,
+  type RecordKey,
+  recordKey,
+  type SignedRecord,
+} from "@arctic/core";
+import { isRestriction, StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import type { Reserve } from "./reserve.ts";
@@ -25,10 +32,10 @@ export interface GuardedStoreOptions {
 
 /**
  * A store that keeps working on a full disk. When a write finds no space, the store gives up its reserve and repeats the
- * write there. From then on it refuses operators' writes (`refusal`), but the peer keeps running. Records that the peer
- * signs itself go to the rest of the reserve, because they must be on disk before they are sent. Received records wait in
- * memory, because gossip brings them again if they are lost. Every five seconds the store tries to write them and to fill
- * the reserve. If both succeed, it accepts writes again.
+ * write there. From then on it refuses operators' writes (`refusal`), but the peer keeps running. Restrictions and the peer's
+ * own records go to the rest of the reserve. Everything else waits in memory, because gossip brings it again if it is lost.
+ * So do they, if the reserve is used up: a peer that fell silent would not hear of a revocation. Only `commit` then throws.
+ * Every five seconds the store tries to write what waits and to fill the reserve. If both succeed, it accepts writes again.
  */
 export class GuardedStore implements Store {
   readonly #options: GuardedStoreOptions;
@@ -62,7 +69,7 @@ export class GuardedStore implements Store {
   }
 
   load() {
-    // A new node starts from what is on disk. Gossip brings the waiting records again.
+    // A new node starts from what is on disk. The driver keeps the restrictions, and gossip brings the rest again.
     this.#deferred.clear();
     const first = this.#first;
     this.#first = undefined;
@@ -71,12 +78,16 @@ export class GuardedStore implements Store {
 
   commit(change: Change): void {
     const measure = this.#stopwatch();
-    this.#keep(change, () => this.#options.store.commit(change));
+    const isStored = this.#tryWhileFree(change, () => this.#options.store.commit(change));
+    if (!isStored && isHintsOnly(change)) this.#deferred.add(change);
+    else if (!isStored) this.#commitWhileFull(change);
+    this.#flags = change.flags ?? this.#flags;
     measure();
   }
 
   write(change: Change): void {
-    this.#keep(change, () => this.#options.store.write(change));
+    if (!this.#tryWhileFree(change, () => this.#options.store.write(change))) this.#writeWhileFull(change);
+    this.#flags = change.flags ?? this.#flags;
   }
 
   async flush(): Promise<void> {
@@ -111,7 +122,8 @@ export class GuardedStore implements Store {
     return () => meters.commitSeconds.observe((clock.elapsedMs() - startedAtMs) / 1000);
   }
 
-  #keep(change: Change, keep: () => void): void {
+  /** False if the disk refuses writes. */
+  #tryWhileFree(change: Change, keep: () => void): boolean {
     this.#first = undefined;
     this.#self = change.metadata?.peer_id ?? this.#self;
     try {
@@ -120,15 +132,21 @@ export class GuardedStore implements Store {
       if (!(error instanceof StoreError)) throw error;
       this.#refuse(error);
     }
-    if (this.#refusal !== undefined) this.#commitWhileFull(change);
-    this.#flags = change.flags ?? this.#flags;
+    return this.#refusal === undefined;
+  }
+
+  #writeWhileFull(change: Change): void {
+    const isUrgent = change.records?.some((record) => record.owner === this.#self || isRestriction(record));
+    try {
+      if (isUrgent === true || change.license !== undefined) this.#commitWhileFull(change);
+      else this.#deferred.add(change);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      this.#deferred.add(change);
+    }
   }
 
   #commitWhileFull(change: Change): void {
-    if (this.#isReceived(change)) {
-      this.#deferred.add(change);
-      return;
-    }
     try {
       this.#options.store.commit(change);
     } catch (error) {
@@ -136,12 +154,6 @@ export class GuardedStore implements Store {
       throw error;
     }
     this.#deferred.forget(change);
-  }
-
-  /** Whether the change holds only received data, which gossip would bring again. */
-  #isReceived({ records = [], license, flags, metadata, outcomes }: Change): boolean {
-    const isOwn = [license, flags, metadata, outcomes].some((part) => part !== undefined);
-    return !isOwn && records.every((record) => record.owner !== this.#self);
   }
 
   #refuse(error: StoreError): void {
@@ -172,14 +184,22 @@ export class GuardedStore implements Store {
   }
 }
 
+/** True for a change that no operator relies on. */
+function isHintsOnly(change: Change): boolean {
+  return Object.keys(change).every((part) => part === "book" || part === "forget");
+}
+
 /** Changes that wait for the disk, the latest for each key. They refer to objects of the registry, so its limits bound them. */
 class DeferredChanges {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
   readonly #dropped = new Set<RecordKey>();
   readonly #entryByPeer = new Map<string, PeerBookEntry>();
+  #license: License | undefined;
+  #flags: NodeFlags | undefined;
 
   get isEmpty(): boolean {
-    return this.#recordByKey.size + this.#dropped.size + this.#entryByPeer.size === 0;
+    const lists = this.#recordByKey.size + this.#dropped.size + this.#entryByPeer.size;
+    return lists === 0 && this.#license === undefined && this.#flags === undefined;
   }
 
   add(change: Change): void {
@@ -189,6 +209,8 @@ class DeferredChanges {
     }
     for (const record of change.records ?? []) this.#recordByKey.set(recordKey(record), record);
     for (const entry of change.book ?? []) this.#entryByPeer.set(entry.peer, entry);
+    this.#license = change.license ?? this.#license;
+    this.#flags = change.flags ?? this.#flags;
   }
 
   /** Removes waiting changes that a stored change has replaced. */
@@ -198,6 +220,8 @@ class DeferredChanges {
       this.#dropped.delete(key);
     }
     for (const entry of change.book ?? []) this.#entryByPeer.delete(entry.peer);
+    if (change.license !== undefined) this.#license = undefined;
+    if (change.flags !== undefined) this.#flags = undefined;
   }
 
   toChange(): Change {
@@ -205,6 +229,8 @@ class DeferredChanges {
       drop: [...this.#dropped],
       records: [...this.#recordByKey.values()],
       book: [...this.#entryByPeer.values()],
+      ...(this.#license === undefined ? {} : { license: this.#license }),
+      ...(this.#flags === undefined ? {} : { flags: this.#flags }),
     };
   }
 
@@ -212,5 +238,7 @@ class DeferredChanges {
     this.#recordByKey.clear();
     this.#dropped.clear();
     this.#entryByPeer.clear();
+    this.#license = undefined;
+    this.#flags = undefined;
   }
 }

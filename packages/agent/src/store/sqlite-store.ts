@@ -85,12 +85,23 @@ function storeOver(database: DatabaseSync, path: string, log: WriteAheadLog, clo
       if (change.flags !== undefined) putFact.run("flags", JSON.stringify(change.flags));
     });
 
+  /** Moves the log into the database file, so that a copy of that file alone holds what was acknowledged. */
+  const checkpoint = () => {
+    try {
+      database.exec("PRAGMA wal_checkpoint(PASSIVE)");
+    } catch (error) {
+      // The change is safe in the log, and the next write reports the disk.
+      if (!isSqliteError(error)) throw error;
+    }
+  };
+
   return {
     refusal: undefined,
     load: () => loadFrom(database, path),
     commit(change: Change) {
       write(change);
       log.sync();
+      if (change.records !== undefined || change.metadata !== undefined) checkpoint();
     },
     write,
     flush: () => log.synced(),

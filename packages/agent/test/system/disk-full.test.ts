@@ -93,7 +93,7 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     const acknowledged = await writeUntilRefused("a");
     const expected = ["before", ...acknowledged].sort();
     expect(await namesAt(client)).toEqual(expected);
-    await expect(client.deletePeer(otherMade.peer_id)).rejects.toMatchObject({ status: 507 });
+    await expect(client.rotateClusterCredentials({ now: true })).rejects.toMatchObject({ status: 507 });
 
     await create(otherClient, "heard");
     const everything = [...expected, "heard"].sort();

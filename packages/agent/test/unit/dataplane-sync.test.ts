@@ -25,7 +25,7 @@ const PLAN: NetworkPlan = {
 const OBSERVATION: Observation = { observed_at: "2026-01-01T00:00:00Z", flows_at_most: 1_000, services: [], peers: [] };
 
 /** Starts a sync with a data plane that the test controls through `state`. */
-async function started(plan: NetworkPlan | undefined) {
+async function started(plan: NetworkPlan) {
   const clock = createMovedClock();
   const state = { plan, identity: identityWith("A".repeat(43)), isUp: true, busy: Promise.resolve(), close: () => {} };
   const [asked, reported, connectedAt]: [string[], string[], number[]] = [[], [], []];
@@ -87,14 +87,6 @@ test("the record of a host without WireGuard has no tunnel, so that other peers 
   const after = updatedPeerBody(before ?? body, { ...facts, dataplane: { ...identity, tunnel_backend: "none" } });
   expect(after?.tunnel).toBeUndefined();
   expect(after?.pegasus).toEqual(identity.pegasus);
-});
-
-test("without a reliable plan, the data plane keeps its last one", async () => {
-  const { state, asked, pass } = await started(undefined);
-  expect(asked).toEqual(["observe"]);
-  state.plan = PLAN;
-  await pass(1_000);
-  expect(asked).toEqual(["observe", "apply"]);
 });
 
 test("a change during a slow round is applied right after that round", async () => {

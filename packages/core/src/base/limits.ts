@@ -10,7 +10,10 @@ export const largestRecordBytes = 512 * 1024;
 export const frameBytes = 1024 * 1024;
 export const parseDepth = 16;
 export const signedDepth = 8;
+/** A connectivity record that is dated further ahead is refused. */
 export const versionAheadMs = 10 * MINUTE_MS;
+/** Any other record is refused only this far ahead. The limit moves on, so its owner can always write a higher version. */
+export const recordAheadMs = 100 * 365 * DAY_MS;
 /** Older records are dropped, tombstones included, except durable ones and the owner's own. */
 export const retentionMs = 30 * DAY_MS;
 export const servicesPerPeer = 1000;
@@ -22,7 +25,13 @@ export const routesPerService = 256;
 // Local handling of records.
 export const evidenceKept = 16;
 export const renewAfterDays = { from: 8, to: 14 };
-export const ownSignaturesKept = 4096;
+/** Clocks agree if they differ by this much at most. */
+export const clockAgreesMs = 10 * MINUTE_MS;
+/** How long a host must run after a leap of all clocks before it erases the records that expired by it. */
+export const erasedAfterMs = 7 * DAY_MS;
+export const timeStoredEveryMs = 10 * MINUTE_MS;
+/** After a start a peer renews records once no record has arrived for this long, or after the longer time with a link. */
+export const syncedAfterMs = { quiet: 3 * SECOND_MS, latest: MINUTE_MS };
 /** How often a peer renews its own records and drops old ones. So a corrected clock has its effect soon. */
 export const maintainedEveryMs = 10 * SECOND_MS;
 /** How long a peer that knows other members waits for them before its first write. */

@@ -52,6 +52,7 @@ const messageShape = union("type", {
     license: document,
     invitation: optional(object({ cluster_id: idOf("clu"), records: listOf(anything, 1024) })),
     voucher: optional(document),
+    boot: optional(short),
   }),
   /** Ends the handshake. Before the welcome the code is always the same, so that strangers learn nothing. */
   refusal: object({ code: short }),
@@ -94,7 +95,8 @@ const messageShape = union("type", {
   /** Tells both hosts that two links have one id, with the boot ids of both. */
   duplicate: object({ boots: tuple(short, short) }),
   license_wanted: object({ hash: bytes32 }),
-  license: object({ document }),
+  /** `boot`: in a handshake only. */
+  license: object({ document, boot: optional(short) }),
   call: object({ call: short, body: anyText }),
   answer: object({ call: short, body: anyText }),
 });

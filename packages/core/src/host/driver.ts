@@ -3,6 +3,8 @@ import type { PeerId } from "../identity/id.ts";
 import type { ClusterNode, Step } from "../node/contract/cluster-node.ts";
 import type { Notice } from "../node/contract/effect.ts";
 import type { Input, LinkId } from "../node/contract/input.ts";
+import { isRestriction } from "../registry/merge.ts";
+import { recordKey, type SignedRecord } from "../registry/record.ts";
 import { EffectExecutor } from "./effect-executor.ts";
 import {
   type Clock,
@@ -54,7 +56,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
  * Feeds a node one input at a time and executes its effects in order. After an operator's input, `feed` returns when the
  * changes are on disk and sent, if the store can block. All other inputs do not wait for the disk. If the store fails completely, the peer goes
  * silent: it closes its links and creates its node again from the stored state, so that it knows nothing that a restart
- * would lose. It refuses writes until the disk works again.
+ * would lose. It refuses writes until the disk works again. Restrictions are the exception: they take effect although they are not stored.
  */
 export class Driver<State extends StoredState = StoredState> {
   readonly #options: DriverOptions<State>;
@@ -66,6 +68,8 @@ export class Driver<State extends StoredState = StoredState> {
   #cancelRetry: (() => void) | undefined;
   readonly #executor: EffectExecutor;
   readonly #openLinks = new Set<LinkId>();
+  /** Restrictions that the node knew and the store lacked when it failed. */
+  #unsaved: readonly SignedRecord[] = [];
   #isFeeding = false;
   #isStopped = false;
 
@@ -91,27 +95,36 @@ export class Driver<State extends StoredState = StoredState> {
 
   /**
    * Feeds an input and executes its effects. For an operator's input, they are complete when it returns. A step with a
-   * rejection has changed nothing. Throws StoreError if the change cannot be stored. Then nothing has changed, either.
+   * rejection has changed nothing. Throws StoreError if the change cannot be stored. Then nothing has changed, either, unless the input
+   * is a deletion or a revocation: that is in effect, and the error says so.
    */
   feed(input: Input): Step {
     if (this.#isFeeding) throw new Error("an input was fed while another was being executed");
+    const isRestricting = restricts(input);
     const refusal = this.#storageError ?? (IS_OPERATORS_INPUT[input.type] ? this.#options.store.refusal : undefined);
-    if (refusal !== undefined) throw refusal;
+    if (refusal !== undefined && !isRestricting) throw refusal;
     this.#isFeeding = true;
     let step: Step;
+    let unsaved: StoreError | undefined;
     try {
       step = this.#node.handle(input, this.#now());
-      if (IS_OPERATORS_INPUT[input.type]) this.#executor.executeSync(step.effects);
+      if (isRestricting) unsaved = this.#restrict(step);
+      else if (IS_OPERATORS_INPUT[input.type]) this.#executor.executeSync(step.effects);
       else this.#executor.executeAsync(step.effects);
     } catch (error) {
+      this.#isFeeding = false;
       if (error instanceof StoreError) this.#fallSilent(error);
       throw error;
-    } finally {
-      this.#isFeeding = false;
     }
-    this.#scheduleWake();
+    this.#isFeeding = false;
+    if (this.#storageError === undefined) this.#scheduleWake();
     this.#executor.deliverNotices();
-    return step;
+    if (unsaved === undefined) return step;
+    throw new StoreError(
+      unsaved.reason,
+      `${unsaved.message}; the change is in effect, but this host forgets it if it restarts now`,
+      true,
+    );
   }
 
   stop(): void {
@@ -123,7 +136,36 @@ export class Driver<State extends StoredState = StoredState> {
   }
 
   #createNode(): ClusterNode {
-    return this.#options.createNode(this.#options.store.load(), this.#now());
+    const stored = this.#options.store.load();
+    if (this.#unsaved.length === 0) return this.#options.createNode(stored, this.#now());
+    const recordByKey = new Map(stored.records.map((record) => [recordKey(record), record]));
+    this.#unsaved = this.#unsaved.filter(
+      (record) => recordByKey.get(recordKey(record))?.signature !== record.signature,
+    );
+    for (const record of this.#unsaved) recordByKey.set(recordKey(record), record);
+    return this.#options.createNode({ ...stored, records: [...recordByKey.values()] }, this.#now());
+  }
+
+  /** Executes a restriction, stored or not. Returns the error if it is not stored. */
+  #restrict({ effects, rejection }: Step): StoreError | undefined {
+    const storeErrorOf = (execute: () => void) => {
+      try {
+        execute();
+        return undefined;
+      } catch (error) {
+        if (error instanceof StoreError) return error;
+        throw error;
+      }
+    };
+    const unsaved = this.#storageError ?? storeErrorOf(() => this.#executor.executeSync(effects));
+    if (unsaved === undefined) return undefined;
+    // The store may be able to keep it in memory. Then the peer stays linked.
+    const failure = this.#storageError ?? storeErrorOf(() => this.#executor.executeAsync(effects));
+    if (failure !== undefined) {
+      this.#executor.executeAsync(effects.filter(({ type }) => type === "send"));
+      this.#fallSilent(failure);
+    }
+    return rejection === undefined ? unsaved : undefined;
   }
 
   #now(): Now {
@@ -174,7 +216,14 @@ export class Driver<State extends StoredState = StoredState> {
     this.#cancelWake?.();
     this.#timerAt = Number.POSITIVE_INFINITY;
     for (const link of this.#openLinks) this.#options.transport.close(link);
+    this.#unsaved = [...this.#node.registry.all()].filter(isRestriction);
     this.#node = this.#createNode();
+    if (this.#unsaved.length > 0)
+      this.#executor.executeAsync([
+        { type: "notify", notice: { type: "applied", records: this.#unsaved, dropped: [] } },
+      ]);
+    if (!this.#isFeeding) this.#executor.deliverNotices();
+    this.#cancelRetry?.();
     this.#cancelRetry = this.#options.clock.after(RETRY_STORAGE_MS, () => this.#retryStorage());
   }
 
@@ -182,6 +231,7 @@ export class Driver<State extends StoredState = StoredState> {
     if (this.#isStopped) return;
     try {
       this.#options.store.probe();
+      if (this.#unsaved.length > 0) this.#options.store.write({ records: this.#unsaved });
     } catch {
       this.#cancelRetry = this.#options.clock.after(RETRY_STORAGE_MS, () => this.#retryStorage());
       return;
@@ -191,4 +241,10 @@ export class Driver<State extends StoredState = StoredState> {
     this.#options.log.info("storage.recovered");
     this.#feedOrLog({ type: "wake" });
   }
+}
+
+/** A rotation alone does not count: its caller would get an error in place of the new secret. */
+function restricts(input: Input): boolean {
+  if (input.type !== "decide") return input.type === "delete";
+  return input.records.every(isRestriction) && input.records.some(({ kind }) => kind === "revocation");
 }

@@ -64,10 +64,13 @@ export class StoreError extends Error {
   override readonly name = "StoreError";
   /** `full`: the disk has no space. `failed`: any other reason. */
   readonly reason: "full" | "failed";
+  /** True if the change took effect although it is not stored. */
+  readonly isInEffect: boolean;
 
-  constructor(reason: "full" | "failed", message: string) {
+  constructor(reason: "full" | "failed", message: string, isInEffect = false) {
     super(message);
     this.reason = reason;
+    this.isInEffect = isInEffect;
   }
 }
 

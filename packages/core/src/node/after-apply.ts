@@ -1,10 +1,11 @@
 import { groupBy } from "../base/collections.ts";
 import { rejectionOf } from "../base/rejection.ts";
-import { isId, type PeerId } from "../identity/id.ts";
+import { isId, type OwnerId, type PeerId } from "../identity/id.ts";
 import type { License } from "../license/license.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import type { RegistryEntry } from "../registry/registry.ts";
 import { isDurable } from "../registry/retention.ts";
+import type { Authority } from "../trust/authority.ts";
 import type { ActiveView } from "./connections/active-view.ts";
 import type { Dialer } from "./connections/dialer.ts";
 import type { LinkLifecycle } from "./connections/link-lifecycle.ts";
@@ -40,6 +41,8 @@ export class AfterApply {
     this.#parts = parts;
     this.#license = state.license;
     this.#ended = new Set([...state.authority.admitted()].filter((peer) => !state.isMember(peer)));
+    // A revocation may have been stored without the removal of its peer's records.
+    for (const peer of this.#ended) if (peer !== state.self) this.#dropUnheld(peer, state.authority);
   }
 
   add({ key, record }: RegistryEntry, from: LinkId | undefined): void {
@@ -79,7 +82,7 @@ export class AfterApply {
   }
 
   #endPeers(): void {
-    const { authority, registry, kinds, links, outbox, self } = this.#state;
+    const { authority, registry, links, outbox, self } = this.#state;
     for (const peer of authority.admitted()) {
       const how = authority.standingOf(peer);
       if (how === undefined || how === "member") this.#ended.delete(peer);
@@ -95,11 +98,14 @@ export class AfterApply {
       if (this.#parts.heartbeats.hasBegun(link) && standing !== "member")
         this.#parts.links.end(link, rejectionOf("peer_ended", standing ?? "not admitted"));
     }
-    for (const owner of [...registry.owners()]) {
-      if (owner === self || authority.isUnbounded(owner)) continue;
-      for (const { key, record } of registry.ofOwner(owner))
-        if (authority.isHeld(record, isDurable(kinds.get(record.kind), record)) !== true) registry.drop(key);
-    }
+    for (const owner of [...registry.owners()])
+      if (owner !== self && !authority.isUnbounded(owner)) this.#dropUnheld(owner, authority);
+  }
+
+  #dropUnheld(owner: OwnerId, authority: Authority): void {
+    const { registry, kinds } = this.#state;
+    for (const { key, record } of registry.ofOwner(owner))
+      if (authority.isHeld(record, isDurable(kinds.get(record.kind), record)) !== true) registry.drop(key);
   }
 
   #notify(): void {

@@ -21,6 +21,7 @@ import { Gossip } from "./dissemination/gossip.ts";
 import { Heartbeats } from "./dissemination/heartbeats.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
+import { Maintenance } from "./maintenance.ts";
 import { checkRoom } from "./membership/admission-policy.ts";
 import { Guests } from "./membership/guests.ts";
 import { checkLicensed, Licensing } from "./membership/licensing.ts";
@@ -78,10 +79,11 @@ class Node implements ClusterNode {
     this.#apply = new Apply(state, {
       onApplied: (entry, from) => {
         this.#afterApply.add(entry, from);
-        if (entry.record.owner === state.self && from !== undefined) this.#own.recovered(entry.record);
+        if (from !== undefined) this.#own.heard();
       },
       onHeld: (key, from) => this.#gossip.heldBy(from, key),
       onOwnReceived: (record) => this.#own.received(record),
+      onOwnSuperseded: (record) => this.#own.superseded(record),
     });
     this.#own = new OwnRecords(state, this.#apply);
     this.#takeover = new Takeover(state, this.#apply, this.#own);
@@ -93,7 +95,7 @@ class Node implements ClusterNode {
     this.#links = new LinkLifecycle(state, {
       onLinked: (link, isFirstContact) => this.#linked(link, isFirstContact),
       onUnlinked: (link) => this.#unlinked(link),
-      onReplaced: (older) => this.#duplicates.replaced(older),
+      onProven: (link) => this.#duplicates.proven(link),
     });
     this.#handshakes = new Handshakes(state, this.#links, {
       onInvited: (cluster, records, from) => this.#takeover.move(cluster, records, from),
@@ -133,6 +135,10 @@ class Node implements ClusterNode {
       dialer: this.#dialer,
       heartbeats: this.#heartbeats,
       gossip: this.#gossip,
+    });
+    new Maintenance(state, this.#apply, this.#own, () => {
+      this.#licensing.clockSet();
+      for (const link of state.links.inUse()) this.#antiEntropy.retry(link);
     });
     this.registry = registryView(state);
     this.peers = peersView(state, this.#failureDetector, this.#reports);
@@ -316,11 +322,13 @@ class Node implements ClusterNode {
   }
 
   #handleHeartbeat(link: Link, message: MessageOf<"heartbeat">): Rejection | undefined {
+    const before = link.heartbeat;
     if (!this.#heartbeats.receive(link, message)) return rejectionOf("record_held", "the heartbeat was seen before");
     this.#failureDetector.heard(link);
     this.#receiver.receive(link, message.records);
     if (!this.#state.isMember(link.peer)) return undefined;
     this.#licensing.pull(link, message);
+    this.#antiEntropy.handleClock(link, before);
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));
     this.#antiEntropy.handleHeartbeat(link, message);

@@ -7,6 +7,7 @@ import type { ReachabilityReports } from "./failure-detection/reachability-repor
 import { checkAdmission } from "./membership/admission-policy.ts";
 import { recordsFor } from "./membership/introduction.ts";
 import type { Apply } from "./replication/apply.ts";
+import { decidedUntil } from "./replication/operator-decisions.ts";
 import type { OwnRecords } from "./replication/own-records.ts";
 import type { NodeState } from "./state/state.ts";
 
@@ -66,6 +67,10 @@ export function clusterView(state: NodeState, own: OwnRecords, apply: Apply): Cl
     get writesFrom() {
       return own.writesFrom;
     },
+    get clockSkewMs() {
+      return state.time.skewMs;
+    },
+    decidedUntil: (client) => decidedUntil(state, client),
     get equivocations() {
       return apply.equivocations;
     },

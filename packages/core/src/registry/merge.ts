@@ -22,6 +22,11 @@ export function compareRecords(a: Hashed, b: Hashed): -1 | 0 | 1 {
   return compareBytes(a.hash, b.hash);
 }
 
+/** True for a record that ends something: a record, a peer, a client or a key. */
+export function isRestriction(record: SignedRecord): boolean {
+  return isTombstone(record) || record.kind === "revocation" || record.kind === "rotation";
+}
+
 /** True if an owner signed two contents under one version: a clone, a restored disk, or a lie. */
 export function isEquivocation(a: Hashed, b: Hashed): boolean {
   return a.record.version === b.record.version && compareBytes(a.hash, b.hash) !== 0;

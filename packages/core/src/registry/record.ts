@@ -50,10 +50,10 @@ export function versionAt(version: number): Millis {
   return Math.floor(version / VERSION_PER_MS);
 }
 
-/** The version of an owner's next write. Ignores a previous version that is far ahead of the clock. */
-export function nextVersion(previous: number | undefined, now: Millis): number {
+/** The version of an owner's next write. Ignores a previous version that is more than `aheadMs` ahead of the clock. */
+export function nextVersion(previous: number | undefined, now: Millis, aheadMs = LIMITS.versionAheadMs): number {
   const fromClock = Math.floor(now) * VERSION_PER_MS;
-  const counts = previous !== undefined && versionAt(previous) <= now + LIMITS.versionAheadMs;
+  const counts = previous !== undefined && versionAt(previous) <= now + aheadMs;
   return counts ? Math.max(previous + 1, fromClock) : fromClock;
 }
 

@@ -27,6 +27,8 @@ export class Registry {
   readonly #kinds: KindTable;
   readonly #onDrop: (entry: RegistryEntry) => void;
   readonly #entryByKey = new Map<RecordKey, RegistryEntry>();
+  /** Expired records that are still on disk. They count nowhere. */
+  readonly #expiredByKey = new Map<RecordKey, RegistryEntry>();
   readonly #keysByOwner = new Map<OwnerId, Set<RecordKey>>();
   readonly #entriesByKind = new Map<string, Map<RecordKey, RegistryEntry>>();
   readonly #countByQuota = new Map<string, number>();
@@ -86,6 +88,7 @@ export class Registry {
     else this.#count(before.record, -1);
     this.#count(record, 1);
     this.#entryByKey.set(key, entry);
+    this.#expiredByKey.delete(key);
     entryOf(this.#entriesByKind, record.kind, () => new Map()).set(key, entry);
     this.#digests[entry.group].put(entry.bucket, key, record.version, hash);
     this.#hashes = undefined;
@@ -93,15 +96,38 @@ export class Registry {
   }
 
   drop(key: RecordKey): void {
+    const entry = this.#remove(key);
+    if (entry !== undefined) this.#onDrop(entry);
+  }
+
+  /** Moves a record to the expired ones. */
+  expire(key: RecordKey): void {
+    const entry = this.#remove(key);
+    if (entry !== undefined) this.#expiredByKey.set(key, entry);
+  }
+
+  expired(): Iterable<RegistryEntry> {
+    return this.#expiredByKey.values();
+  }
+
+  expiredEntry(key: RecordKey): RegistryEntry | undefined {
+    return this.#expiredByKey.get(key);
+  }
+
+  forgetExpired(key: RecordKey): void {
+    this.#expiredByKey.delete(key);
+  }
+
+  #remove(key: RecordKey): RegistryEntry | undefined {
     const entry = this.#entryByKey.get(key);
-    if (entry === undefined) return;
+    if (entry === undefined) return undefined;
     this.#entryByKey.delete(key);
     this.#entriesByKind.get(entry.record.kind)?.delete(key);
     this.#keysByOwner.get(entry.record.owner)?.delete(key);
     this.#count(entry.record, -1);
     this.#digests[entry.group].drop(entry.bucket, key);
     this.#hashes = undefined;
-    this.#onDrop(entry);
+    return entry;
   }
 
   all(): Iterable<RegistryEntry> {

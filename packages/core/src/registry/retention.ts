@@ -18,8 +18,12 @@ export function isExpired({ version }: Pick<SignedRecord, "version">, now: Milli
   return versionAt(version) < now - LIMITS.retentionMs;
 }
 
-export function isAhead({ version }: Pick<SignedRecord, "version">, now: Millis): boolean {
-  return versionAt(version) > now + LIMITS.versionAheadMs;
+export function isAhead(
+  { version }: Pick<SignedRecord, "version">,
+  now: Millis,
+  byMs = LIMITS.versionAheadMs,
+): boolean {
+  return versionAt(version) > now + byMs;
 }
 
 /**

@@ -40,6 +40,8 @@ export interface ClientsInput {
   readonly cluster: ClusterId;
   readonly license: Pick<License, "ends" | "operator">;
   readonly decisions: Decisions;
+  /** Replaced keys that no longer open the API, whatever the clock shows. */
+  readonly closedKeys?: ReadonlySet<OperatorKeyId>;
   /** True if the key that the decision names consents to it. */
   isConsented(record: Credential | Rotation | OwnAdmission): boolean;
 }
@@ -55,7 +57,7 @@ export class Clients {
   readonly #clients = new Map<ClientId, OpenClient>();
   readonly #keys = new Map<OperatorKeyId, Mutable<ClientKey>>();
 
-  constructor({ cluster, license, decisions, isConsented }: ClientsInput) {
+  constructor({ cluster, license, decisions, closedKeys, isConsented }: ClientsInput) {
     const { operator } = license;
     if (operator !== undefined) this.#add(operator.client_id, operator.public_key, { scopes: ["admin"] });
     const founder = founderOf(cluster);
@@ -72,7 +74,8 @@ export class Clients {
       for (const key of client.keys) key.decidesUntil = decidesUntil;
       for (const rotation of decisions.rotationsByClient.get(client.clientId) ?? [])
         if (isConsented(rotation)) this.#rotate(client, rotation, decidesUntil);
-      if (client.ended !== undefined) for (const key of client.keys) key.opensUntil = 0;
+      for (const key of client.keys)
+        if (client.ended !== undefined || (key.opensUntil < Infinity && closedKeys?.has(key.keyId))) key.opensUntil = 0;
       for (const { keyId } of client.keys)
         for (const credential of decisions.credentialsByOwner.get(keyId) ?? [])
           if (this.#maySign(client, credential) && isConsented(credential)) {
@@ -158,9 +161,12 @@ export class Clients {
     const decider = this.deciderOf(rotation, "credentials.write");
     const isByItself = key.clientId === client.clientId;
     if (!isByItself && (decider === undefined || !this.isAbove(decider.clientId, client))) return;
+    const until = msFromRfc3339(body.replaced_until) ?? 0;
+    // A key that is replaced at once ends on a host with a slow clock, too.
+    const opensUntil = until > (msFromRfc3339(body.rotated_at) ?? 0) ? until : 0;
     for (const replaced of client.keys) {
       if (!body.replaces.includes(replaced.keyId)) continue;
-      replaced.opensUntil = Math.min(replaced.opensUntil, msFromRfc3339(body.replaced_until) ?? 0);
+      replaced.opensUntil = Math.min(replaced.opensUntil, opensUntil);
       // Decisions from before the rotation always count: a stolen key must not undo a cluster.
       replaced.decidesUntil = Math.min(replaced.decidesUntil, Math.max(version, versionUntil(body.replaced_until)));
     }

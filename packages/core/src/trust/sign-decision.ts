@@ -22,6 +22,11 @@ export interface Decider {
   readonly operator: OperatorKey;
   readonly customerId: CustomerId;
   readonly now: Millis;
+  /**
+   * For a rotation or the revocation of a client: `ClusterView.decidedUntil` of that client. Its decisions up to then keep counting, even
+   * if `now` is earlier. A peer refuses a rotation or revocation that would void one of them unasked.
+   */
+  readonly after?: Millis | undefined;
 }
 
 /**
@@ -66,7 +71,7 @@ export function rotateKey(
   replaces: readonly OperatorKeyId[],
   graceMs: Millis = LIMITS.secretGraceMs,
 ): SignedRecord {
-  return signDecision(by, "rotation", key.keyId, {
+  return signDecision({ ...by, now: endOf(by) }, "rotation", key.keyId, {
     ...consented(by, key),
     client_id: key.clientId,
     replaces,
@@ -80,11 +85,15 @@ export function rotateKey(
  * @param decisionsUntil for a client: its decisions up to this instant still count; up to now if left out
  */
 export function revoke(by: Decider, id: PeerId | ClientId, reason: string, decisionsUntil?: Millis): SignedRecord {
-  const body = { reason, revoked_at: rfc3339FromMs(by.now) };
+  const body = { reason, revoked_at: rfc3339FromMs(endOf(by)) };
   if (decisionsUntil === undefined) return signDecision(by, "revocation", id, body);
   // Each instant has a record of its own. If a theft turns out to be older, the same key can choose an earlier instant.
   const from = `${id}:${decisionsUntil}`;
   return signDecision(by, "revocation", from, { ...body, decisions_until: rfc3339FromMs(decisionsUntil) });
+}
+
+function endOf({ now, after = 0 }: Decider): Millis {
+  return Math.max(now, after + 1);
 }
 
 type ConsentingKey = Omit<OperatorKey, "keyId"> & { readonly keyId: OperatorKeyId | PeerId };

@@ -17,7 +17,7 @@ const at = (ms: number) => ms * 1024;
 export function versionVectors() {
   return {
     description:
-      "`next`: the version of an owner's next write. `judged`: a version at a receiver's clock (exceptions aside). `renewals`: the time of a live record's renewal; `key` is the registry key.",
+      "`next`: the version of an owner's next connectivity record. `judged`: a version at a receiver's time, ahead as for a connectivity record, expired as for a stored one. `renewals`: the time of a live record's renewal; `key` is the registry key.",
     next: [
       ["the first write", null, NOW],
       ["a write a second later", at(NOW - 1000), NOW],

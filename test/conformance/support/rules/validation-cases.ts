@@ -1,4 +1,4 @@
-import { DAY_MS, MINUTE_MS } from "../../../../packages/core/src/base/time.ts";
+import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
 import { signedBytes } from "../../../../packages/core/src/crypto/signed.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
 import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
@@ -105,7 +105,7 @@ function kept(): ValidationCase[] {
     of("a tombstone of an unknown kind", recordOf(bob, "app.note", "n-1", { deleted: true })),
     of("a body with an unknown value", service(serviceIdOf("quic"), {}, { ...body, transport_type: "quic" })),
     of("an unknown field of the envelope", resealed({ hint: [1, 2] })),
-    of("10 minutes ahead", service(web, { at: NOW + 10 * MINUTE_MS })),
+    of("36,500 days ahead", service(web, { at: NOW + 36_500 * DAY_MS })),
     of("30 days old", note(bob, "n-1", { at: NOW - 30 * DAY_MS })),
     of("a decision of 300 days", admissionOf(FOUNDER, stranger.peerId, NOW - 300 * DAY_MS)),
     of(
@@ -149,8 +149,12 @@ function refused(): ValidationCase[] {
     of("record_key_mismatch", "another peer's key", { ...note(bob, "n-1"), owner: alice.peerId }),
     of("record_key_mismatch", "a key that does not decode", { ...note(bob, "n-1"), key: `${"A".repeat(42)}B` }),
     of("record_key_mismatch", "a key with torsion, validly signed", mixed),
-    of("record_ahead", "more than 10 minutes ahead", note(bob, "n-1", { at: NOW + 10 * MINUTE_MS + 1 })),
-    of("record_ahead", "a decision more than 10 minutes ahead", admissionOf(FOUNDER, stranger.peerId, NOW + DAY_MS)),
+    of("record_ahead", "more than 36,500 days ahead", note(bob, "n-1", { at: NOW + 36_500 * DAY_MS + 1 })),
+    of(
+      "record_ahead",
+      "a decision more than 36,500 days ahead",
+      admissionOf(FOUNDER, stranger.peerId, NOW + 36_501 * DAY_MS),
+    ),
     of("record_too_old", "more than 30 days old", note(bob, "n-1", { version: versionOf(NOW - 30 * DAY_MS) - 1 })),
     of(
       "record_too_old",
@@ -206,10 +210,10 @@ function firstFaultWins(): ValidationCase[] {
       key: note(bob, "n").key,
     }),
     of("record_key_mismatch", "another key, then ahead", {
-      ...note(stranger, "n", { at: NOW + DAY_MS }),
+      ...note(stranger, "n", { at: NOW + 36_501 * DAY_MS }),
       key: note(bob, "n").key,
     }),
-    of("record_ahead", "ahead, then an unknown owner", note(stranger, "n", { at: NOW + DAY_MS })),
+    of("record_ahead", "ahead, then an unknown owner", note(stranger, "n", { at: NOW + 36_501 * DAY_MS })),
     of("record_too_old", "too old, then an unknown owner", note(stranger, "n", { at: NOW - 31 * DAY_MS })),
     of("record_owner_unknown", "an unknown owner, then forged", { ...note(stranger, "n"), ...forged }),
     of("record_owner_ended", "an ended owner, then a wrong id", recordOf(gone, "service", gone.peerId, { body })),
@@ -237,7 +241,7 @@ function own(): ValidationCase[] {
     { name: "own record from before this start: restored", record: mine(STARTED_AT - 1), code: null },
     { name: "own tombstone from before this start", record: mine(STARTED_AT - 1, { deleted: true }), code: null },
     { name: "own live record, 300 days old", record: mine(NOW - 300 * DAY_MS), code: null },
-    { name: "own tombstone, 31 days old", record: mine(NOW - 31 * DAY_MS, { deleted: true }), code: "record_too_old" },
+    { name: "own tombstone, 31 days old", record: mine(NOW - 31 * DAY_MS, { deleted: true }), code: null },
     {
       name: "own record from the instant of this start, never written here: accepted, and the owner is notified",
       record: mine(STARTED_AT),

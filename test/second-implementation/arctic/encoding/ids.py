@@ -7,6 +7,7 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 DAY_MS = 24 * HOUR_MS
 AHEAD_MS = 10 * MINUTE_MS
+RECORD_AHEAD_MS = 36_500 * DAY_MS
 RETENTION_MS = 30 * DAY_MS
 
 
@@ -66,8 +67,8 @@ def next_version(previous, now_ms):
     return now_ms * 1024
 
 
-def is_ahead(version, now_ms):
-    return version_at(version) > now_ms + AHEAD_MS
+def is_ahead(version, now_ms, by_ms=AHEAD_MS):
+    return version_at(version) > now_ms + by_ms
 
 
 def is_expired(version, now_ms):

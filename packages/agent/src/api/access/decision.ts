@@ -2,9 +2,11 @@ import {
   type Crypto,
   checkRecordShape,
   type Decider,
+  isId,
   isJsonObject,
   isOperatorKeyId,
   parseJson,
+  rfc3339FromMs,
   type SignedRecord,
   subjectOf,
 } from "@arctic/core";
@@ -75,12 +77,20 @@ export function decisionOf(
   const { kind, id, details, sign } = wanted;
   const { peer, caller } = request;
   const operator = caller?.operator;
+  // A caller rotates only its own key.
+  const ended = kind === "rotation" ? caller?.clientId : id;
+  const after = isId("cli", ended) ? peer.node.cluster.decidedUntil(ended) : undefined;
   if (operator !== undefined)
-    return sign({ crypto, operator, customerId: peer.metadata.customer_id, now: clock.now() });
+    return sign({ crypto, operator, customerId: peer.metadata.customer_id, now: clock.now(), after });
   throw new Problem(
     "SIGNATURE_NEEDED",
     "an operator has to sign this: use the arctic command, or a token that this peer issued since its last start",
-    { kind, ...(id === undefined ? {} : { id }), ...details },
+    {
+      kind,
+      ...(id === undefined ? {} : { id }),
+      ...(after === undefined ? {} : { after: rfc3339FromMs(after) }),
+      ...details,
+    },
   );
 }
 

@@ -94,7 +94,8 @@ function clientOver(session: Session, extra: CallHeaders) {
       if (!isAsked || !session.canSign) throw error;
       const details = (error.details ?? {}) as Readonly<Record<string, unknown>>;
       await check?.(details);
-      return call(name, { ...parts, decision: await session.decision((by) => sign(by, details), extra) });
+      const after = msFromRfc3339(String(details.after));
+      return call(name, { ...parts, decision: await session.decision((by) => sign({ ...by, after }, details), extra) });
     }
   };
 

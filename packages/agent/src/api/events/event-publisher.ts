@@ -94,6 +94,7 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
     case "refused":
     case "equivocation":
     case "duplicate_identity":
+    case "clock_skew":
     case "called":
     case "answered":
     case "call_failed":

@@ -31,7 +31,7 @@ export function checksOf(peer: LocalPeer, context: ApiContext): Check[] {
   return [
     { name: "bootstrap", status: "ok" },
     storage(peer, context.gauges.invalidRecords()),
-    identity(peer, now),
+    identity(peer),
     license(peer),
     members(peer),
     writes(peer, now),
@@ -58,9 +58,7 @@ function storage({ storageError }: LocalPeer, invalid: readonly RecordKey[]): Ch
   };
 }
 
-const DUPLICATE_WARNING_MS = 3_600_000;
-
-function identity({ node, duplicateSeenAt }: LocalPeer, now: Millis): Check {
+function identity({ node, duplicateSeenAt, isCloned }: LocalPeer): Check {
   const name = "identity";
   const { standing, ending } = node.cluster;
   if (standing === "left") return { name, status: "failing", reason: "this peer has left its cluster permanently" };
@@ -72,7 +70,7 @@ function identity({ node, duplicateSeenAt }: LocalPeer, now: Millis): Check {
       status: "failing",
       reason: "no valid decision makes this peer a member any more: add it again",
     };
-  if (duplicateSeenAt === undefined || now > duplicateSeenAt + DUPLICATE_WARNING_MS) return { name, status: "ok" };
+  if (duplicateSeenAt === undefined || !isCloned) return { name, status: "ok" };
   return {
     name,
     status: "warning",
@@ -138,8 +136,6 @@ function writes({ node }: LocalPeer, now: Millis): Check {
   };
 }
 
-/** Beyond this, a peer refuses the other's records because they come from the future. */
-const SKEW_LIMIT_MS = 10 * 60_000;
 const SKEW_NOTABLE_MS = 60_000;
 
 /** If this host's clock differs from most neighbours, it is wrong. If it differs from a few, theirs are. */
@@ -147,16 +143,21 @@ function clock({ node }: LocalPeer): Check {
   const name = "clock";
   const skews = node.peers.list().flatMap(({ peerId, skewMs }) => (skewMs === undefined ? [] : [{ peerId, skewMs }]));
   const off = skews.filter(({ skewMs }) => Math.abs(skewMs) > SKEW_NOTABLE_MS);
-  if (off.length === 0) return { name, status: "ok" };
+  const { clockSkewMs } = node.cluster;
+  if (off.length === 0 && clockSkewMs === undefined) return { name, status: "ok" };
+  if (off.length === 0)
+    return {
+      name,
+      status: "warning",
+      reason: `this host's clock has fallen back (${minutes(-(clockSkewMs ?? 0))}): check it, and use NTP`,
+    };
   const list = off.map(({ peerId, skewMs }) => `${peerId} by ${minutes(skewMs)}`).join(", ");
   if (off.length * 2 <= skews.length)
     return { name, status: "warning", reason: `the clocks of these peers differ from ours: ${list}: set them` };
-  const isTooFar = off.some(({ skewMs }) => Math.abs(skewMs) > SKEW_LIMIT_MS);
-  const effect = isTooFar ? "; beyond 10 min, peers refuse records, and the license's state does not change" : "";
   return {
     name,
     status: "warning",
-    reason: `this host's clock differs from most neighbours (${list})${effect}: set it, and use NTP`,
+    reason: `this host's clock differs from most neighbours (${list}): set it, and use NTP`,
   };
 }
 

@@ -25,6 +25,10 @@ function smallDisk(room: number) {
       take();
       memory.commit(change);
     },
+    write(change) {
+      take();
+      memory.write(change);
+    },
     probe() {
       if (free <= 0) throw new StoreError("full", "there is no space on the disk");
     },
@@ -83,8 +87,8 @@ describe("the guarded store", () => {
 
   it("keeps what it received in memory while there is no space, and stores it all once there is", () => {
     const { guarded, record, idsOnDisk, fire, give } = smallDisk(1);
-    guarded.commit({ records: [record("foreign", "a")] });
-    guarded.commit({ records: [record("foreign", "b")], drop: [] });
+    guarded.write({ records: [record("foreign", "a")] });
+    guarded.write({ records: [record("foreign", "b")], drop: [] });
     expect(idsOnDisk()).toEqual([]);
     fire();
     expect(guarded.refusal?.reason).toBe("full");
@@ -96,11 +100,21 @@ describe("the guarded store", () => {
 
   it("stores the peer's own records at once or throws", () => {
     const { guarded, record, idsOnDisk } = smallDisk(1);
-    guarded.commit({ records: [record("foreign", "a")] });
+    guarded.write({ records: [record("foreign", "a")] });
     guarded.commit({ records: [record("own", "b")] });
     expect(idsOnDisk()).toEqual(["b"]);
     expect(() => guarded.commit({ records: [record("own", "c")] })).toThrow(StoreError);
     expect(() => guarded.commit({ flags: { hasLeft: true } })).toThrow(StoreError);
+  });
+
+  it("keeps the node's own writes and flags in memory once the reserve is used up", () => {
+    const { guarded, record, idsOnDisk, fire, give } = smallDisk(0);
+    guarded.write({ records: [record("own", "renewed")], flags: { erasedUntil: 1 } });
+    expect(idsOnDisk()).toEqual([]);
+    give(2);
+    fire();
+    expect(idsOnDisk()).toEqual(["renewed"]);
+    expect(guarded.load().flags).toEqual({ erasedUntil: 1 });
   });
 
   it("refuses writes at the start if the reserve does not fit, and recovers by itself", () => {
@@ -114,9 +128,9 @@ describe("the guarded store", () => {
   it("stores the latest of each key, and nothing that was dropped meanwhile", () => {
     const { guarded, record, idsOnDisk, fire, give } = smallDisk(1);
     const [a, b] = [record("foreign", "a"), record("foreign", "b")];
-    guarded.commit({ records: [a, b] });
-    guarded.commit({ drop: [recordKey(a)] });
-    guarded.commit({ records: [record("foreign", "c")] });
+    guarded.write({ records: [a, b] });
+    guarded.write({ drop: [recordKey(a)] });
+    guarded.write({ records: [record("foreign", "c")] });
     give(3);
     fire();
     expect(idsOnDisk()).toEqual(["b", "c"]);

@@ -17,7 +17,7 @@ function sleeper() {
   let wakeAt = clock.elapsedMs();
   let effects: Effect[] = [];
   let isDiskGone = false;
-  const node: Pick<ClusterNode, "handle" | "wakeAt"> = {
+  const node: Pick<ClusterNode, "handle" | "wakeAt" | "registry"> = {
     handle(input) {
       if (input.type === "wake") {
         wokenAt.push(clock.elapsedMs());
@@ -25,6 +25,7 @@ function sleeper() {
       }
       return { effects };
     },
+    registry: { all: () => [] } as unknown as ClusterNode["registry"],
     get wakeAt() {
       return wakeAt;
     },

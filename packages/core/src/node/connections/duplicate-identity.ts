@@ -1,46 +1,83 @@
+import { keepLatest } from "../../base/collections.ts";
 import { MINUTE_MS, type Millis, SECOND_MS } from "../../base/time.ts";
 import type { MessageOf } from "../../gossip/message.ts";
+import type { PeerId } from "../../identity/id.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 const REPORTED_AT_MOST_EVERY_MS = 10 * MINUTE_MS;
-/** A newer link replaces an older one after a restart, too. Then the older one does not answer any more. */
+/** A second link follows a restart, too. Then the older one does not answer any more. */
 const PING_AFTER_MS = 2 * SECOND_MS;
+const RUNS_KEPT = 4;
+
+/** A run of a member's process. Times are monotonic. */
+interface Run {
+  readonly firstAt: Millis;
+  /** Another run that was alive at the same time, and when that was seen. */
+  twin?: { readonly boot: string; readonly at: Millis };
+}
 
 /**
- * Detects two running hosts with one key. A peer with links to both tells both, and each tells its owner. Nothing else
- * follows, because any peer can claim a duplicate, and a thief of the key can, too.
+ * Detects two running hosts with one key: a run of a member is still alive after a later one has begun. The peer that sees it tells both,
+ * and each tells its owner. Nothing else follows, because any peer can claim a duplicate, and a thief of the key can, too.
  */
 export class DuplicateIdentity {
   readonly #state: NodeState;
-  /** The ping that was sent on a link after a newer one replaced it. */
-  readonly #pings = new PerLink((): { nonce?: string } => ({}));
+  readonly #runsByPeer = new Map<PeerId, Map<string, Run>>();
+  /** The ping that was sent on a link after another one to its peer was proven. */
+  readonly #pings = new PerLink((): { nonce?: string; at?: Millis } => ({}));
   #reportedAt: Millis = Number.NEGATIVE_INFINITY;
 
   constructor(state: NodeState) {
     this.#state = state;
   }
 
-  /** A newer link to the same peer is in use. Checks whether the other side of the older one is still running. */
-  replaced(older: Link): void {
-    this.#state.timers.set(`${older.id} duplicate`, PING_AFTER_MS, () => {
+  /** Handles a finished handshake. Checks whether the other side of an older link to that peer is still running. */
+  proven(link: Link): void {
+    const { links, timers, outbox } = this.#state;
+    if (!this.#state.isMember(link.peer)) return;
+    this.#alive(link, link.openedAt);
+    const older = links.to(link.peer);
+    if (older === undefined) return;
+    timers.set(`${older.id} duplicate`, PING_AFTER_MS, () => {
+      for (const one of links.allTo(link.peer)) this.#runsWith(one);
       const nonce = this.#state.randomText();
-      this.#pings.of(older).nonce = nonce;
-      this.#state.outbox.send(older.id, { type: "ping", nonce });
+      Object.assign(this.#pings.of(older), { nonce, at: this.#state.now.monotonic });
+      outbox.send(older.id, { type: "ping", nonce });
     });
   }
 
-  /**
-   * Handles the answer to a ping. If it is the one on the older link, the older host is still running. Other messages on
-   * the older link prove nothing, because they may have been on their way for long.
-   */
-  handlePong(older: Link, { nonce }: MessageOf<"pong">): void {
-    const newer = this.#state.links.to(older.peer);
-    if (nonce !== this.#pings.of(older).nonce || newer === undefined) return;
-    const [olderBoot, newerBoot] = [older.heartbeat?.boot, newer.heartbeat?.boot];
-    if (olderBoot === undefined || newerBoot === undefined || olderBoot === newerBoot) return;
-    for (const { id } of [older, newer])
-      this.#state.outbox.send(id, { type: "duplicate", boots: [olderBoot, newerBoot] });
+  /** Handles the answer to a ping. Other messages on the older link prove nothing, because they may have been on their way for long. */
+  handlePong(older: Link, message: MessageOf<"pong">): void {
+    const { nonce, at } = this.#pings.of(older);
+    if (message.nonce === nonce && at !== undefined) this.#alive(older, at);
+  }
+
+  /** The other side of the link was running at that time. Tells it of its twin, and the twin if it is linked. */
+  #alive(link: Link, at: Millis): void {
+    const { links, outbox, now } = this.#state;
+    const runs = this.#runsWith(link);
+    const boot = bootOf(link);
+    const run = boot === undefined ? undefined : runs.get(boot);
+    if (boot === undefined || run === undefined) return;
+    for (const [otherBoot, other] of runs) {
+      if (otherBoot === boot || Math.max(run.firstAt, other.firstAt) > at || other.firstAt < run.firstAt) continue;
+      run.twin = { boot: otherBoot, at };
+      other.twin = { boot, at };
+    }
+    if (run.twin === undefined || now.monotonic > run.twin.at + REPORTED_AT_MOST_EVERY_MS) return;
+    for (const { id } of new Set([link, ...links.allTo(link.peer)]))
+      outbox.send(id, { type: "duplicate", boots: [boot, run.twin.boot] });
+  }
+
+  /** The known runs of a link's peer, that of the link included. */
+  #runsWith(link: Link): ReadonlyMap<string, Run> {
+    const runs = this.#runsByPeer.get(link.peer) ?? new Map<string, Run>();
+    this.#runsByPeer.set(link.peer, runs);
+    const boot = bootOf(link);
+    if (boot !== undefined && !runs.has(boot)) runs.set(boot, { firstAt: link.openedAt + link.handshakeMs });
+    keepLatest(runs, RUNS_KEPT);
+    return runs;
   }
 
   handleDuplicate({ peer }: Link, { boots }: MessageOf<"duplicate">): void {
@@ -50,4 +87,8 @@ export class DuplicateIdentity {
     this.#reportedAt = now.monotonic;
     outbox.notify({ type: "duplicate_identity", reportedBy: peer });
   }
+}
+
+function bootOf({ boot, heartbeat }: Link): string | undefined {
+  return boot ?? heartbeat?.boot;
 }

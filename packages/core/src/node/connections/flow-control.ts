@@ -15,7 +15,7 @@ interface SendWindow {
   /** Records that wait for the next window. Each is sent in the version that is current then. */
   readonly waiting: Set<RecordKey>;
   /** When records were sent that the other side seemed to lack. */
-  readonly resends: WeakMap<RegistryEntry, Attempts>;
+  resends: WeakMap<RegistryEntry, Attempts>;
 }
 
 /**
@@ -62,6 +62,10 @@ export class FlowControl {
       return attempts !== undefined;
     });
     this.push(link, due);
+  }
+
+  forgetResends(link: Link): void {
+    this.#windows.of(link).resends = new WeakMap();
   }
 
   /** Sends the next window if the pong confirms the last one. */

@@ -144,7 +144,7 @@ export class Handshakes {
       return this.#answerWelcome(connection, origin.dial, phase.own, message);
     if (phase.type === "proving" && message.type === "proof") return this.#handleProof(connection, phase, message);
     if (phase.type === "awaiting_license" && message.type === "license" && origin.direction === "out")
-      return this.#handleLicense(connection, origin.dial, phase, message.document);
+      return this.#handleLicense(connection, origin.dial, phase, message);
     return rejectionOf("message_unexpected", message.type);
   }
 
@@ -185,7 +185,14 @@ export class Handshakes {
     const invitation = invited === undefined ? {} : { invitation: invitationBy(this.#state, invited) };
     if (invited !== undefined) this.#state.noteInvited(theirs.peer_id, true);
     const voucher = dial.voucher === undefined ? {} : { voucher: dial.voucher as never };
-    outbox.send(connection.id, { type: "proof", signature, license: license as never, ...invitation, ...voucher });
+    outbox.send(connection.id, {
+      type: "proof",
+      boot: this.#state.bootId,
+      signature,
+      license: license as never,
+      ...invitation,
+      ...voucher,
+    });
     connection.phase = { type: "awaiting_license", theirs, publicKey: checked.value.publicKey };
     return undefined;
   }
@@ -211,16 +218,20 @@ export class Handshakes {
         checkTakeover(this.#state, theirs, cluster_id) ?? this.#events.onInvited(cluster_id, records, connection.id);
       if (rejection !== undefined) return rejection;
     }
-    this.#state.outbox.send(connection.id, { type: "license", document: this.#state.license as never });
+    this.#state.outbox.send(connection.id, {
+      type: "license",
+      document: this.#state.license as never,
+      boot: this.#state.bootId,
+    });
     const voucher = complaintOfVoucher(proof.voucher) === undefined ? (proof.voucher as unknown as Voucher) : undefined;
-    return this.#finish(connection, theirs, publicKey, invitation !== undefined, voucher);
+    return this.#finish(connection, theirs, publicKey, invitation !== undefined, proof.boot, voucher);
   }
 
   #handleLicense(
     connection: Connection,
     dial: Dial,
     { theirs, publicKey }: Phase & { readonly type: "awaiting_license" },
-    document: unknown,
+    { document, boot }: MessageOf<"license">,
   ): Rejection | undefined {
     const shown = checkOwnLicense(this.#state, document);
     if (!shown.ok) return shown.rejection;
@@ -228,7 +239,7 @@ export class Handshakes {
     const isFirstContact = dial.cause.type === "join" && !this.#state.isMember(theirs.peer_id);
     if (isFirstContact && dial.cause.admission !== undefined) this.#events.onJoined(dial.cause.admission);
     this.#events.onReached(dial, theirs.peer_id);
-    return this.#finish(connection, theirs, publicKey, isFirstContact);
+    return this.#finish(connection, theirs, publicKey, isFirstContact, boot);
   }
 
   #adoptIfSuccessor(license: License): void {
@@ -240,6 +251,7 @@ export class Handshakes {
     theirs: Greeting,
     publicKey: Uint8Array,
     isFirstContact: boolean,
+    boot: string | undefined,
     voucher?: Voucher,
   ): Rejection | undefined {
     const { id, origin, openedAt } = connection;
@@ -255,6 +267,7 @@ export class Handshakes {
       openedAt,
       handshakeMs: now.monotonic - openedAt,
       voucher: voucher ?? (origin.direction === "in" ? origin.voucher : undefined),
+      boot,
       heartbeat: undefined,
     };
     return this.#links.add(link, isFirstContact);

@@ -6,11 +6,11 @@ import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 interface LinkEvents {
+  /** A handshake is finished. The link may still lose against another one to the same peer. */
+  onProven(link: Link): void;
   /** `isFirstContact`: one of the two peers has just moved into the other's cluster. */
   onLinked(link: Link, isFirstContact: boolean): void;
   onUnlinked(link: Link): void;
-  /** Another link to the same peer is in use now. This one stays open for a while. */
-  onReplaced(older: Link): void;
 }
 
 /** Adds links after their handshakes, and ends them. */
@@ -28,6 +28,7 @@ export class LinkLifecycle {
    * dialled both, only that side knows which is newer, and closes the older one.
    */
   add(link: Link, isFirstContact: boolean): Rejection | undefined {
+    this.#events.onProven(link);
     const before = this.#state.links.to(link.peer);
     if (before !== undefined && !this.#doesNewStay(before, link)) return rejectionOf("handshake_duplicate");
     if (before !== undefined) this.#replace(before, link);
@@ -65,7 +66,6 @@ export class LinkLifecycle {
     this.#state.timers.set(`${before.id} replaced`, LIMITS.replacedLinkMs, () => {
       if (this.#state.links.to(before.peer) !== before) this.end(before, rejectionOf("handshake_duplicate"));
     });
-    this.#events.onReplaced(before);
   }
 
   /**

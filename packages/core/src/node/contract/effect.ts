@@ -1,7 +1,8 @@
 import type { Rejection } from "../../base/rejection.ts";
-import type { ClusterId, PeerId } from "../../identity/id.ts";
+import type { ClusterId, OperatorKeyId, PeerId } from "../../identity/id.ts";
 import type { License } from "../../license/license.ts";
 import type { LicenseProgress, LicenseState } from "../../license/license-state.ts";
+import type { ProvenTime } from "../../registry/proven-time.ts";
 import type { RecordKey, SignedRecord } from "../../registry/record.ts";
 import type { Ending } from "../../trust/clients.ts";
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
@@ -40,6 +41,12 @@ export interface NodeFlags {
   readonly license?: LicenseProgress;
   /** A member's voucher for this peer, while some members have not met it. */
   readonly voucher?: Voucher | undefined;
+  /** The time by which records expire, and the one by which they are erased. */
+  readonly time?: { readonly agreed: ProvenTime; readonly settled: ProvenTime };
+  /** The highest version of an own tombstone that was erased. */
+  readonly erasedUntil?: number;
+  /** Replaced keys whose time was seen to be over. */
+  readonly closedKeys?: readonly OperatorKeyId[];
 }
 
 /** An event for logs, counters or the operator. */
@@ -102,6 +109,8 @@ export type Notice =
    * links to both.
    */
   | { readonly type: "duplicate_identity"; readonly record?: SignedRecord; readonly reportedBy?: PeerId }
+  /** This host's clock has begun to disagree, or agrees again: see `ClusterView.clockSkewMs`. */
+  | { readonly type: "clock_skew"; readonly skewMs: number | undefined }
   | { readonly type: "called"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "answered"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "call_failed"; readonly peer: PeerId; readonly call: CallId; readonly wasSent: boolean };

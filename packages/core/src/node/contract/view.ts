@@ -89,6 +89,13 @@ export interface ClusterView {
    * once it has.
    */
   readonly writesFrom: Millis;
+  /**
+   * The linked members' clocks minus this host's, if they differ by more than 10 minutes. Without a link: how far this host's clock has
+   * fallen back. `undefined` while nothing contradicts the clock.
+   */
+  readonly clockSkewMs: number | undefined;
+  /** The date of the latest decision by a client's keys or about them; 0 if there is none. See `Decider.after`. */
+  decidedUntil(client: ClientId): Millis;
   /** How often an owner signed two records under one version, and the latest 16 pairs. */
   readonly equivocations: { readonly count: number; readonly evidence: readonly Equivocation[] };
   /**

@@ -4,7 +4,7 @@ import { bucketHashes, entriesInDifferingBuckets } from "../../gossip/difference
 import type { MessageOf } from "../../gossip/message.ts";
 import { DIGEST_GROUPS, type DigestGroup } from "../../registry/kind.ts";
 import type { FlowControl } from "../connections/flow-control.ts";
-import { type Link, PerLink } from "../state/link.ts";
+import { type Link, PerLink, type ReceivedHeartbeat } from "../state/link.ts";
 import { type Attempts, tryAgain } from "../state/retry.ts";
 import type { NodeState } from "../state/state.ts";
 
@@ -71,6 +71,25 @@ export class AntiEntropy {
     answeredAt.set(group, now);
     this.#flowControl.pushMissing(link, entriesInDifferingBuckets(this.#state.registry, group, hashes));
     if (!is_answer) this.#sendHashes(link, group, true);
+  }
+
+  /** Compares at the next heartbeat, however often that has failed. */
+  retry(link: Link): void {
+    this.#comparisons.of(link).clear();
+    this.#flowControl.forgetResends(link);
+    this.#compareSoon(link);
+  }
+
+  /**
+   * Handles what depends on the other side's time. After its first heartbeat a member gets its own records that have expired here: if its
+   * disk is an old copy, it would renew what it has deleted. After its clock was set, it may accept what it has refused.
+   */
+  handleClock(link: Link, before: ReceivedHeartbeat | undefined): void {
+    if (before === undefined) {
+      const its = [...this.#state.registry.expired()].filter(({ record }) => record.owner === link.peer);
+      this.#flowControl.push(link, its);
+    } else if (Math.abs((link.heartbeat ?? before).clockOffsetMs - before.clockOffsetMs) > LIMITS.clockAgreesMs)
+      this.retry(link);
   }
 
   #sendHashes(link: Link, group: DigestGroup, isAnswer: boolean): void {

@@ -161,8 +161,11 @@ export class ReachabilityReports {
     if (isTombstone(record)) return rejectionOf("record_not_deletable", record.kind);
     if (owner === self) return rejectionOf("record_held");
     const held = this.#receivedByOwner.get(owner);
-    if (held !== undefined && held.version >= record.version) return rejectionOf("record_superseded");
-    if (isAhead(record, now.wall)) return rejectionOf("record_ahead");
+    const at = this.#state.time.forWrites;
+    // A report that was accepted while the clocks were ahead does not hold back later ones.
+    if (held !== undefined && held.version >= record.version && !isAhead(held, at))
+      return rejectionOf("record_superseded");
+    if (isAhead(record, at)) return rejectionOf("record_ahead");
     const standing = this.#state.standingOf(owner);
     if (standing === undefined) return rejectionOf("record_owner_unknown", owner);
     if (standing !== "member") return rejectionOf("record_owner_ended", owner);
@@ -264,7 +267,7 @@ export class ReachabilityReports {
       if (report.change !== undefined) report.reportedAt = now.monotonic;
       report.change = undefined;
     }
-    const version = nextVersion(this.#own?.version, now.wall);
+    const version = nextVersion(this.#own?.version, this.#state.time.forWrites);
     const head = { kind: "connectivity", id: self, version, customerId };
     const text = JSON.stringify(issueRecord(crypto, identity, head, { body: { peers } }));
     this.#own = { version, text, madeAt: now.monotonic };

@@ -6,7 +6,7 @@ import type { JsonValue } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import { checkLicense, isSuccessor, type License, licenseHash } from "../../license/license.ts";
-import { advanceLicense, LICENSE_TICK_MS, licenseStateAt } from "../../license/license-state.ts";
+import { advanceLicense, LICENSE_TICK_MS, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
 import { isTombstone } from "../../registry/record.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -46,6 +46,12 @@ export class Licensing {
       this.#state.setLicenseProgress(advanceLicense(licenseProgress, { byDates, elapsedMs, skewsMs }));
       this.#checkLater();
     });
+  }
+
+  /** The clock was set. If it was ahead, the license's state goes back at once. */
+  clockSet(): void {
+    const { license, licenseProgress, time } = this.#state;
+    this.#state.setLicenseProgress(renewedLicense(licenseProgress, licenseStateAt(license, time.forWrites)));
   }
 
   /** Adopts a license from an operator. */

@@ -31,8 +31,10 @@ interface ApplyEvents {
   onApplied(entry: RegistryEntry, from: LinkId | undefined): void;
   /** A link brought a record that is already held. */
   onHeld(key: RecordKey, from: LinkId): void;
-  /** Checks a valid record in this peer's name that came over a link. */
+  /** Checks a valid record in this peer's name that came over a link and beats the held one. */
   onOwnReceived(record: SignedRecord): Rejection | undefined;
+  /** A link brought a record in this peer's name that the held one beats. Its signature is not checked. */
+  onOwnSuperseded(record: SignedRecord): void;
 }
 
 /** Checks every record, local or remote, before it enters the registry: cheap checks first, the signature last. */
@@ -42,6 +44,8 @@ export class Apply {
   /** The latest pairs of records that an owner signed under one version. */
   readonly #equivocationByKey = new Map<RecordKey, Equivocation>();
   #equivocations = 0;
+  /** The time by which the records of the present frame expire. */
+  #expiresBy = 0;
 
   constructor(state: NodeState, events: ApplyEvents) {
     this.#state = state;
@@ -57,6 +61,7 @@ export class Apply {
    * sender, so that bad signatures cost no more than good ones.
    */
   applyAll(values: readonly unknown[], from: LinkId | undefined, faultsLeft: number): readonly Rejection[] {
+    this.#expiresBy = this.#state.time.forExpiry;
     const rejections: Rejection[] = [];
     const shaped = values.flatMap((value) => {
       const checked = checkRecordShape(value);
@@ -104,6 +109,8 @@ export class Apply {
     if (!validated.ok) {
       if (validated.rejection.code === "record_held" && from !== undefined)
         this.#events.onHeld(recordKey(record), from);
+      if (validated.rejection.code === "record_superseded" && record.owner === this.#state.self)
+        this.#events.onOwnSuperseded(record);
       return validated.rejection;
     }
     const { held, hash, quota } = validated.value;
@@ -138,7 +145,7 @@ export class Apply {
     record: SignedRecord,
     from: LinkId | undefined,
   ): Result<{ held: RegistryEntry | undefined; hash: Uint8Array; quota: QuotaResult }> {
-    const { registry, crypto, customerId, kinds, self, now } = this.#state;
+    const { registry, crypto, customerId, kinds } = this.#state;
     if (record.customer_id !== customerId) return err("record_foreign", record.customer_id);
     const held = registry.entry(recordKey(record));
     if (held !== undefined) {
@@ -156,9 +163,8 @@ export class Apply {
       return err("record_key_mismatch");
     const kind = kinds.get(record.kind);
     const isDurableRecord = isDurable(kind, record);
-    if (isAhead(record, now.wall)) return err("record_ahead");
-    const isOwnLive = record.owner === self && !isTombstone(record);
-    if (!isDurableRecord && !isOwnLive && isExpired(record, now.wall)) return err("record_too_old");
+    if (isAhead(record, this.#state.now.wall, LIMITS.recordAheadMs)) return err("record_ahead");
+    if (!isDurableRecord && this.#isTooOld(record, held)) return err("record_too_old");
     const owner = this.#validateOwner(record, isDurableRecord, from);
     if (!owner.ok) return owner;
     const head = kind === undefined ? ok(record) : checkHead(kind, record);
@@ -175,6 +181,19 @@ export class Apply {
     if (!isKnownKey && !isAcceptableKey(publicKey, crypto))
       return err("record_key_mismatch", "the key is not acceptable");
     return ok({ held, hash, quota });
+  }
+
+  /**
+   * True for an expired record of another owner. A peer takes back its own records of any age, because its disk may be an old copy. But
+   * it refuses those that an erased tombstone may have ended.
+   */
+  #isTooOld(record: SignedRecord, held: RegistryEntry | undefined): boolean {
+    const { registry, self, flags } = this.#state;
+    if (record.version <= (registry.expiredEntry(recordKey(record))?.record.version ?? 0)) return true;
+    if (record.owner !== self) return isExpired(record, this.#expiresBy);
+    if (held !== undefined)
+      return isTombstone(record) && record.version < held.record.version && isExpired(record, this.#expiresBy);
+    return record.version <= (flags.erasedUntil ?? 0);
   }
 
   #validateOwner(record: SignedRecord, isDurableRecord: boolean, from: LinkId | undefined): Result<SignedRecord> {

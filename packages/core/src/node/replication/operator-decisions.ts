@@ -1,5 +1,6 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
+import { type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { type ClientId, isId, type OperatorKeyId, type PeerId } from "../../identity/id.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
 import { checkRecordProof, checkRecordShape, type SignedRecord, versionAt } from "../../registry/record.ts";
@@ -18,27 +19,49 @@ export function applyOperatorDecisions(
 ): Rejection | undefined {
   // A peer that has left passes nothing on.
   if (!state.isTakingPart()) return rejectionOf("peer_left");
+  const held = allDecisions(state.registry).map(({ record }) => record);
+  const { wall } = state.now;
+  const latest = Math.max(wall, latestOf(held));
   for (const record of records) {
     const shaped = checkRecordShape(record);
     const proven = shaped.ok ? checkRecordProof(state.crypto, record) : shaped;
     if (!proven.ok) return proven.rejection;
-    const aheadMs = versionAt(record.version) - state.now.wall;
-    if (Math.abs(aheadMs) > LIMITS.clockToleranceMs)
+    const at = versionAt(record.version);
+    if (at < wall - LIMITS.clockToleranceMs || at > latest + LIMITS.clockToleranceMs)
       return rejectionOf(
         "write_refused",
-        `the operator's clock and this peer's are ${Math.round(aheadMs / 1000)} s apart`,
+        `the operator's clock and this peer's are ${Math.round((at - wall) / 1000)} s apart`,
       );
     const licensed = checkLicensed(state, record.kind);
     if (!licensed.ok) return licensed.rejection;
   }
-  const held = allDecisions(state.registry).map(({ record }) => record);
   const authority = state.authorityOf(state.cluster, [...held, ...records]);
   const ineffective = records.find((record) => !hasEffect(authority, record));
   if (ineffective !== undefined)
     return rejectionOf("decision_without_right", `${ineffective.kind} of ${ineffective.id}`);
   const readmission = records.find(({ kind, id }) => kind === "admission" && hasEnded(authority, id as PeerId));
   if (readmission !== undefined) return rejectionOf("peer_ended", readmission.id);
+  const isCutAsked = records.some((record) => "body" in record && record.body.decisions_until !== undefined);
+  const voided = isCutAsked
+    ? []
+    : held.filter((one) => state.authority.isHeld(one, true) && !authority.isHeld(one, true));
+  if (voided.length > 0)
+    return rejectionOf(
+      "write_refused",
+      `it would void decisions that are dated up to ${rfc3339FromMs(latestOf(voided))}: set the clock, or name the instant until which they count`,
+    );
   return apply.applyDecisions(records);
+}
+
+/** The date of the latest decision that a key of the client signed, or that gave it a key. */
+export function decidedUntil({ authority, registry }: NodeState, client: ClientId): Millis {
+  const isItsKey = (id: string) => authority.clients.key(id as OperatorKeyId)?.clientId === client;
+  const held = allDecisions(registry).map(({ record }) => record);
+  return latestOf(held.filter(({ kind, owner, id }) => isItsKey(owner) || (kind === "rotation" && isItsKey(id))));
+}
+
+function latestOf(records: readonly SignedRecord[]): Millis {
+  return records.reduce((latest, { version }) => Math.max(latest, versionAt(version)), 0);
 }
 
 /** True if a decision has an effect. It has none if its signer had no right to it. */

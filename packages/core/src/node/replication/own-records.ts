@@ -1,16 +1,18 @@
-import { keepLatest, median } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
-import { type Millis, rfc3339FromMs } from "../../base/time.ts";
+import { DAY_MS, type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { signedBytes } from "../../crypto/signed.ts";
 import type { JsonObject } from "../../encoding/json.ts";
 import {
+  checkRecordProof,
   issueRecord,
   isTombstone,
   type LiveRecord,
   nextVersion,
   type RecordContent,
+  type RecordKey,
+  recordKey,
   type SignedRecord,
   versionAt,
 } from "../../registry/record.ts";
@@ -24,10 +26,17 @@ import { limitOf } from "./quota.ts";
 export class OwnRecords {
   readonly #state: NodeState;
   readonly #apply: Apply;
-  /** The latest few thousand signatures of this run. A record with another one was written by a duplicate. */
-  readonly #signatures = new Set<string>();
-  /** The highest version of an own record that the disk held at the start. */
-  readonly #highestStored: number;
+  /** The versions of the own records that the disk held at the start. */
+  readonly #storedByKey: ReadonlyMap<RecordKey, number>;
+  /** The records that were written in this run, and have not yet been written again to beat an earlier run's. */
+  readonly #written = new Set<RecordKey>();
+  /** The date of the latest own record that the disk lacked. This peer ran until then, and its disk is an old copy. */
+  #ranUntil: Millis = 0;
+  /**
+   * The first comparison with a member after the start: when it began, and when a record last arrived (monotonic). A renewal before its end
+   * could replace a later record that a restored disk lacks.
+   */
+  #sync: "awaited" | { readonly since: Millis; heardAt: Millis } | "done";
   /**
    * When this peer begins to write. After a start it first learns which of its records other members hold, since its
    * disk may be a restored one. 0 once that is done. Monotonic.
@@ -37,11 +46,10 @@ export class OwnRecords {
   constructor(state: NodeState, apply: Apply) {
     this.#state = state;
     this.#apply = apply;
-    this.#highestStored = Math.max(0, ...state.registry.ofOwner(state.self).map(({ record }) => record.version));
+    this.#storedByKey = new Map(state.registry.ofOwner(state.self).map(({ key, record }) => [key, record.version]));
     const mayLackOwn = state.hasOtherMembers();
     this.#writesFrom = mayLackOwn && !state.writesAtOnce ? state.startedAt.monotonic + LIMITS.initialSyncMs : 0;
-    // After a long absence only outdated records say where the other members are. So they stay until the initial sync ends.
-    this.#maintainAfter(mayLackOwn ? LIMITS.initialSyncMs : 0);
+    this.#sync = mayLackOwn ? "awaited" : "done";
   }
 
   /** When this peer begins to accept writes, by the wall clock; 0 once it has. */
@@ -69,7 +77,9 @@ export class OwnRecords {
       return err("record_quota", `${kind}: ${definition.limitPerOwner}`);
     const quota = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : ok(undefined);
     if (!quota.ok) return quota;
-    return this.#issue(kind, id, { body: content });
+    const issued = this.#issue(kind, id, { body: content });
+    if (issued.ok) this.#written.add(recordKey(issued.value));
+    return issued;
   }
 
   delete(kind: string, id: string): Result<SignedRecord> {
@@ -92,32 +102,34 @@ export class OwnRecords {
     return record === undefined || isTombstone(record) ? undefined : record;
   }
 
-  /** Checks a valid record in this peer's name that another peer sent. */
+  /** Checks a valid record in this peer's name that another peer sent, and that beats the held one. This run did not write it. */
   received(record: SignedRecord): Rejection | undefined {
-    if (versionAt(record.version) < this.#state.startedAt.wall) return undefined;
-    if (!this.#signatures.has(record.signature)) {
+    const { registry, outbox, self } = this.#state;
+    if (this.#isOfThisRun(record)) {
       // Another host writes in this peer's name right now. The record counts, as it does at every other peer.
-      this.#state.outbox.notify({ type: "duplicate_identity", record });
+      outbox.notify({ type: "duplicate_identity", record });
       return undefined;
     }
-    if (isTombstone(record)) return undefined;
-    // This run wrote the record while the clock was wrong. Its later writes need a higher version.
-    const held = this.#state.registry.get(record.kind, this.#state.self, record.id);
-    if (held !== undefined && !isTombstone(held) && held.version <= record.version)
-      this.#issue(record.kind, record.id, { body: held.body }, record.version);
-    return rejectionOf("record_superseded");
+    this.#ranUntil = Math.max(this.#ranUntil, versionAt(record.version));
+    const held = registry.get(record.kind, self, record.id);
+    // A write of this run is the later one, even if a wrong clock gave it the lower version. Only once, or two clones would take turns.
+    if (held === undefined || isTombstone(held) || isTombstone(record) || !this.#written.delete(recordKey(record)))
+      return undefined;
+    const issued = this.#issue(record.kind, record.id, { body: held.body }, record.version);
+    return issued.ok ? rejectionOf("record_superseded") : undefined;
   }
 
-  /**
-   * Handles an own record that came back from another peer. If it is newer than all stored ones, the disk was restored.
-   * This peer then drops its expired records: it may have deleted them, and those tombstones have expired, too.
-   */
-  recovered({ version }: SignedRecord): void {
-    if (version <= this.#highestStored) return;
-    const { registry, kinds, self, now } = this.#state;
-    for (const { key, record } of registry.ofOwner(self))
-      if (!isTombstone(record) && !isDurable(kinds.get(record.kind), record) && isExpired(record, now.wall))
-        registry.drop(key);
+  /** Notes an own record that a write of this run has replaced. It may still show that the disk was restored. */
+  superseded(record: SignedRecord): void {
+    const stored = this.#storedByKey.get(recordKey(record));
+    if (this.#sync === "done" || stored === undefined || record.version <= stored) return;
+    if (versionAt(record.version) <= this.#ranUntil || this.#isOfThisRun(record)) return;
+    if (checkRecordProof(this.#state.crypto, record).ok) this.#ranUntil = versionAt(record.version);
+  }
+
+  /** Notes that a link brought a new record. */
+  heard(): void {
+    if (typeof this.#sync === "object") this.#sync.heardAt = this.#state.now.monotonic;
   }
 
   /**
@@ -125,52 +137,53 @@ export class OwnRecords {
    * round trips.
    */
   compared(areEqual: boolean): void {
-    const soon = this.#state.now.monotonic + LIMITS.antiEntropyMs;
-    this.#writesFrom = areEqual ? 0 : Math.min(this.#writesFrom, soon);
-  }
-
-  #maintainAfter(delayMs: number): void {
-    this.#state.timers.set("own records", delayMs, () => {
-      this.#prune();
-      this.#renew();
-      this.#maintainAfter(LIMITS.maintainedEveryMs);
-    });
+    const now = this.#state.now.monotonic;
+    this.#writesFrom = areEqual ? 0 : Math.min(this.#writesFrom, now + LIMITS.antiEntropyMs);
+    if (this.#sync !== "awaited") return;
+    this.#sync = { since: now, heardAt: now };
+    this.#awaitQuiet(this.#sync);
   }
 
   /** Renews the records that are due. */
-  #renew(): void {
-    const { registry, self, kinds, now } = this.#state;
-    if (!this.#state.isTakingPart() || !this.#state.isMember(self)) return;
-    const isRightClock = this.#clockTrust() === "agrees";
-    for (const { record, bucket } of registry.ofOwner(self)) {
-      if (isAhead(record, now.wall) && isRightClock) {
-        // Written while the clock was ahead, so no other peer has accepted it. Write it again with the present time.
-        this.#issue(record.kind, record.id, isTombstone(record) ? { deleted: true } : { body: record.body });
-      } else if (!isTombstone(record) && !isDurable(kinds.get(record.kind), record)) {
-        if (renewAt(record, bucket / 256) <= now.wall) this.#issue(record.kind, record.id, { body: record.body });
-      }
+  renew(): void {
+    const { registry, self, kinds, time } = this.#state;
+    if (this.#sync !== "done" || !this.#state.isTakingPart() || !this.#state.isMember(self)) return;
+    const now = time.agreed;
+    for (const { record, bucket } of registry.ofOwner(self))
+      if (!isTombstone(record) && !isDurable(kinds.get(record.kind), record) && renewAt(record, bucket / 256) <= now)
+        this.#issue(record.kind, record.id, { body: record.body });
+  }
+
+  #awaitQuiet(sync: { readonly since: Millis; readonly heardAt: Millis }): void {
+    const { quiet, latest } = LIMITS.syncedAfterMs;
+    const waitMs = Math.min(sync.heardAt + quiet, sync.since + latest) - this.#state.now.monotonic;
+    if (waitMs > 0) this.#state.timers.set("first sync", waitMs, () => this.#awaitQuiet(sync));
+    else if (this.#state.skewsMs().length === 0) this.#sync = "awaited";
+    else {
+      this.#sync = "done";
+      this.#dropOutdated();
+      this.renew();
     }
   }
 
-  /** Drops expired records, except durable ones and own live ones. */
-  #prune(): void {
-    const { registry, kinds, self, now } = this.#state;
-    // A wrong clock must not make this peer drop records that all others keep.
-    if (this.#clockTrust() === "differs") return;
-    for (const { key, record } of [...registry.all()]) {
-      const isOwnLive = record.owner === self && !isTombstone(record);
-      const isTooOld = !isDurable(kinds.get(record.kind), record) && isExpired(record, now.wall);
-      // After the clock was corrected, some accepted records may be ahead of it.
-      const isTooNew = record.owner !== self && isAhead(record, now.wall);
-      if (!isOwnLive && (isTooOld || isTooNew)) registry.drop(key);
+  /**
+   * Drops the expired records of a restored disk that this peer has deleted, although their tombstones are gone. It would have renewed
+   * them otherwise, and the members would still hold those renewals.
+   */
+  #dropOutdated(): void {
+    const { registry, kinds, self, time } = this.#state;
+    const now = time.agreed;
+    if (this.#ranUntil - LIMITS.renewAfterDays.to * DAY_MS < now - LIMITS.retentionMs) return;
+    for (const { key, record } of registry.ofOwner(self)) {
+      const isOutdated = record.version === this.#storedByKey.get(key) && isExpired(record, now);
+      if (isOutdated && record.kind !== "peer" && !isTombstone(record) && !isDurable(kinds.get(record.kind), record))
+        registry.drop(key);
     }
   }
 
-  /** Whether this clock is within ten minutes of the linked peers' median. `alone` if there is no linked peer. */
-  #clockTrust(): "agrees" | "differs" | "alone" {
-    const skewsMs = this.#state.skewsMs();
-    if (skewsMs.length === 0) return "alone";
-    return Math.abs(median(skewsMs)) <= LIMITS.versionAheadMs ? "agrees" : "differs";
+  #isOfThisRun(record: SignedRecord): boolean {
+    const { startedAt, now } = this.#state;
+    return versionAt(record.version) >= this.#state.wallTimeOf(startedAt.monotonic) && !isAhead(record, now.wall);
   }
 
   /** Refuses a write that the license forbids, or that comes before this peer has recovered its own records. */
@@ -182,11 +195,13 @@ export class OwnRecords {
 
   /** Signs a record and makes it current. `above`: the version that it must exceed, if not the held one's. */
   #issue(kind: string, id: string, content: RecordContent, above?: number): Result<SignedRecord> {
-    const { crypto, identity, registry, kinds, customerId, self, now } = this.#state;
+    const { crypto, identity, registry, kinds, customerId, self, time } = this.#state;
     if (!this.#state.isTakingPart()) return err("peer_left");
     const { by, reason } = this.#state.authority.endingOf(self) ?? {};
     if (by !== undefined) return err("peer_revoked", `by ${by}${reason === "" ? "" : `: ${reason}`}`);
-    const version = nextVersion(above ?? registry.get(kind, self, id)?.version, now.wall);
+    const key = recordKey({ kind, owner: self, id });
+    const previous = above ?? (registry.entry(key) ?? registry.expiredEntry(key))?.record.version ?? 0;
+    const version = nextVersion(previous, time.forWrites, LIMITS.recordAheadMs);
     let record: SignedRecord;
     try {
       record = issueRecord(crypto, identity, { kind, id, version, customerId }, content);
@@ -200,8 +215,6 @@ export class OwnRecords {
     const limit = kinds.get(kind)?.recordBytes ?? LIMITS.recordBytes;
     // Other peers would refuse a larger record, and only its owner would hold it.
     if (bytes.length > limit) return err("record_too_large", `${kind} ${id}: ${bytes.length} of ${limit} bytes`);
-    this.#signatures.add(record.signature);
-    keepLatest(this.#signatures, LIMITS.ownSignaturesKept);
     this.#apply.apply(record, crypto.sha256(bytes), undefined);
     return ok(record);
   }

@@ -17,6 +17,8 @@ export interface Link {
   readonly handshakeMs: number;
   /** The voucher that the other side showed when it dialled. */
   readonly voucher: Voucher | undefined;
+  /** Names the run of the other side's process. Older versions name it only in heartbeats. */
+  readonly boot: string | undefined;
   /** The latest heartbeat from the other side. Written by `Heartbeats` only. */
   heartbeat: ReceivedHeartbeat | undefined;
 }

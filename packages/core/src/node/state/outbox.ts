@@ -17,20 +17,32 @@ export interface SerializedRecord {
  */
 export class Outbox {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
-  readonly #dropped = new Set<RecordKey>();
+  /** Records that leave the disk, and those that leave the registry. */
+  readonly #erased = new Set<RecordKey>();
+  readonly #hidden = new Set<RecordKey>();
   readonly #bookByPeer = new Map<string, PeerBookEntry>();
   #license: License | undefined;
   #flags: NodeFlags | undefined;
   #rest: Effect[] = [];
 
   keep(key: RecordKey, record: SignedRecord): void {
-    this.#dropped.delete(key);
+    this.#erased.delete(key);
+    this.#hidden.delete(key);
     this.#recordByKey.set(key, record);
   }
 
   drop(key: RecordKey): void {
+    this.erase(key);
+    this.hide(key);
+  }
+
+  erase(key: RecordKey): void {
     this.#recordByKey.delete(key);
-    this.#dropped.add(key);
+    this.#erased.add(key);
+  }
+
+  hide(key: RecordKey): void {
+    this.#hidden.add(key);
   }
 
   note(entry: PeerBookEntry): void {
@@ -69,10 +81,11 @@ export class Outbox {
 
   /** Returns the effects in the order to perform them, and empties the outbox. */
   take(): Effect[] {
-    if (this.#dropped.size > 0) this.notify({ type: "applied", records: [], dropped: [...this.#dropped] });
+    if (this.#hidden.size > 0) this.notify({ type: "applied", records: [], dropped: [...this.#hidden] });
     const effects = this.#needsDisk() ? [this.#persist(), ...this.#rest] : this.#rest;
     this.#recordByKey.clear();
-    this.#dropped.clear();
+    this.#erased.clear();
+    this.#hidden.clear();
     this.#bookByPeer.clear();
     this.#license = undefined;
     this.#flags = undefined;
@@ -81,7 +94,7 @@ export class Outbox {
   }
 
   #needsDisk(): boolean {
-    const lists = this.#recordByKey.size + this.#dropped.size + this.#bookByPeer.size;
+    const lists = this.#recordByKey.size + this.#erased.size + this.#bookByPeer.size;
     return lists > 0 || this.#license !== undefined || this.#flags !== undefined;
   }
 
@@ -89,7 +102,7 @@ export class Outbox {
     return {
       type: "persist",
       records: [...this.#recordByKey.values()],
-      drop: [...this.#dropped],
+      drop: [...this.#erased],
       book: [...this.#bookByPeer.values()],
       ...(this.#license === undefined ? {} : { license: this.#license }),
       ...(this.#flags === undefined ? {} : { flags: this.#flags }),

@@ -1,13 +1,13 @@
 import type { Millis, Now } from "../../base/time.ts";
 import type { Crypto } from "../../crypto/crypto.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
-import type { ClusterId, CustomerId, OwnerId, PeerId } from "../../identity/id.ts";
+import type { ClusterId, CustomerId, OperatorKeyId, OwnerId, PeerId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
 import { kindTable } from "../../kinds/kinds.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
-import { contentHash, isTombstone, type SignedRecord } from "../../registry/record.ts";
+import { contentHash, isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
 import { Registry } from "../../registry/registry.ts";
 import { Authority, isOwnAdmission, type Standing } from "../../trust/authority.ts";
 import { isConsented } from "../../trust/consent.ts";
@@ -15,6 +15,7 @@ import { allDecisions, DECISION_KINDS, sortedDecisions } from "../../trust/decis
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { NodeOptions } from "../contract/cluster-node.ts";
 import type { NodeFlags } from "../contract/effect.ts";
+import { ClusterTime } from "./cluster-time.ts";
 import { type Link, LinkTable } from "./link.ts";
 import { Outbox } from "./outbox.ts";
 import { Timers } from "./timers.ts";
@@ -34,6 +35,7 @@ export class NodeState {
   readonly unknownKinds: NonNullable<NodeOptions["unknownKinds"]>;
   readonly registry: Registry;
   readonly timers: Timers;
+  readonly time: ClusterTime;
   readonly outbox = new Outbox();
   readonly links = new LinkTable();
   readonly book = new Map<PeerId, PeerBookEntry>();
@@ -77,8 +79,9 @@ export class NodeState {
     this.licenseHash = licenseHash(options.crypto, license.value);
     this.customerId = license.value.customer_id;
     this.flags = options.stored.flags;
+    this.time = new ClusterTime(this, this.flags.time, firstTimeOf(options));
     // Without a stored state the dates decide, because an operator is present at the first start.
-    const state = licenseStateAt(license.value, options.startedAt.wall);
+    const state = licenseStateAt(license.value, this.flags.time === undefined ? this.now.wall : this.time.agreed);
     this.licenseProgress = this.flags.license ?? { state, behindMs: 0 };
     this.cluster = this.flags.cluster ?? options.cluster;
     this.kinds = kindTable(options.kinds);
@@ -113,8 +116,10 @@ export class NodeState {
     return heartbeat && heartbeat.clockOffsetMs + this.now.monotonic - this.now.wall;
   }
 
+  /** The skews of the linked members. */
   skewsMs(): number[] {
-    return this.links.inUse().flatMap((link) => this.skewMsOf(link) ?? []);
+    const members = this.links.inUse().filter(({ peer }) => this.latestAuthority.standingOf(peer) === "member");
+    return members.flatMap((link) => this.skewMsOf(link) ?? []);
   }
 
   /** Allows another cluster to take this peer in until `until`. Only `acceptKey` may ask, if there is one. */
@@ -151,6 +156,7 @@ export class NodeState {
       license: this.license,
       decisions: sortedDecisions(decisions),
       left,
+      closedKeys: new Set(this.flags.closedKeys),
       isConsented: (record) => {
         const known = this.#isConsentedBySignature.get(record.signature) ?? isConsented(this.crypto, record);
         this.#isConsentedBySignature.set(record.signature, known);
@@ -165,6 +171,12 @@ export class NodeState {
     // A new client does not change the rights of others.
     else if (record.kind === "credential") this.#isAuthorityOutdated = true;
     else if (touchesTrust(record)) this.#authority = undefined;
+  }
+
+  /** Ends the access of replaced keys, whatever the clock shows later. */
+  closeKeys(keys: readonly OperatorKeyId[]): void {
+    this.setFlags({ closedKeys: [...(this.flags.closedKeys ?? []), ...keys] });
+    this.#authority = undefined;
   }
 
   standingOf(peer: PeerId): Standing | undefined {
@@ -262,6 +274,12 @@ export class NodeState {
   randomText(): string {
     return base64urlFromBytes(this.crypto.randomBytes(12));
   }
+}
+
+/** The proven time of a store that has none: the date of its latest record, unless the clock shows an earlier one. */
+function firstTimeOf({ stored, startedAt }: NodeOptions): Millis {
+  const latest = stored.records.reduce((version, record) => Math.max(version, record.version), 0);
+  return latest === 0 ? startedAt.wall : Math.min(startedAt.wall, versionAt(latest));
 }
 
 /** True for records that affect who is a member or who may decide. */

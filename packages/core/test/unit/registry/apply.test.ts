@@ -140,9 +140,9 @@ describe("a record that comes over a link", () => {
     expect(refusalsOf(bob)).toEqual([]);
   });
 
-  it("more than ten minutes ahead is neither accepted nor charged, and accepted when its time has come", () => {
+  it("more than a century ahead is neither accepted nor charged, and accepted when its time has come", () => {
     const { bob, link } = memberLink();
-    const ahead = note(alice, "x", { at: NOW + 10 * MINUTE_MS + 1000 });
+    const ahead = note(alice, "x", { at: NOW + 100 * 365 * DAY_MS + 1000 });
     for (let count = 0; count < 30; count += 1) link.push(ahead);
     expect(link.closedWith).toBeUndefined();
     expect(bob.node.registry.get("app.note", alice.peerId, "x")).toBeUndefined();
@@ -159,10 +159,10 @@ describe("a record that comes over a link", () => {
   });
 
   it("that has expired is refused, unless it is durable", () => {
-    const { bob, link } = memberLink();
-    link.push(note(alice, "x", { at: NOW - 30 * DAY_MS - 1 }), note(alice, "y", { at: NOW - 30 * DAY_MS }));
+    const { bob, link } = memberLink({ records: [note(alice, "y", { at: NOW })] });
+    link.push(note(alice, "x", { at: NOW - 30 * DAY_MS - 1 }), note(alice, "z", { at: NOW - 30 * DAY_MS }));
     link.push(admissionOf(operator, carol.peerId, NOW - 300 * DAY_MS));
-    expect(bob.node.registry.live("app.note").map(({ id }) => id)).toEqual(["y"]);
+    expect(bob.node.registry.live("app.note").map(({ id }) => id)).toEqual(["y", "z"]);
     expect(bob.node.peers.isMember(carol.peerId)).toBe(true);
     expect(link.closedWith).toBeUndefined();
   });

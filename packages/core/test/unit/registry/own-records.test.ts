@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import { recordKey, type SignedRecord, versionAt } from "../../../src/registry/record.ts";
+import { recordKey, versionAt } from "../../../src/registry/record.ts";
 import {
   admissionOf,
   identityOf,
@@ -16,7 +16,6 @@ import {
   versionOf,
 } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
 import { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
@@ -146,17 +145,6 @@ describe("the age of own records", () => {
     expect(bob.node.registry.get("admission", operatorOf("bob").keyId, target)).toBeDefined();
   });
 
-  it("records that a fast clock accepted too early are dropped once the clock is right", () => {
-    const { bob, link } = memberLink();
-    link.now = NOW + HOUR_MS;
-    const early = recordOf(identityOf("alice"), "app.note", "x", { body: {} }, { at: NOW + HOUR_MS });
-    link.push(early);
-    expect(bob.node.registry.get("app.note", early.owner, "x")).toEqual(early);
-    bob.restart(NOW);
-    bob.handle({ type: "wake" }, NOW + LIMITS.initialSyncMs);
-    expect(bob.node.registry.get("app.note", early.owner, "x")).toBeUndefined();
-  });
-
   it("an admission that a fast clock accepted counts the same before and after a restart", () => {
     const { bob, link } = memberLink();
     link.now = NOW + HOUR_MS;
@@ -167,50 +155,6 @@ describe("the age of own records", () => {
     const before = bob.node.peers.isMember(target);
     bob.restart(NOW + HOUR_MS / 2);
     expect(bob.node.peers.isMember(target)).toBe(before);
-  });
-
-  it("a backup restored after thirty-one days does not bring back deleted records", () => {
-    const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });
-    const write = { type: "write", kind: "service", id: serviceId, body: serviceBody(alice.id) } as const;
-    network.feed(bob, write);
-    const backup: SignedRecord[] = [...bob.stored.values()];
-    network.feed(bob, { type: "delete", kind: "service", id: serviceId });
-    for (let day = 0; day < 32; day += 1) {
-      network.now += DAY_MS;
-      for (const peer of [alice, bob]) peer.handle({ type: "wake" }, network.now);
-    }
-    const restored = new TestPeer("bob", { operator: alice.operator, records: backup, startedAt: network.now });
-    restored.handle({ type: "wake" }, network.now);
-    const link = new RawLink(restored, { now: network.now });
-    link.handshake(alice.identity);
-    // The others hold a newer version than any on the restored disk.
-    link.push(...[...bob.stored.values()].filter(({ kind }) => kind === "peer"));
-    for (let second = 0; second < 15; second += 1) link.wake(network.now + second * SECOND_MS);
-    expect(restored.node.registry.live("service")).toEqual([]);
-  });
-});
-
-describe("a clock that falls back and is corrected", () => {
-  it("records from before the change are not mistaken for a duplicate's when they come back", () => {
-    const { bob, link } = memberLink();
-    const { record } = writeService(bob, NOW);
-    writeService(bob, NOW - HOUR_MS, { name: "written while the clock was wrong" });
-    link.now = NOW + MINUTE_MS;
-    if (record === undefined) throw new Error("the write was refused");
-    link.push(record);
-    expect(bob.notices.some(({ type }) => type === "duplicate_identity")).toBe(false);
-    const [held] = bob.node.registry.live("service");
-    expect(held?.body.name).toBe("written while the clock was wrong");
-    expect(held?.version).toBeGreaterThan(record.version);
-  });
-
-  it("drops nothing while it is two months ahead of its neighbours", () => {
-    const { bob, link } = memberLink();
-    const foreign = recordOf(identityOf("alice"), "app.note", "x", { body: {} }, { at: NOW });
-    link.push(foreign);
-    bob.handle({ type: "wake" }, { wall: NOW + 60 * DAY_MS, monotonic: NOW + 2 * MINUTE_MS });
-    expect(bob.node.registry.get("app.note", foreign.owner, "x")).toEqual(foreign);
-    expect(bob.stored.has(recordKey(foreign))).toBe(true);
   });
 });
 

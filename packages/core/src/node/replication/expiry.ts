@@ -1,0 +1,43 @@
+/**
+ * Removes expired records in two steps. First they leave the registry and stay on disk, from where they come back if the clocks were
+ * wrong. They are erased once the running time proves their age.
+ */
+import { isTombstone } from "../../registry/record.ts";
+import type { RegistryEntry } from "../../registry/registry.ts";
+import { isDurable, isExpired } from "../../registry/retention.ts";
+import type { NodeState } from "../state/state.ts";
+import type { Apply } from "./apply.ts";
+
+/** Takes expired records out of the registry, except durable ones and own live ones. True if there were any. */
+export function expire({ registry, kinds, self, time, outbox }: NodeState): boolean {
+  const now = time.forExpiry;
+  let hasExpired = false;
+  for (const { key, record } of registry.all()) {
+    if (!isExpired(record, now) || isDurable(kinds.get(record.kind), record)) continue;
+    if (record.owner === self && !isTombstone(record)) continue;
+    registry.expire(key);
+    outbox.hide(key);
+    hasExpired = true;
+  }
+  return hasExpired;
+}
+
+/** Erases expired records, or brings them back. True if any came back. */
+export function reviewExpired(state: NodeState, apply: Apply): boolean {
+  const { registry, time, outbox, self } = state;
+  const [forExpiry, forErasure] = [time.forExpiry, time.forErasure];
+  const back: RegistryEntry[] = [];
+  for (const entry of registry.expired()) {
+    const { key, record } = entry;
+    if (!isExpired(record, forExpiry)) back.push(entry);
+    else if (!isExpired(record, forErasure)) continue;
+    else if (record.owner === self && record.version > (state.flags.erasedUntil ?? 0))
+      state.setFlags({ erasedUntil: record.version });
+    registry.forgetExpired(key);
+    outbox.erase(key);
+  }
+  // They are checked like new ones, because their owners may have ended meanwhile.
+  const records = back.map(({ record }) => record);
+  apply.applyAll(records, undefined, records.length);
+  return records.length > 0;
+}
