@@ -33,3 +33,20 @@ export function removedError(reason = ""): TeamError {
   const why = reason === "" ? "" : ` (${reason})`;
   return new TeamError("peer_revoked", `this device was removed from the team${why}: an admin can invite it again`);
 }
+
+/** The error for a store that cannot be used as it is. */
+export function damagedError(store: string, reason: string): TeamError {
+  return new TeamError(
+    "store_failed",
+    `${store} is damaged or incomplete (${reason}), and was left as it is. Restore a backup, or move it away and join by a new invite`,
+  );
+}
+
+/** The error for a change that did not reach the store. */
+export function unsavedError(store: string, cause: unknown): TeamError {
+  return new TeamError("store_failed", `nothing could be saved in ${store}: ${reasonOf(cause)}`);
+}
+
+export function reasonOf(error: unknown): string {
+  return error instanceof Error ? error.message || error.name : String(error);
+}

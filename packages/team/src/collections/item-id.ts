@@ -1,10 +1,11 @@
 import { TeamError } from "../base/team-error.ts";
 
 const MAX_ID_LENGTH = 128;
-const PLAIN = /^[A-Za-z0-9._-]$/;
+const PLAIN = /^[A-Za-z0-9._-]+$/;
 
 /** The id of the record that keeps an item: characters that a record's id cannot have become `:` and their UTF-8 in hex. */
 export function recordIdOf(itemId: string): string {
+  if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
   const bytes = new TextEncoder().encode(itemId);
   const parts = [...bytes].map((byte) => {
     const character = String.fromCharCode(byte);

@@ -1,6 +1,10 @@
 import type { LiveRecord, PeerId } from "@arctic/core";
-import { versionAt } from "@arctic/core";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { type Change, winnerOf } from "./change.ts";
 import { itemIdOf } from "./item-id.ts";
+import { isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
+import { validate } from "./schema.ts";
+import { Snapshot } from "./snapshot.ts";
 
 /** An item of a collection. */
 export interface Item<Value> {
@@ -11,94 +15,139 @@ export interface Item<Value> {
   readonly at: Date;
 }
 
-/** One device's record of an item. */
-interface Entry<Value> {
-  readonly id: string;
-  readonly by: string;
-  /** One more than the highest count that the device knew, so a change beats all that it has seen. */
-  readonly count: number;
-  readonly version: number;
-  readonly device: string;
-  /** Undefined if the item was deleted. */
-  readonly item: Item<Value> | undefined;
-  /** Whether the schema refuses the value: it comes from another version of the application, and does not count here. */
-  readonly isRefused: boolean;
+/** An item that this device's schema refuses. Its value is the stored JSON. */
+export interface InvalidItem extends Item<unknown> {
+  /** What the schema says about the value. */
+  readonly complaint: string;
 }
 
-export interface ItemsOptions<Value> {
+/** One device's record of an item. */
+export interface Entry extends Change {
+  readonly id: string;
+  readonly by: string;
+  readonly record: LiveRecord;
+  /** The item as the application last got it. */
+  given?: Snapshot<Item<unknown> | InvalidItem>;
+}
+
+export interface ItemsOptions {
+  readonly schema: StandardSchemaV1;
   /** Whether each member has items of its own, so that two members may use one id. */
   readonly isPerMember: boolean;
   readonly memberOf: (device: PeerId) => string;
   readonly mayWrite: (member: string) => boolean;
-  /** The value for the application. `undefined` if the schema refuses it. */
-  readonly read: (value: unknown) => { readonly value: Value } | undefined;
+  /** Whether the node holds this very record. */
+  readonly isHeld: (record: LiveRecord) => boolean;
 }
 
 /**
- * The items that follow from the records of a collection. Each record has one writer, a device. An item is the latest of the records
- * under its id: the one with the highest count, then the highest version, then the highest device id. So all devices with the same
- * records show the same items.
+ * The items that follow from the records of a collection. Each record has one writer, a device. An item is the winner among the records
+ * under its id, whatever the schema says. So all devices with the same records agree on it.
  */
-export class Items<Value> {
-  readonly #options: ItemsOptions<Value>;
-  /** By the item, then by the device. */
-  readonly #entries = new Map<string, Map<string, Entry<Value>>>();
-  #list: readonly Item<Value>[] | undefined;
+export class Items {
+  readonly #options: ItemsOptions;
+  #entriesByItem = new Map<string, Entry[]>();
+  /** The entries that count and have a value, in the order of the list. */
+  #winners: readonly Entry[] | undefined;
+  #valid: readonly Item<unknown>[] = [];
+  #invalid: readonly InvalidItem[] = [];
 
-  constructor(options: ItemsOptions<Value>) {
+  constructor(options: ItemsOptions) {
     this.#options = options;
   }
 
-  /** Applies the current version of a record. True if the items may have changed. */
-  apply({ id: recordId, owner, version, body }: LiveRecord): boolean {
-    const id = itemIdOf(recordId);
-    if (id === undefined) return false;
-    const { memberOf, read } = this.#options;
-    const by = memberOf(owner as PeerId);
-    const device = String(owner);
-    const key = this.#keyOf(id, by);
-    const entries = this.#entries.get(key) ?? new Map<string, Entry<Value>>();
-    if ((entries.get(device)?.version ?? 0) >= version) return false;
-    const isDeleted = !Object.hasOwn(body, "value") && !Object.hasOwn(body, "text");
-    const value = isDeleted ? undefined : read("text" in body ? parsed(body.text) : body.value);
-    const item = value && { id, value: value.value, by, at: new Date(versionAt(version)) };
-    const isRefused = !isDeleted && value === undefined;
-    entries.set(device, { id, by, count: Number(body.count), version, device, item, isRefused });
-    this.#entries.set(key, entries);
-    this.#list = undefined;
+  /** Applies a record that became current. True if the items may have changed. */
+  apply(record: LiveRecord): boolean {
+    const entry = this.#entryOf(record);
+    if (entry === undefined) return false;
+    const before = this.#entriesByItem.get(this.#keyOf(entry.id, entry.by))?.find((one) => isSameKey(one, entry));
+    // The news of a record may come after that of its successor.
+    if (before?.record === record || (before && before.version > entry.version && !this.#options.isHeld(record)))
+      return false;
+    this.#add(entry);
     return true;
   }
 
-  clear(): void {
-    this.#entries.clear();
-    this.#list = undefined;
+  /** Replaces all records. True if the items have changed. */
+  reload(records: readonly LiveRecord[]): boolean {
+    const before = new Set(this.#winners ?? this.#unsortedWinners());
+    const known = new Map([...this.#entriesByItem.values()].flat().map((entry) => [entry.record, entry]));
+    this.#entriesByItem = new Map();
+    this.#winners = undefined;
+    for (const record of records) {
+      const same = known.get(record);
+      const entry = same?.by === this.#options.memberOf(record.owner as PeerId) ? same : this.#entryOf(record);
+      if (entry !== undefined) this.#add(entry);
+    }
+    const after = this.#unsortedWinners();
+    return after.length !== before.size || after.some((entry) => !before.has(entry));
   }
 
-  get(id: string, member: string): Item<Value> | undefined {
-    return this.#shown(this.#entries.get(this.#keyOf(id, member)));
+  /** The records of an item that count. */
+  entriesOf(id: string, member: string): readonly Entry[] {
+    return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? []);
   }
 
-  /** The count that beats all known changes of an item. At the highest count the version decides. */
-  nextCount(id: string, member: string): number {
-    const [{ count = 0 } = {}] = this.#latestFirst(this.#entries.get(this.#keyOf(id, member)));
-    return Math.min(count + 1, Number.MAX_SAFE_INTEGER);
+  get(id: string, member: string): Item<unknown> | undefined {
+    const winner = winnerOf(this.entriesOf(id, member));
+    const item = winner === undefined || isDeletion(winner.record) ? undefined : this.#itemOf(winner);
+    return item === undefined || "complaint" in item ? undefined : item;
   }
 
-  /** All items in the order of their ids. Returns the same list until something changes. */
-  list(): readonly Item<Value>[] {
-    this.#list ??= [...this.#entries.values()]
-      .flatMap((entries) => this.#shown(entries) ?? [])
-      .sort((a, b) => compare(a.id, b.id) || compare(a.by, b.by));
-    return this.#list;
+  /** The items that fit the schema, in the order of their ids. Returns the same list until something changes. */
+  list(): readonly Item<unknown>[] {
+    const items = this.#all().filter((item) => !("complaint" in item));
+    if (!isSameList(items, this.#valid)) this.#valid = items;
+    return this.#valid;
   }
 
-  #shown(entries: ReadonlyMap<string, Entry<Value>> | undefined): Item<Value> | undefined {
-    return this.#latestFirst(entries).find(({ isRefused }) => !isRefused)?.item;
+  /** As `list`, for the other items. */
+  invalid(): readonly InvalidItem[] {
+    const items = this.#all().filter((item) => "complaint" in item);
+    if (!isSameList(items, this.#invalid)) this.#invalid = items;
+    return this.#invalid;
   }
 
-  #latestFirst(entries: ReadonlyMap<string, Entry<Value>> | undefined): readonly Entry<Value>[] {
-    const counted = [...(entries?.values() ?? [])].filter(({ by }) => this.#options.mayWrite(by));
-    return counted.sort((a, b) => b.count - a.count || b.version - a.version || compare(b.device, a.device));
+  #all(): readonly (Item<unknown> | InvalidItem)[] {
+    this.#winners ??= this.#unsortedWinners().sort((a, b) => compare(a.id, b.id) || compare(a.by, b.by));
+    return this.#winners.map((entry) => this.#itemOf(entry));
+  }
+
+  #unsortedWinners(): Entry[] {
+    const winners: Entry[] = [];
+    for (const entries of this.#entriesByItem.values()) {
+      const winner = winnerOf(this.#counted(entries));
+      if (winner !== undefined && !isDeletion(winner.record)) winners.push(winner);
+    }
+    return winners;
+  }
+
+  #itemOf(entry: Entry): Item<unknown> | InvalidItem {
+    if (entry.given?.isIntact) return entry.given.value;
+    const { id, by, record } = entry;
+    const result = validate(this.#options.schema, valueIn(record));
+    const item = { id, value: "value" in result ? result.value : valueIn(record), by, at: timeOf(record) };
+    entry.given = new Snapshot("value" in result ? item : { ...item, ...result });
+    return entry.given.value;
+  }
+
+  #entryOf(record: LiveRecord): Entry | undefined {
+    const id = itemIdOf(record.id);
+    const { owner: device, version } = record;
+    const { count, at, after } = stampOf(record);
+    if (id === undefined || !Number.isSafeInteger(count)) return undefined;
+    return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, after, record };
+  }
+
+  #add(entry: Entry): void {
+    const key = this.#keyOf(entry.id, entry.by);
+    const others = this.#entriesByItem.get(key)?.filter((one) => !isSameKey(one, entry)) ?? [];
+    this.#entriesByItem.set(key, [...others, entry]);
+    this.#winners = undefined;
+  }
+
+  #counted(entries: readonly Entry[]): readonly Entry[] {
+    return entries.filter(({ by }) => this.#options.mayWrite(by));
   }
 
   #keyOf(id: string, member: string): string {
@@ -106,13 +155,12 @@ export class Items<Value> {
   }
 }
 
-/** `undefined`, which no schema of JSON accepts, if another program wrote a text that is not JSON. */
-function parsed(text: unknown): unknown {
-  try {
-    return JSON.parse(String(text));
-  } catch {
-    return undefined;
-  }
+function isSameKey(a: Entry, b: Entry): boolean {
+  return a.device === b.device && a.record.kind === b.record.kind;
+}
+
+function isSameList(a: readonly unknown[], b: readonly unknown[]): boolean {
+  return a.length === b.length && a.every((item, at) => item === b[at]);
 }
 
 function compare(a: string, b: string): number {

@@ -13,13 +13,13 @@ export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSch
   readonly writers?: "everyone" | "author" | "admins";
   /** Items vanish 30 days after the device that wrote them was last in use, and when it is removed. By default they stay. */
   readonly expires?: boolean;
-  /** The longest value, as JSON in bytes: at most 500,000. Default: 7,000. */
+  /** The longest value that this device writes, as JSON in bytes: at most 500,000. Default: 7,000. */
   readonly maxBytes?: number;
-  /** How many items one device may write, deleted ones included. Default: 10,000. */
+  /** How many items this device may write, deleted ones included: at most 1,000,000. Default: 10,000. */
   readonly maxItems?: number;
 }
 
-/** A team's collections by name. Every device of the team lists the same ones. */
+/** A team's collections by name. A device also stores and relays those that it does not list. */
 export type Collections = Readonly<Record<string, StandardSchemaV1 | CollectionOptions>>;
 
 export type SchemaOf<Collection> = Collection extends StandardSchemaV1
@@ -27,6 +27,21 @@ export type SchemaOf<Collection> = Collection extends StandardSchemaV1
   : Collection extends CollectionOptions<infer Schema>
     ? Schema
     : never;
+
+export const DEFAULT_VALUE_BYTES = 7_000;
+export const DEFAULT_MAX_ITEMS = 10_000;
+const MAX_VALUE_BYTES = 500_000;
+
+/** Throws TeamError if a collection cannot have this name or these options. */
+export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }: CollectionOptions): void {
+  if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name))
+    throw new TeamError(
+      "option_invalid",
+      `the collection ${name}: a name has letters, digits and _, and begins with a small letter`,
+    );
+  if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
+    throw new TeamError("option_invalid", `the collection ${name}: maxBytes is at most ${MAX_VALUE_BYTES}`);
+}
 
 export function optionsOf(collection: StandardSchemaV1 | CollectionOptions): CollectionOptions {
   return "~standard" in collection ? { schema: collection } : collection;

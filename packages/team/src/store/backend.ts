@@ -23,3 +23,6 @@ export function memoryBackend(): Backend {
     close: () => Promise.resolve(),
   };
 }
+
+/** The keys of entries that say where other devices were last found. */
+export const HINT_PREFIX = "peer ";

@@ -1,25 +1,44 @@
 import { recordKey } from "@arctic/core";
 import { type Change, type Store, type StoredState, StoreError } from "@arctic/core/host";
-import type { Backend } from "./backend.ts";
+import { damagedError, reasonOf } from "../base/team-error.ts";
+import { type Backend, HINT_PREFIX } from "./backend.ts";
 
 /** A node's state in the entries of a backend: one for each record and known peer, and a few single ones. */
 export class EntryStore implements Store {
   readonly refusal = undefined;
+  /** The store's name in messages. */
+  readonly name: string;
   readonly #backend: Backend;
   /** The parsed entries of the backend. The node shares these objects. */
   readonly #saved: Map<string, unknown>;
   /** Changes that are not written yet. */
   #pending = new Map<string, unknown>();
+  /** The changes of the next write. Later flushes add to them until it begins (group commit). */
+  #queued: Map<string, unknown> | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(backend: Backend, saved: Map<string, unknown>) {
+  private constructor(backend: Backend, name: string, saved: Map<string, unknown>) {
+    this.name = name;
     this.#backend = backend;
     this.#saved = saved;
   }
 
-  static async open(backend: Backend): Promise<EntryStore> {
-    const entries = await backend.read();
-    return new EntryStore(backend, new Map([...entries].map(([key, text]) => [key, JSON.parse(text)])));
+  /** Rejects with TeamError if the entries are damaged, and then closes the backend. */
+  static async open(backend: Backend, name: string): Promise<EntryStore> {
+    try {
+      const saved = new Map<string, unknown>();
+      for (const [key, text] of await backend.read()) {
+        const value = objectIn(text);
+        if (value !== undefined) saved.set(key, value);
+        else if (!key.startsWith(HINT_PREFIX)) throw damagedError(name, `its entry "${key}" cannot be read`);
+      }
+      const lacking = ["profile", "license"].find((key) => !saved.has(key));
+      if (saved.size > 0 && lacking !== undefined) throw damagedError(name, `it lacks its ${lacking}`);
+      return new EntryStore(backend, name, saved);
+    } catch (error) {
+      await backend.close();
+      throw error;
+    }
   }
 
   /** A single value that `set` has kept. */
@@ -30,6 +49,11 @@ export class EntryStore implements Store {
   /** Keeps a single value beside the node's state. It is saved with the next `flush`. */
   set(name: string, value: unknown): void {
     this.#pending.set(name, value);
+  }
+
+  /** The saved entries, as the backend has them. */
+  entries(): ReadonlyMap<string, string> {
+    return new Map([...this.#saved].map(([key, value]) => [key, JSON.stringify(value)]));
   }
 
   /** Returns a function that rolls back to the entries that are saved now. The next `flush` saves the rollback. */
@@ -43,12 +67,13 @@ export class EntryStore implements Store {
 
   load(): StoredState {
     this.#pending.clear();
+    this.#queued = undefined;
     this.#writing = this.#writing.catch(() => undefined);
     const under = (prefix: string) =>
       [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
     return {
       records: under("record ") as StoredState["records"],
-      book: under("peer ") as StoredState["book"],
+      book: under(HINT_PREFIX) as StoredState["book"],
       flags: (this.#saved.get("flags") ?? {}) as StoredState["flags"],
       license: this.#saved.get("license") as StoredState["license"],
     };
@@ -57,7 +82,7 @@ export class EntryStore implements Store {
   write({ records = [], drop = [], book = [], license, flags }: Change): void {
     for (const key of drop) this.#pending.set(`record ${key}`, undefined);
     for (const record of records) this.#pending.set(`record ${recordKey(record)}`, record);
-    for (const entry of book) this.#pending.set(`peer ${entry.peer}`, entry);
+    for (const entry of book) this.#pending.set(HINT_PREFIX + entry.peer, entry);
     if (license !== undefined) this.#pending.set("license", license);
     if (flags !== undefined) this.#pending.set("flags", flags);
   }
@@ -65,9 +90,14 @@ export class EntryStore implements Store {
   /** After a failure it rejects until the next `load`, because later changes may follow from the lost ones. */
   flush(): Promise<void> {
     const entries = this.#pending;
-    if (entries.size > 0) {
-      this.#pending = new Map();
-      this.#writing = this.#writing.then(() => this.#save(entries));
+    this.#pending = new Map();
+    if (this.#queued !== undefined) for (const [key, value] of entries) this.#queued.set(key, value);
+    else if (entries.size > 0) {
+      this.#queued = entries;
+      this.#writing = this.#writing.then(() => {
+        if (this.#queued === entries) this.#queued = undefined;
+        return this.#save(entries);
+      });
     }
     return this.#writing;
   }
@@ -86,11 +116,20 @@ export class EntryStore implements Store {
     try {
       await this.#backend.write(new Map(texts) as Map<string, string | undefined>);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = reasonOf(error);
       throw new StoreError(/quota|full|space/i.test(reason) ? "full" : "failed", reason);
     }
     for (const [key, value] of entries)
       if (value === undefined) this.#saved.delete(key);
       else this.#saved.set(key, value);
+  }
+}
+
+function objectIn(text: string): object | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null ? value : undefined;
+  } catch {
+    return undefined;
   }
 }

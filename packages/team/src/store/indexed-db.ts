@@ -1,5 +1,5 @@
 import { lockPage } from "../base/page-lock.ts";
-import { TeamError } from "../base/team-error.ts";
+import { reasonOf, TeamError } from "../base/team-error.ts";
 import type { Backend } from "./backend.ts";
 
 const TABLE = "entries";
@@ -9,9 +9,14 @@ export async function indexedDbBackend(name: string): Promise<Backend> {
   const release = await lockPage(`arctic-team ${name}`);
   if (release === undefined)
     throw new TeamError("store_in_use", `${name} is open in another tab: close it there, or use another name`);
+  // Without this the browser may evict the database. It may ask its user, so nothing waits for the answer.
+  void navigator.storage?.persist?.().catch(() => undefined);
   const opening = indexedDB.open(name, 1);
   opening.onupgradeneeded = () => opening.result.createObjectStore(TABLE);
-  const database = await resultOf(opening);
+  const database = await resultOf(opening).catch((error: unknown) => {
+    release();
+    throw new TeamError("store_failed", `${name} cannot be opened: ${reasonOf(error)}`);
+  });
   return {
     async read() {
       const entries = database.transaction(TABLE).objectStore(TABLE);
@@ -24,7 +29,11 @@ export async function indexedDbBackend(name: string): Promise<Backend> {
         const table = transaction.objectStore(TABLE);
         for (const [key, text] of entries) text === undefined ? table.delete(key) : table.put(text, key);
         transaction.oncomplete = () => resolve();
-        transaction.onabort = () => reject(transaction.error ?? new Error("the browser refused to save"));
+        transaction.onabort = () => {
+          const { error } = transaction;
+          if (error?.name === "QuotaExceededError") reject(new Error("the disk, or this site's quota of it, is full"));
+          else reject(error ?? new Error("the browser refused to save"));
+        };
       }),
     close() {
       database.close();

@@ -7,7 +7,7 @@ import type { Connection } from "../transport/pipe.ts";
 import type { Member } from "./members.ts";
 
 export interface TeamOptions<C extends Collections, Listen = never> {
-  /** The shared collections. Every device lists the same collections. */
+  /** The shared collections. Other versions of the application may list others. */
   readonly collections: C;
   /** The store for this device's items and keys: a file, or a database of the browser. Default: memory. */
   readonly store?: string | Backend;
@@ -19,10 +19,23 @@ export interface TeamOptions<C extends Collections, Listen = never> {
   readonly name?: string;
   /** An open connection to another member, instead of or besides those by address. */
   readonly connection?: Connection;
+  /** Called when this device notices something that a person has to put right. Default: `console.warn` of the message. */
+  readonly onWarning?: (warning: TeamWarning) => void;
+}
+
+/** Something that a person has to put right. The team goes on as well as it can. */
+export interface TeamWarning {
+  /** `clock_differs` from the connected devices' clocks. `duplicate_device`: a copy of this store runs, too. */
+  readonly code: "clock_differs" | "duplicate_device" | "store_failed";
+  /** What is wrong, and what to do. */
+  readonly message: string;
 }
 
 export interface InviteOptions {
-  /** `member` (default): another person. `admin`: a member who may invite and remove others. `device`: another device of yours. */
+  /**
+   * `member` (default): another person. `device`: another device of yours. `admin`: a member who may invite and remove others. An admin
+   * whom the founder invites can also remove the founder's devices.
+   */
   readonly as?: "member" | "admin" | "device";
 }
 
@@ -54,6 +67,11 @@ export interface TeamMethods {
   synced(withinMs?: number): Promise<boolean>;
   /** `false`: disconnects, and works offline until `true`. Pass connections of your own to `connect` again. */
   setOnline(isOnline: boolean): void;
+  /**
+   * Copies the store, with this device's keys, while the team runs. `openTeam({ store })` opens the copy. Replaces an earlier backup of
+   * this device, and refuses to replace anything else.
+   */
+  backup(store: string | Backend): Promise<void>;
   /** Saves everything and disconnects. */
   close(): Promise<void>;
   /** The engine, for what this API leaves out: see @arctic/core. */

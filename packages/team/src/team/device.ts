@@ -14,7 +14,8 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { type Clock, createClusterNode, Driver, type Log, StoreError, type Transport } from "@arctic/core/host";
-import { errorFrom, removedError, TeamError } from "../base/team-error.ts";
+import { errorFrom, removedError, TeamError, unsavedError } from "../base/team-error.ts";
+import { RELAY_LIMITS } from "../collections/item-record.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { Profile } from "./profile.ts";
 
@@ -70,6 +71,7 @@ export class Device {
           bootId: base64urlFromBytes(crypto.randomBytes(16)),
           stored,
           kinds,
+          unknownKinds: RELAY_LIMITS,
           writesAtOnce: true,
           heartbeatEveryMs: HEARTBEAT_MS,
           startedAt,
@@ -99,9 +101,7 @@ export class Device {
       if (rejection !== undefined) throw errorFrom(rejection);
       return record;
     } catch (error) {
-      throw error instanceof StoreError
-        ? new TeamError("store_failed", `nothing can be saved: ${error.message}`)
-        : error;
+      throw error instanceof StoreError ? unsavedError(this.#options.store.name, error) : error;
     }
   }
 
@@ -110,15 +110,8 @@ export class Device {
     try {
       await this.#options.store.flush();
     } catch (error) {
-      throw new TeamError("store_failed", `it could not be saved: ${error instanceof Error ? error.message : error}`);
+      throw unsavedError(this.#options.store.name, error);
     }
-  }
-
-  /** Signs and saves a record. */
-  async write(kind: string, id: string, body: JsonObject): Promise<LiveRecord> {
-    const record = this.feed({ type: "write", kind, id, body });
-    await this.saved();
-    return record as LiveRecord;
   }
 
   /** True once the connected members hold the same items as this device. False if that takes longer. */

@@ -1,8 +1,8 @@
 import type { KindDefinition } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
-import { TeamError } from "../base/team-error.ts";
-import { kindOf } from "../collections/collection.ts";
-import { type Collections, optionsOf } from "../collections/schema.ts";
+import { TeamError, unsavedError } from "../base/team-error.ts";
+import { kindsOf } from "../collections/item-record.ts";
+import { type Collections, checkCollection, optionsOf } from "../collections/schema.ts";
 import { memoryBackend } from "../store/backend.ts";
 import { EntryStore } from "../store/entry-store.ts";
 import { ChannelTransport } from "../transport/channel-transport.ts";
@@ -22,30 +22,37 @@ export async function openTeamOn<C extends Collections, Listen>(
   platform: Platform<Listen>,
   options: TeamOptions<C, Listen>,
 ): Promise<Team<C>> {
-  const kinds = kindsOf(options.collections);
+  const kinds = allKindsOf(options.collections);
   const invite = options.invite === undefined ? undefined : inviteFrom(options.invite);
   const backend = typeof options.store === "string" ? await platform.openBackend(options.store) : options.store;
-  const store = await EntryStore.open(backend ?? memoryBackend());
+  const store = await EntryStore.open(
+    backend ?? memoryBackend(),
+    typeof options.store === "string" ? options.store : "the store",
+  );
   const checks = checksOn(platform);
   const crypto = checks?.crypto ?? platform.crypto;
   // The first use of the curve computes its tables. No signature check should wait for that.
   crypto.publicKeyOf(new Uint8Array(32));
   await platform.pause?.();
-  const { connect, onResume } = platform;
+  const { connect } = platform;
   let transport: ChannelTransport | undefined;
   let listener: Listener | undefined;
   let team: RunningTeam | undefined;
   let undo: () => void = () => undefined;
-  const close = async () => {
-    await team?.stop();
-    await listener?.close();
-    await store.close();
+  let closing: Promise<void> | undefined;
+  const close = () => {
+    closing ??= (async () => {
+      await team?.stop();
+      await listener?.close();
+      await store.close();
+    })();
+    return closing;
   };
   const start = async (profile: Profile) => {
     await checks?.prepareConsents(store.load().records);
     transport = new ChannelTransport({ crypto, clock, connect });
     const addresses = listener?.addresses ?? [];
-    team = new RunningTeam({ crypto, checks, store, profile, kinds, transport, addresses, options, onResume, close });
+    team = new RunningTeam({ crypto, checks, store, profile, kinds, transport, addresses, options, platform, close });
     await platform.pause?.();
     team.start();
     return team;
@@ -56,7 +63,9 @@ export async function openTeamOn<C extends Collections, Listen>(
     const made = invite === undefined ? foundTeam(crypto, now) : joinTeam(crypto, now, invite);
     store.set("profile", made.profile);
     store.write({ records: made.records, license: made.license, flags: {} });
-    await store.flush();
+    await store.flush().catch((error: unknown) => {
+      throw unsavedError(store.name, error);
+    });
     return start(made.profile);
   };
   try {
@@ -101,14 +110,17 @@ function checksOn<L>({ crypto, pause, verifyAsync }: Platform<L>): SignatureChec
   return pause && new SignatureChecks({ crypto, pause, verifyAsync, elapsedMs: clock.elapsedMs });
 }
 
-function kindsOf(collections: Collections): readonly KindDefinition[] {
-  for (const name of Object.keys(collections))
+function allKindsOf(collections: Collections): readonly KindDefinition[] {
+  return Object.entries(collections).flatMap(([name, collection]) => {
     if (RESERVED.has(name))
       throw new TeamError("option_invalid", `a collection cannot be called ${name}: a team has a method of this name`);
-  return Object.entries(collections).map(([name, collection]) => kindOf(name, optionsOf(collection)));
+    checkCollection(name, optionsOf(collection));
+    return kindsOf(name);
+  });
 }
 
-const METHODS: Readonly<Record<keyof TeamMethods, true>> = {
+/** Version 0.2 allowed a collection called `backup`. It takes the place of the method. */
+const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup">, true>> = {
   me: true,
   device: true,
   invite: true,

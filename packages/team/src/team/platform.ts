@@ -1,5 +1,5 @@
 import type { Crypto } from "@arctic/core";
-import type { Clock, Log } from "@arctic/core/host";
+import type { Clock } from "@arctic/core/host";
 import type { Backend } from "../store/backend.ts";
 import type { Pipe } from "../transport/pipe.ts";
 
@@ -36,5 +36,3 @@ export const clock: Clock = {
     return () => clearTimeout(timer);
   },
 };
-
-export const silentLog: Log = { info: () => undefined, error: () => undefined };

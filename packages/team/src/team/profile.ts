@@ -9,7 +9,9 @@ import {
   createIdentity,
   type Decider,
   foundCluster,
+  founderOf,
   type Identity,
+  isOperatorKeyId,
   issueLicense,
   type License,
   type LicenseRoot,
@@ -19,6 +21,7 @@ import {
   rfc3339FromMs,
   rotateKey,
   type SignedRecord,
+  versionAt,
 } from "@arctic/core";
 import type { Invite } from "./invite.ts";
 
@@ -78,15 +81,21 @@ export function joinTeam(crypto: Crypto, now: Millis, invite: Invite): NewProfil
   const { license, root, cluster, client: clientId } = invite;
   const identity = createIdentity(crypto, now);
   const secret = secretFrom(crypto);
-  const [invited, own] = [invite.secret, secret].map((one) => operatorKeyFrom(crypto, one, { clientId }));
-  if (invited === undefined || own === undefined) throw new Error("two secrets have two keys");
-  const by: Omit<Decider, "operator"> = { crypto, customerId: license.customer_id, now };
-  const rotation = rotateKey({ ...by, operator: invited }, own, [invited.keyId], 0);
-  const admission = admitPeer({ ...by, operator: own }, identity);
+  // Decisions count in the order of their times, and this clock may be behind the inviter's.
+  const decidedAt = Math.max(now, ...invite.records.filter(isByOperator).map(({ version }) => versionAt(version) + 1));
+  const by: Omit<Decider, "operator"> = { crypto, customerId: license.customer_id, now: decidedAt };
+  // A deputy's invite is also a key of the founder.
+  const rotations = [...new Set([clientId, founderOf(cluster)])].flatMap((client) => {
+    const invited = operatorKeyFrom(crypto, invite.secret, { clientId: client });
+    if (!invite.records.some(({ id }) => id === invited.keyId)) return [];
+    const own = operatorKeyFrom(crypto, secret, { clientId: client });
+    return [rotateKey({ ...by, operator: invited }, own, [invited.keyId], 0)];
+  });
+  const admission = admitPeer({ ...by, operator: operatorKeyFrom(crypto, secret, { clientId }) }, identity);
   return {
     profile: { ...profileOf(identity, clientId, secret, cluster, root), invite: invite.secret },
     license,
-    records: [...invite.records, rotation, admission],
+    records: [...invite.records, ...rotations, admission],
   };
 }
 
@@ -97,6 +106,10 @@ export function identityOf(crypto: Crypto, { device }: Profile): Identity {
 
 export function secretFrom(crypto: Pick<Crypto, "randomBytes">): string {
   return base64urlFromBytes(crypto.randomBytes(32));
+}
+
+function isByOperator({ owner }: SignedRecord): boolean {
+  return isOperatorKeyId(owner);
 }
 
 function profileOf(

@@ -1,30 +1,31 @@
 import {
   type Crypto,
-  createClient,
-  type Decider,
   isId,
   type KindDefinition,
+  type License,
   type LiveRecord,
   type Notice,
-  operatorKeyFrom,
-  rotateKey,
   type SignedRecord,
 } from "@arctic/core";
 import type { SignatureChecks } from "@arctic/core/host";
 import { callAll } from "../base/call-all.ts";
-import { TeamError } from "../base/team-error.ts";
-import { type Collection, openCollection } from "../collections/collection.ts";
+import { errorFrom, TeamError, unsavedError } from "../base/team-error.ts";
+import { type Collection, type CollectionHost, openCollection } from "../collections/collection.ts";
 import { type Collections, optionsOf } from "../collections/schema.ts";
+import type { Backend } from "../store/backend.ts";
+import { writeBackup } from "../store/backup.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import { type ChannelTransport, GIVEN } from "../transport/channel-transport.ts";
 import { CheckedTransport } from "../transport/checked-transport.ts";
 import { pipeOf } from "../transport/pipe.ts";
-import type { TeamMethods, TeamOptions } from "./contract.ts";
+import type { TeamMethods, TeamOptions, TeamWarning } from "./contract.ts";
+import { invitationBy, removalBy } from "./decisions.ts";
 import { Device } from "./device.ts";
-import { inviteFrom, textOfInvite } from "./invite.ts";
-import { isAdmin, memberOf, membersOf, removalOf, revokeInvite } from "./members.ts";
-import { clock, type Platform, silentLog } from "./platform.ts";
-import { identityOf, type Profile, secretFrom } from "./profile.ts";
+import { textOfInvite } from "./invite.ts";
+import type { Signer } from "./keys.ts";
+import { isAdmin, memberOf, membersOf } from "./members.ts";
+import { clock, type Platform } from "./platform.ts";
+import { identityOf, type Profile } from "./profile.ts";
 
 export interface TeamDependencies {
   readonly crypto: Crypto;
@@ -36,8 +37,8 @@ export interface TeamDependencies {
   readonly transport: ChannelTransport;
   /** The addresses at which others reach this device. */
   readonly addresses: readonly string[];
-  readonly options: Pick<TeamOptions<Collections>, "collections" | "name" | "connection">;
-  readonly onResume: Platform["onResume"];
+  readonly options: Pick<TeamOptions<Collections>, "collections" | "name" | "connection" | "onWarning">;
+  readonly platform: Pick<Platform, "onResume" | "openBackend">;
   /** Ends the team and all that it uses. */
   readonly close: () => Promise<void>;
 }
@@ -46,6 +47,8 @@ export interface TeamDependencies {
 const REFUSAL_MS = 2_000;
 /** How long to wait for a removal to reach the removed device. */
 const REMOVAL_DELIVERY_MS = 2_000;
+/** The shortest time between two warnings with one code. */
+const WARNED_EVERY_MS = 600_000;
 
 /** A team on this device: what its methods and collections do. */
 export class RunningTeam {
@@ -55,20 +58,25 @@ export class RunningTeam {
   readonly #device: Device;
   readonly #open: readonly ReturnType<typeof openCollection>[];
   readonly #memberListeners = new Set<() => void>();
+  readonly #warnedAtByCode = new Map<string, number>();
   #stopWatching: (() => void) | undefined;
 
   constructor(deps: TeamDependencies) {
     const { crypto, checks, store, profile, kinds, transport, options } = deps;
     this.#deps = deps;
     const identity = identityOf(crypto, profile);
-    const { license } = store.load();
-    if (license === undefined) throw new TeamError("store_failed", "the store lacks a part: start with a new one");
+    const license = store.get("license") as License;
     const isStored = ({ kind, owner, id, signature }: SignedRecord) =>
       device.node.registry.get(kind, owner, id)?.signature === signature;
     const device: Device = new Device({
       crypto,
       clock,
-      log: silentLog,
+      log: {
+        info: () => undefined,
+        error: (event, fields) => {
+          if (event === "storage.failed") this.#warn("store_failed", unsavedError(store.name, fields?.detail).message);
+        },
+      },
       profile,
       identity,
       license,
@@ -79,12 +87,16 @@ export class RunningTeam {
     });
     this.#device = device;
     const { clientId: me } = profile.member;
-    const host = {
+    const host: CollectionHost = {
       me,
-      memberOf: (peer: Parameters<typeof memberOf>[1]) => memberOf(device.node, peer),
-      isAdmin: (member: string) => isAdmin(device.node, member),
-      records: (kind: string) => device.node.registry.live(kind),
-      write: device.write.bind(device),
+      device: identity.peerId,
+      now: () => clock.now(),
+      memberOf: (peer) => memberOf(device.node, peer),
+      isAdmin: (member) => isAdmin(device.node, member),
+      records: (kind) => device.node.registry.live(kind),
+      isHeld: isStored,
+      sign: (kind, id, body) => device.feed({ type: "write", kind, id, body }) as LiveRecord,
+      saved: () => device.saved(),
     };
     const opened = Object.entries(options.collections).map(
       ([name, collection]) => [name, openCollection(name, optionsOf(collection), host)] as const,
@@ -112,6 +124,7 @@ export class RunningTeam {
         transport.setOnline(isOnline);
         if (isOnline) device.feed({ type: "sync" });
       },
+      backup: (target) => this.#backup(target),
       close: deps.close,
       core: {
         get node() {
@@ -124,10 +137,10 @@ export class RunningTeam {
 
   /** Connects with the others. Throws TeamError, and then has to be stopped. */
   start(): void {
-    const { options, addresses, onResume } = this.#deps;
+    const { options, addresses, platform } = this.#deps;
     this.#device.start(options.name, addresses);
     if (options.connection !== undefined) this.methods.connect(options.connection);
-    this.#stopWatching = onResume?.(() => this.#device.feed({ type: "sync" }));
+    this.#stopWatching = platform.onResume?.(() => this.#device.feed({ type: "sync" }));
   }
 
   /**
@@ -157,63 +170,67 @@ export class RunningTeam {
   }
 
   #notice(notice: Notice): void {
+    if (notice.type === "duplicate_identity")
+      this.#warn(
+        "duplicate_device",
+        `a copy of ${this.#deps.store.name} runs as this device, too: close one, and let it join by an invite with a new store`,
+      );
     if (notice.type === "applied") {
       const live = notice.records.filter((record): record is LiveRecord => "body" in record);
-      for (const { kind, apply } of this.#open) apply(live.filter((record) => record.kind === kind));
-      if (!notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer")) return;
+      for (const { apply } of this.#open) apply(live);
+      const isAboutMembers = notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer");
+      if (!isAboutMembers && notice.dropped.length === 0) return;
     }
     if (["applied", "peer_ended", "cluster_changed"].includes(notice.type))
       for (const { reload } of this.#open) reload();
     callAll(this.#memberListeners);
   }
 
-  #decider(): Decider {
+  #warn(code: TeamWarning["code"], message: string): void {
+    const { onWarning = () => console.warn(`@arctic/team: ${message}`) } = this.#deps.options;
+    const now = clock.elapsedMs();
+    if (now < (this.#warnedAtByCode.get(code) ?? Number.NEGATIVE_INFINITY) + WARNED_EVERY_MS) return;
+    this.#warnedAtByCode.set(code, now);
+    // The node may be in the middle of a step.
+    queueMicrotask(() => onWarning({ code, message }));
+  }
+
+  async #backup(target: string | Backend): Promise<void> {
+    const { store, platform } = this.#deps;
+    // If this device's disk is full, a backup of what it has saved is all the more useful.
+    await store.flush().catch(() => undefined);
+    const backend = typeof target === "string" ? await platform.openBackend(target) : target;
+    await writeBackup(backend, typeof target === "string" ? target : "the backup", store.entries());
+  }
+
+  #signer(): Signer {
     const { crypto, profile } = this.#deps;
-    const { clientId, secret } = profile.member;
-    const { customer_id: customerId } = this.#device.node.cluster.license;
-    return { crypto, operator: operatorKeyFrom(crypto, secret, { clientId }), customerId, now: clock.now() };
+    return { crypto, profile, node: this.#device.node, now: clock.now() };
   }
 
   #invite(as: "member" | "admin" | "device"): string {
-    const by = this.#decider();
-    const { crypto, now, operator } = by;
-    const { cluster, root } = this.#deps.profile;
-    const { node } = this.#device;
-    if (as !== "device" && !isAdmin(node, operator.clientId))
-      throw new TeamError(
-        "decision_without_right",
-        'only admins invite others: ask one, or use invite({ as: "device" }) for yourself',
-      );
-    const secret = secretFrom(crypto);
-    const client = as === "device" ? { clientId: operator.clientId } : { now };
-    const key = operatorKeyFrom(crypto, secret, client);
-    const decision =
-      as === "device" ? rotateKey(by, key, []) : createClient(by, key, as === "admin" ? ["admin"] : ["peers.own"]);
-    this.#device.feed({ type: "decide", records: [decision] });
-    const records = node.cluster.recordsFor(decision);
-    if (!records.ok) throw new TeamError(records.rejection.code, records.rejection.message);
-    return textOfInvite({
-      client: key.clientId,
-      secret,
-      cluster,
-      license: node.cluster.license,
-      root,
-      records: records.value,
+    const { client, secret, records: decisions } = invitationBy(this.#signer(), as);
+    this.#device.feed({ type: "decide", records: decisions });
+    const { cluster } = this.#device.node;
+    const needed = decisions.flatMap((decision) => {
+      const records = cluster.recordsFor(decision);
+      if (!records.ok) throw errorFrom(records.rejection);
+      return records.value;
     });
+    const records = [...new Map(needed.map((record) => [record.signature, record])).values()];
+    const { root } = this.#deps.profile;
+    return textOfInvite({ client, secret, cluster: cluster.id, license: cluster.license, root, records });
   }
 
   async #remove(id: string, reason: string): Promise<void> {
-    const { node } = this.#device;
-    const by = this.#decider();
-    const isInvite = !/^(cli|peer)_/.test(id);
-    const records = isInvite ? revokeInvite(node, by, inviteFrom(id)) : removalOf(node, by, id, reason);
+    const records = removalBy(this.#signer(), id, reason);
     try {
       this.#device.feed({ type: "decide", records });
     } catch (error) {
       if (!(error instanceof TeamError) || error.code !== "decision_without_right") throw error;
       throw new TeamError(
         error.code,
-        "you can remove only those who joined by your invites, or by theirs: ask an admin above",
+        "you can remove only those who joined by your invites, or by theirs: ask an admin above. Only the founder's own admins remove the founder's devices",
       );
     }
     await this.#device.saved();

@@ -54,7 +54,7 @@ export class ChannelTransport implements Transport {
   /** Offline, there are no links and no new ones. */
   setOnline(isOnline: boolean): void {
     this.#isOnline = isOnline;
-    if (!isOnline) for (const { pipe } of this.#links.values()) pipe.close();
+    if (!isOnline) for (const id of this.#links.keys()) this.close(id);
   }
 
   /** Gives a connection that is open already. The next dial of `GIVEN` that expects no particular peer uses it. */

@@ -44,7 +44,7 @@ const recipes = [
 ].map(([, name = "", program = "", output = ""]) => ({ name, program, output }));
 
 describe("the recipes, in the same project", () => {
-  it("are five", () => expect(recipes).toHaveLength(5));
+  it("are six", () => expect(recipes).toHaveLength(6));
 
   it.each(recipes)("$name: prints what the document says", async ({ name, program, output }) => {
     const port = /listen: (\d+)/.exec(program)?.[1] ?? "";

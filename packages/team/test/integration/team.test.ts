@@ -88,8 +88,7 @@ describe("a team of three", () => {
     await anna.synced();
     expect(anna.items.get(id)).toBeUndefined();
     await anna.items.put(id, drill);
-    const record = anna.core.node.registry.get("app.items!", anna.device as PeerId, id);
-    expect(record).toMatchObject({ body: { count: 3 } });
+    await until(() => expect(ben.items.get(id)).toEqual(drill));
     await anna.items.delete(id);
   });
 

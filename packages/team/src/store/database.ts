@@ -1,0 +1,44 @@
+import { TeamError } from "../base/team-error.ts";
+
+/** The part that node:sqlite and bun:sqlite have in common. */
+export interface Database {
+  exec(sql: string): unknown;
+  prepare(sql: string): { all(...values: string[]): unknown[]; run(...values: (string | number)[]): unknown };
+  close(): void;
+}
+
+/** The runtime's function that opens a SQLite file. */
+export async function databaseOpener(): Promise<(path: string) => Database> {
+  if ("Bun" in globalThis) {
+    const name = "bun:sqlite";
+    const { Database } = (await import(name)) as { Database: new (path: string) => Database };
+    return (path) => new Database(path);
+  }
+  const { DatabaseSync } = await import("node:sqlite");
+  return (path) => new DatabaseSync(path) as Database;
+}
+
+/** Runs `change` as one transaction. */
+export function inTransaction(database: Database, change: () => void): void {
+  database.exec("BEGIN IMMEDIATE");
+  try {
+    change();
+    database.exec("COMMIT");
+  } catch (error) {
+    try {
+      database.exec("ROLLBACK");
+    } catch {
+      // SQLite has rolled back by itself, as it does on a full disk. The first error says why.
+    }
+    throw error;
+  }
+}
+
+/** True for SQLite's error that another connection holds the file. */
+export function isBusy(error: unknown): boolean {
+  return /database is (locked|busy)/.test(String(error));
+}
+
+export function inUseError(path: string): TeamError {
+  return new TeamError("store_in_use", `${path} is open already: close that team first, or use another file`);
+}
