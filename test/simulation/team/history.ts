@@ -1,0 +1,309 @@
+/** One seeded history of a team: writes among accidents, then a quiet time, then a comparison with the model. */
+import type { Collection, TeamMethods, TeamOptions } from "@arctic/team";
+import * as z from "zod";
+import { createRandom, type Random } from "../random.ts";
+import { Model, type Value, type Write } from "./model.ts";
+import { type Computer, type Library, Process, World } from "./world.ts";
+
+export const FAULTS = ["offline", "kill", "clock", "disk", "restore", "clone", "version", "remove", "mutate"] as const;
+export type Fault = (typeof FAULTS)[number];
+
+export interface Outcome {
+  /** Each begins with the kind of violation and a colon. */
+  readonly violations: readonly string[];
+  readonly faults: readonly Fault[];
+  readonly trace: readonly string[];
+}
+
+const first = z.object({ text: z.string() });
+const second = first.extend({ extra: z.string().optional() });
+const third = first.extend({ extra: z.string() });
+/** Versions of the application. The second accepts what any of them writes. */
+const VERSIONS = [
+  { notes: { schema: first, maxItems: 2 }, presence: { schema: first, expires: true } },
+  {
+    notes: { schema: second, maxBytes: 20_000 },
+    presence: { schema: second, expires: true },
+    tags: { schema: second, maxBytes: 20_000 },
+  },
+  {
+    notes: { schema: third, maxBytes: 20_000 },
+    presence: { schema: third },
+    tags: { schema: third, maxBytes: 20_000 },
+  },
+] as const;
+const ITEMS = ["notes a", "notes b", "notes c", "presence a", "tags a"];
+const HOUR_MS = 3_600_000;
+const CLOCK_OFFSETS_MS = [0, 0, 3, -3, 1_000, -1_000, 8_760, -87_600].map((hours) => hours * HOUR_MS);
+const STEPS = 40;
+/** A device that is connected with somebody tries the others only twice a minute. */
+const CONVERGES_WITHIN_MS = 600_000;
+
+type Team = TeamMethods & Partial<Record<string, Collection<Value, Value>>>;
+
+interface Host extends Computer {
+  readonly listens: boolean;
+  version: number;
+  process: Process;
+  team: Team;
+  /** The acknowledged writes on this disk, and those of them that the keeper may lack. */
+  made: Write[];
+  unshared: Write[];
+  copy?: { readonly disk: ReadonlyMap<string, string>; readonly made: readonly Write[] };
+}
+
+export function runHistory(library: Library, seed: number, faults: readonly Fault[]): Promise<Outcome> {
+  return new History(library, createRandom(seed)).run(faults);
+}
+
+class History {
+  readonly #library: Library;
+  readonly #random: Random;
+  readonly #world: World;
+  readonly #model = new Model();
+  readonly #hosts: Host[] = [];
+  readonly #trace: string[] = [];
+  readonly #violations: string[] = [];
+  /** Whether the removal of a device was acknowledged. */
+  readonly #isSureByRemoved = new Map<string, boolean>();
+  /** An admin whose disk is never replaced, and who is never removed. */
+  #keeper!: Host;
+
+  constructor(library: Library, random: Random) {
+    this.#library = library;
+    this.#random = random;
+    this.#world = new World(library, random.fork());
+  }
+
+  async run(allowed: readonly Fault[]): Promise<Outcome> {
+    // Histories with few kinds of faults reach states that the others destroy.
+    const chosen = allowed.filter(() => this.#random.next() < 0.6);
+    const faults: Fault[] = [];
+    try {
+      await this.#found(chosen.includes("version"));
+      for (let step = 0; step < STEPS; step += 1) {
+        const [host, draw, fault] = [this.#pick(this.#hosts), this.#random.next(), this.#random.pick(chosen)];
+        if (draw < 0.45) await this.#write(host);
+        else if (draw < 0.55) await this.#share(host);
+        else if (fault !== undefined && (await this.#strike(fault, host))) faults.push(fault);
+        await this.#world.pass(this.#pick([1, 1, 30, 300, 300, 3_000, 12_000]));
+      }
+      await this.#finish();
+    } catch (error) {
+      this.#violations.push(`failed: ${error instanceof Error ? error.message : error}`);
+    }
+    return { violations: this.#violations, faults, trace: this.#trace };
+  }
+
+  async #found(hasVersions: boolean): Promise<void> {
+    const version = () => (hasVersions ? this.#pick([0, 1, 2]) : 1);
+    const anna = await this.#add("anna", version(), true);
+    const inviteBy = ({ process, team }: Host, as: "admin" | "member") =>
+      this.#world.call(process, () => team.invite({ as }));
+    this.#keeper = await this.#add("ben", version(), true, await inviteBy(anna, "admin"));
+    await this.#add("carl", version(), false, await inviteBy(anna, "member"));
+    await this.#add("dora", version(), false, await inviteBy(this.#keeper, "member"));
+    await this.#world.pass(3_000);
+    for (const host of this.#hosts) host.copy = { disk: new Map(host.disk), made: [] };
+  }
+
+  async #add(name: string, version: number, listens: boolean, invite?: string, disk = new Map()): Promise<Host> {
+    const host = { name, version, listens, disk, clockOffsetMs: 0, isDiskFull: false, made: [], unshared: [] };
+    this.#hosts.push(await this.#open(host, invite));
+    return this.#hosts.at(-1) as Host;
+  }
+
+  async #open(host: Omit<Host, "process" | "team">, invite?: string): Promise<Host> {
+    const process = new Process(host);
+    const options = {
+      store: host.name,
+      collections: VERSIONS[host.version] ?? {},
+      onWarning: () => undefined,
+      ...(host.listens ? { listen: true } : {}),
+      ...(invite === undefined ? {} : { invite }),
+    } satisfies TeamOptions<Record<never, never>, true>;
+    const platform = this.#world.platformOf(process);
+    const team = await this.#world.call(process, () => this.#library.openTeamOn(platform, options));
+    return Object.assign(host, { process, team: team as Team });
+  }
+
+  async #write(host: Host): Promise<void> {
+    const item = this.#pick(ITEMS);
+    const { collection, id } = placeOf(host, item);
+    if (collection === undefined) return;
+    const shown = this.#model.writeOf(collection.get(id));
+    const text = `${host.name} ${this.#trace.length}`;
+    const extra = host.version === 0 ? shown?.value?.extra : text.padEnd(this.#pick([0, 0, 0, 9_000]));
+    const isDeletion = shown !== undefined && this.#random.next() < 0.3;
+    const { device } = host.team;
+    const write = this.#model.add(
+      { item, value: isDeletion ? undefined : { text, extra }, device, isClockRight: host.clockOffsetMs === 0 },
+      [...host.made, ...(shown === undefined ? [] : [shown])],
+    );
+    const value = host.version === 0 ? { text } : { text, extra };
+    const change = () => (isDeletion ? collection.delete(id) : collection.put(id, value));
+    const refusal = await this.#world.call(host.process, change).then(() => undefined, String);
+    this.#log(host, `${isDeletion ? "deletes" : `puts "${text}" in`} ${item} over ${shown?.value?.text}`, refusal);
+    if (refusal !== undefined) return;
+    write.mustSurvive = !this.#isSureByRemoved.has(device);
+    host.made.push(write);
+    if (host !== this.#keeper) host.unshared.push(write);
+  }
+
+  /** Waits until the keeper has a host's writes on its disk, if that is possible now. */
+  async #share(host: Host): Promise<void> {
+    const keeper = this.#keeper;
+    const isLinked = () => host.team.members().some(({ id, isConnected }) => id === keeper.team.me && isConnected);
+    if (!isLinked() || keeper.isDiskFull) return;
+    const isSynced = await this.#world.call(host.process, () => host.team.synced(3_000)).catch(() => false);
+    await this.#world.pass(20);
+    if (!isSynced || !isLinked()) return;
+    host.unshared = [];
+    this.#log(host, "has synced with ben");
+  }
+
+  /** False if the fault does not apply to this host. */
+  async #strike(fault: Fault, host: Host): Promise<boolean> {
+    const isEven = this.#random.next() < 0.5;
+    if (host === this.#keeper && (fault === "restore" || fault === "remove" || fault === "clone")) return false;
+    switch (fault) {
+      case "offline":
+        await this.#setOnline(host, isEven);
+        break;
+      case "kill":
+        await this.#restart(host, true);
+        break;
+      case "clock": {
+        const offsetMs = this.#pick(CLOCK_OFFSETS_MS);
+        for (const one of this.#random.next() < 0.2 ? this.#hosts : [host]) {
+          one.clockOffsetMs = offsetMs;
+          this.#log(one, `has its clock off by ${offsetMs / HOUR_MS} h`);
+        }
+        break;
+      }
+      case "disk":
+        host.isDiskFull = !host.isDiskFull && isEven;
+        this.#log(host, host.isDiskFull ? "has a full disk" : "has room");
+        break;
+      case "restore":
+        return this.#copyOrRestore(host, isEven);
+      case "clone":
+        return this.#clone(host);
+      case "version":
+        host.version = this.#pick([0, 1, 2]);
+        await this.#restart(host, false);
+        break;
+      case "remove":
+        return this.#remove(host);
+      case "mutate": {
+        const { collection, id } = placeOf(host, this.#pick(ITEMS));
+        return Reflect.set(collection?.get(id) ?? {}, "text", "never put");
+      }
+    }
+    return true;
+  }
+
+  async #setOnline(host: Host, isOnline: boolean): Promise<void> {
+    const refusal = await this.#world.call(host.process, () => host.team.setOnline(isOnline)).catch(String);
+    this.#log(host, isOnline ? "goes online" : "goes offline", refusal ?? undefined);
+  }
+
+  async #restart(host: Host, isKilled: boolean): Promise<void> {
+    if (!isKilled) await this.#world.call(host.process, () => host.team.close());
+    this.#world.kill(host.process);
+    await this.#open(host);
+    this.#log(host, `starts version ${host.version + 1} after ${isKilled ? "kill -9" : "closing"}`);
+  }
+
+  async #copyOrRestore(host: Host, isCopy: boolean): Promise<boolean> {
+    if (isCopy || host.copy === undefined) {
+      host.copy = { disk: new Map(host.disk), made: [...host.made] };
+      this.#log(host, "is copied");
+      return false;
+    }
+    for (const write of host.unshared.splice(0)) write.mustSurvive = false;
+    Object.assign(host, { disk: new Map(host.copy.disk), made: [...host.copy.made] });
+    this.#log(host, "is restored");
+    await this.#restart(host, true);
+    // A restored device often writes before it has met the others.
+    if (this.#random.next() < 0.5) await this.#write(host);
+    return true;
+  }
+
+  async #clone(host: Host): Promise<boolean> {
+    if (this.#hosts.length > 4) return false;
+    const clone = await this.#add(`${host.name}-clone`, host.version, false, undefined, new Map(host.disk));
+    clone.made = [...host.made];
+    this.#log(clone, "starts");
+    return true;
+  }
+
+  async #remove(host: Host): Promise<boolean> {
+    // The keeper may remove the founder and its own invitee.
+    if (this.#isSureByRemoved.size > 0 || host.name.startsWith("carl")) return false;
+    const { process, team } = this.#keeper;
+    const { device } = host.team;
+    const refusal = await this.#world.call(process, () => team.remove(device)).then(() => undefined, String);
+    this.#log(host, "is removed", refusal);
+    if (refusal?.includes("only those who joined")) this.#violations.push(`irreplaceable: ${host.name} stays`);
+    this.#isSureByRemoved.set(device, refusal === undefined);
+    for (const one of this.#hosts)
+      if (one.team.device === device) for (const write of one.unshared) write.mustSurvive = false;
+    return true;
+  }
+
+  /** Puts clocks, disks and connections right, without a restart. A newcomer then has to get what all others show. */
+  async #finish(): Promise<void> {
+    for (const host of this.#hosts) Object.assign(host, { clockOffsetMs: 0, isDiskFull: false });
+    await this.#world.pass(6_000);
+    for (const host of this.#hosts) await this.#setOnline(host, true);
+    const { process, team } = this.#keeper;
+    const newcomer = await this.#add("emil", 1, false, await this.#world.call(process, () => team.invite()));
+    let complaints: string[] = [];
+    // The state has to be right twice in a row: a late message could still spoil it.
+    for (let [waitedMs, times] = [0, 0]; times < 2 && waitedMs < CONVERGES_WITHIN_MS; waitedMs += 10_000) {
+      await this.#world.pass(10_000);
+      complaints = this.#compareWith(newcomer);
+      times = complaints.length === 0 ? times + 1 : 0;
+    }
+    this.#violations.push(...complaints);
+  }
+
+  #compareWith(newcomer: Host): string[] {
+    const removed = new Set(this.#isSureByRemoved.keys());
+    const staying = this.#hosts.filter(({ team }) => !removed.has(team.device));
+    const complaints = ITEMS.flatMap((item) => {
+      const [name = "", id = ""] = item.split(" ");
+      const value = newcomer.team[name]?.get(id);
+      const differing = staying.filter(({ team, version }) => {
+        const expected = [first, second, third][version]?.safeParse(value).data;
+        return team[name] !== undefined && JSON.stringify(team[name].get(id)) !== JSON.stringify(expected);
+      });
+      return [
+        ...differing.map(
+          (host) => `differs: ${host.name} has ${host.team[name]?.get(id)?.text} in ${item}, not ${value?.text}`,
+        ),
+        this.#model.complaintOf(item, value, name === "presence" ? removed : new Set()) ?? [],
+      ].flat();
+    });
+    for (const host of staying) {
+      const listed = host.team.members().flatMap(({ devices }) => devices.map(({ id }) => id));
+      if (listed.some((id) => this.#isSureByRemoved.get(id))) complaints.push(`readmitted: ${host.name} lists it`);
+      if (staying.some(({ team }) => !listed.includes(team.device))) complaints.push(`member lost: at ${host.name}`);
+    }
+    return complaints;
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return this.#random.pick(items) as T;
+  }
+
+  #log({ name }: Host, what: string, refusal?: string): void {
+    this.#trace.push(`${this.#world.elapsedMs} ms: ${name} ${what}${refusal === undefined ? "" : ` (${refusal})`}`);
+  }
+}
+
+function placeOf({ team }: Host, item: string): { collection: Collection<Value, Value> | undefined; id: string } {
+  const [name = "", id = ""] = item.split(" ");
+  return { collection: team[name], id };
+}

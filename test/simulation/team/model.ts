@@ -1,0 +1,68 @@
+/** What a team may show after a history of writes. It knows nothing of records, only what the README promises. */
+
+export interface Value {
+  /** Different in each write. */
+  readonly text: string;
+  /** The first version of the application does not know this field. */
+  readonly extra?: string | undefined;
+}
+
+export interface Write {
+  /** The collection and the id. */
+  readonly item: string;
+  /** Undefined for a deletion. */
+  readonly value: Value | undefined;
+  readonly device: string;
+  readonly isClockRight: boolean;
+  /** The writes that its author had made or seen, and those that they had seen. */
+  readonly seen: ReadonlySet<Write>;
+  /** False if it was not acknowledged, or if the only disk that had it was replaced or removed. It may count all the same. */
+  mustSurvive: boolean;
+}
+
+export class Model {
+  /** In the order of true time. */
+  readonly #writes: Write[] = [];
+
+  add(write: Omit<Write, "seen" | "mustSurvive">, known: readonly Write[]): Write {
+    const seen = new Set(known.filter(({ item }) => item === write.item).flatMap((one) => [one, ...one.seen]));
+    const added = { ...write, seen, mustSurvive: false };
+    this.#writes.push(added);
+    return added;
+  }
+
+  writeOf(shown: Value | undefined): Write | undefined {
+    return shown && this.#writes.find(({ value }) => value?.text === shown.text);
+  }
+
+  /**
+   * Why an item must not end with this value, or `undefined` if it may.
+   * @param vanishing the devices whose writes of this item vanish, because it expires and they were removed
+   */
+  complaintOf(item: string, shown: Value | undefined, vanishing: ReadonlySet<string>): string | undefined {
+    const writes = this.#writes.filter((write) => write.item === item);
+    const mayVanish = writes.some(({ device }) => vanishing.has(device));
+    const isByTime = writes.every(({ isClockRight }) => isClockRight) && !mayVanish;
+    const beaterOf = (write: Write) =>
+      writes.find(
+        (other, at) => other.mustSurvive && (other.seen.has(write) || (isByTime && at > writes.indexOf(write))),
+      );
+    if (shown === undefined) {
+      const isDeleted = writes.some((write) => write.value === undefined && beaterOf(write) === undefined);
+      const lost = writes.findLast(({ mustSurvive }) => mustSurvive);
+      return isDeleted || mayVanish || lost === undefined ? undefined : `lost: ${item} lacks ${nameOf(lost)}`;
+    }
+    const write = this.writeOf(shown);
+    if (write === undefined) return `invented: nobody wrote ${shown.text} in ${item}`;
+    const beater = beaterOf(write);
+    if (beater !== undefined) {
+      const fault = beater.seen.has(write) ? "revived" : "earlier change wins";
+      return `${fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
+    }
+    return shown.extra === write.value?.extra ? undefined : `field erased: ${item} has the extra ${shown.extra}`;
+  }
+}
+
+function nameOf({ value, device }: Write): string {
+  return value?.text ?? `a deletion by ${device}`;
+}

@@ -1,0 +1,174 @@
+/** Runs the real `@arctic/team` in virtual time, on simulated clocks, disks and connections. */
+import { registerHooks } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Backend } from "@arctic/team";
+import type { openTeamOn } from "../../../packages/team/src/team/open-team.ts";
+import type { clock, Platform } from "../../../packages/team/src/team/platform.ts";
+import type { Pipe } from "../../../packages/team/src/transport/pipe.ts";
+import { createFakeCrypto } from "../fake-crypto.ts";
+import type { Random } from "../random.ts";
+
+/** The code under test. */
+export interface Library {
+  readonly openTeamOn: typeof openTeamOn;
+  readonly clock: typeof clock;
+}
+
+export interface Computer {
+  readonly name: string;
+  clockOffsetMs: number;
+  disk: Map<string, string>;
+  isDiskFull: boolean;
+}
+
+/** One run of the application on a computer. */
+export class Process {
+  isKilled = false;
+  readonly computer: Computer;
+  readonly pipes = new Set<Pipe>();
+
+  constructor(computer: Computer) {
+    this.computer = computer;
+  }
+}
+
+interface Event {
+  readonly at: number;
+  readonly process: Process | undefined;
+  run: (() => void) | undefined;
+}
+
+type Accept = (pipe: Pipe, remoteHost: string) => void;
+
+const STARTS_AT = Date.UTC(2030, 0, 1);
+
+/** Loads the sources in a checkout of this repository, which may be an older one. */
+export async function loadLibrary(checkout: string): Promise<Library> {
+  const channel = new URL("plain-channel.ts", import.meta.url).href;
+  registerHooks({ resolve: (name, context, next) => next(name === "@arctic/core/channel" ? channel : name, context) });
+  const load = (file: string) => import(pathToFileURL(join(checkout, "packages/team/src/team", file)).href);
+  return { ...(await load("open-team.ts")), ...(await load("platform.ts")) };
+}
+
+export class World {
+  elapsedMs = 0;
+  readonly #random: Random;
+  /** The latest first. */
+  readonly #events: Event[] = [];
+  readonly #listenerByAddress = new Map<string, { readonly process: Process; readonly accept: Accept }>();
+  /** The process whose code runs. Its promises settle before the next event. */
+  #running: Process | undefined;
+
+  constructor({ clock }: Library, random: Random) {
+    this.#random = random;
+    clock.now = () => STARTS_AT + this.elapsedMs + (this.#running?.computer.clockOffsetMs ?? 0);
+    clock.elapsedMs = () => this.elapsedMs;
+    clock.after = (delayMs, callback) => this.#schedule(this.#running, delayMs, callback);
+  }
+
+  /** Runs code in a process, and lets time pass until it is done. Rejects if it takes longer than `withinMs`. */
+  async call<T>(process: Process, code: () => T | Promise<T>, withinMs = 600_000): Promise<T> {
+    let isDone = false;
+    const result = new Promise<T>((resolve) => {
+      this.#schedule(process, 0, () => resolve((async () => code())()));
+    }).finally(() => {
+      isDone = true;
+    });
+    result.catch(() => undefined);
+    await this.#runUntil(this.elapsedMs + withinMs, () => isDone);
+    if (!isDone) throw new Error(`not done after ${withinMs} ms`);
+    return result;
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.#runUntil(this.elapsedMs + ms, () => false);
+  }
+
+  /** As `kill -9`: timers and unfinished writes end with the process. */
+  kill(process: Process): void {
+    process.isKilled = true;
+    for (const pipe of process.pipes) pipe.close();
+  }
+
+  platformOf(process: Process): Platform<true> {
+    return {
+      crypto: createFakeCrypto(this.#random.fork()),
+      openBackend: async () => this.#backendOf(process),
+      connect: async (address) => {
+        await new Promise<void>((resolve) => this.#schedule(process, 1, resolve));
+        const listener = this.#listenerByAddress.get(address);
+        if (listener === undefined || listener.process.isKilled) throw new Error("connection refused");
+        const [near, far] = this.#pipesBetween(process, listener.process);
+        this.#schedule(listener.process, 0, () => listener.accept(far, process.computer.name));
+        return near;
+      },
+      listen: async (_, accept) => {
+        const address = `${process.computer.name}:1`;
+        this.#listenerByAddress.set(address, { process, accept });
+        return { addresses: [address], close: async () => void this.#listenerByAddress.delete(address) };
+      },
+    };
+  }
+
+  #backendOf(process: Process): Backend {
+    const { computer } = process;
+    return {
+      read: async () => new Map(computer.disk),
+      write: async (entries) => {
+        await new Promise<void>((resolve) => this.#schedule(process, this.#random.between(1, 5), resolve));
+        if (computer.isDiskFull) throw new Error("database or disk is full");
+        for (const [key, text] of entries)
+          if (text === undefined) computer.disk.delete(key);
+          else computer.disk.set(key, text);
+      },
+      close: async () => undefined,
+    };
+  }
+
+  #pipesBetween(a: Process, b: Process): readonly [Pipe, Pipe] {
+    const delayMs = this.#random.between(1, 20);
+    const endOf = (process: Process) => ({ process, onMessage: (_: Uint8Array) => {}, onClose: () => {} });
+    const ends = [endOf(a), endOf(b)] as const;
+    let isOpen = true;
+    const pipeOf = (near: (typeof ends)[0], far: (typeof ends)[0]) => {
+      const pipe: Pipe = {
+        start: (onMessage, onClose) => void Object.assign(near, { onMessage, onClose }),
+        send: (message) => void (isOpen && this.#schedule(far.process, delayMs, () => far.onMessage(message))),
+        close: () => {
+          if (isOpen) for (const end of ends) this.#schedule(end.process, delayMs, () => end.onClose());
+          isOpen = false;
+        },
+        bufferedBytes: 0,
+      };
+      near.process.pipes.add(pipe);
+      return pipe;
+    };
+    return [pipeOf(ends[0], ends[1]), pipeOf(ends[1], ends[0])];
+  }
+
+  #schedule(process: Process | undefined, delayMs: number, run: () => void): () => void {
+    const event: Event = { at: this.elapsedMs + Math.max(0, Math.ceil(delayMs)), process, run };
+    this.#events.splice(this.#events.findLastIndex(({ at }) => at > event.at) + 1, 0, event);
+    return () => {
+      event.run = undefined;
+    };
+  }
+
+  async #runUntil(endMs: number, isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      const event = this.#events.at(-1);
+      if (event === undefined || event.at > endMs) {
+        this.elapsedMs = endMs;
+        return;
+      }
+      this.#events.pop();
+      if (event.run === undefined || event.process?.isKilled) continue;
+      this.elapsedMs = event.at;
+      this.#running = event.process;
+      event.run();
+      // Node runs this callback once no promise is left to settle.
+      await new Promise((resolve) => queueMicrotask(() => globalThis.process.nextTick(resolve)));
+    }
+  }
+}
