@@ -1,5 +1,6 @@
 import { environmentOf } from "./host/environment.ts";
 import { EXIT, Failure, usageFailure } from "./host/failure.ts";
+import { withPluralTopic } from "./oclif/topics.ts";
 import { say } from "./view/output.ts";
 
 /** Runs one command line. Data goes to stdout, everything else to stderr, the exit code to `process.exitCode`. */
@@ -10,12 +11,12 @@ export async function arctic(argv: string[]): Promise<void> {
       await complete(argv.slice(1));
     } else {
       const { run } = await import("./run.ts");
-      await run(argv);
+      await run(withPluralTopic(argv));
     }
   } catch (error) {
     const failure = failureFromError(error);
     // The raw line is searched because it may be what oclif could not parse.
-    const isJson = /(^| )(--json|-o ?json|--output[ =]json)( |$)/.test(argv.join(" "));
+    const isJson = /(^| )(--json|-j|-o ?json|--output[ =]json)( |$)/i.test(argv.join(" "));
     say(isJson ? failureJson(failure) : failureText(failure));
     process.exitCode = failure.exitCode;
   }
@@ -23,7 +24,9 @@ export async function arctic(argv: string[]): Promise<void> {
 
 /** Turns any error into a Failure. `failureFromClient` has already translated errors of the API client. */
 function failureFromError(error: unknown): Failure {
-  if (error instanceof Failure) return error;
+  // oclif wraps the message of what a flag's parser throws.
+  if (error instanceof Failure)
+    return error.message.startsWith("Parsing --") ? usageFailure(parseErrorText(error.message)) : error;
   if (!(error instanceof Error)) return new Failure(EXIT.general, "INTERNAL", `internal error: ${String(error)}`);
   if (isParseError(error)) return usageFailure(parseErrorText(error.message), "Add --help to see the usage.");
   const stack = environmentOf().isDebugging ? error.stack : undefined;
@@ -37,11 +40,9 @@ function isParseError(error: Error): boolean {
   return "oclif" in error;
 }
 
-/** `Parsing --timeout \n\tExpected an integer…` becomes `--timeout: expected an integer…`. */
+/** Removes what oclif puts around a message, such as `Parsing --timeout`. */
 function parseErrorText(message: string): string {
-  const text = message.replace(/\nSee more help with --help$/, "").trim();
-  const [, flag, reason] = /^Parsing (\S+)\s+([\s\S]+)$/.exec(text) ?? [];
-  return flag === undefined || reason === undefined ? lowerFirst(text) : `${flag}: ${lowerFirst(reason)}`;
+  return lowerFirst(message.replace(/^Parsing --\S+|\nSee more help with --help$/g, "").trim());
 }
 
 function lowerFirst(text: string): string {

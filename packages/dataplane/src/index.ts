@@ -1,3 +1,4 @@
+export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
 export type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 export {
@@ -15,5 +16,8 @@ export {
 export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
 export { connectDataplane, type ObservedChange } from "./deprecated.ts";
-export { RecentLines } from "./linux/log.ts";
+export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";
 export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
+
+/** Loads sd_notify(3) on demand, because it needs a native module. */
+export const loadSdNotify = (): Promise<typeof import("./linux/sd-notify.ts")> => import("./linux/sd-notify.ts");

@@ -1,12 +1,5 @@
-import {
-  choiceReader,
-  hostPortReader,
-  integerReader,
-  listReader,
-  type Reading,
-  readBoolean,
-  readHost,
-} from "@arctic/core/readers";
+import { hostPortReader, integerReader, listReader, type Reading, readBoolean, readHost } from "@arctic/core/readers";
+import { readLogFormat, readLogLevel } from "@arctic/dataplane";
 import type { LogLevel } from "../host/log.ts";
 
 /** The configuration of an agent. */
@@ -113,7 +106,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
     text: "json or text",
     expected: "json or text",
     appliesAt: "restart",
-    read: choiceReader(["json", "text"]),
+    read: readLogFormat,
   },
   logLevel: {
     name: "LOG_LEVEL",
@@ -121,7 +114,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
     text: "debug, info, warn or error",
     expected: "debug, info, warn or error",
     appliesAt: "reload",
-    read: choiceReader(["debug", "info", "warn", "error"], { warning: "warn" }),
+    read: readLogLevel,
   },
   allowLoopbackPeers: {
     name: "ALLOW_LOOPBACK_PEERS",

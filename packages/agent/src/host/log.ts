@@ -1,5 +1,7 @@
-import { pino } from "pino";
+import { createLog as createLines } from "@arctic/dataplane";
 import { hideSecrets } from "./hide-secrets.ts";
+
+export { messageOf } from "@arctic/dataplane";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -23,22 +25,9 @@ export interface AdjustableLog extends Log {
   setLevel(level: LogLevel): void;
 }
 
+/** The data plane's log, without the secrets that only an agent sees. */
 export function createLog(options: LogOptions): AdjustableLog {
-  const write = (line: string) => {
-    const safe = hideSecrets(line);
-    options.write(options.format === "json" ? safe : textFromLine(safe));
-  };
-  const logger = pino(
-    {
-      level: options.level,
-      base: null,
-      timestamp: pino.stdTimeFunctions.isoTime,
-      formatters: { level: (label) => ({ level: label }) },
-      // The last line of defence: fields with these names hold secrets.
-      redact: { paths: SECRET_PATHS, censor: "[hidden]" },
-    },
-    { write },
-  );
+  const logger = createLines({ ...options, write: (line) => options.write(hideSecrets(line)) });
   return {
     debug: (event, fields) => logger.debug({ event, ...fields }),
     info: (event, fields) => logger.info({ event, ...fields }),
@@ -48,21 +37,4 @@ export function createLog(options: LogOptions): AdjustableLog {
       logger.level = level;
     },
   };
-}
-
-const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
-const SECRET_PATHS = SECRET_NAMES.flatMap((name) => [name, `*.${name}`]);
-
-/** Formats a line as `time LEVEL event key=value …`, for a terminal. */
-function textFromLine(line: string): string {
-  const { level, time, event, ...fields } = JSON.parse(line) as Record<string, unknown>;
-  const rest = Object.entries(fields).map(
-    ([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`,
-  );
-  return `${[time, String(level).toUpperCase().padEnd(5), event, ...rest].join(" ").replace(/[\r\n]+/g, " ")}\n`;
-}
-
-/** The text of a caught value, for a log line or another error. */
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

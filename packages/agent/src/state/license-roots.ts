@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { complaintOfLicenseRoot, type LicenseRoot, parseJson } from "@arctic/core";
+import { textFromFile } from "@arctic/core/readers";
 import { messageOf } from "../host/log.ts";
 
 /**
@@ -11,7 +12,8 @@ export function loadLicenseRoots(path: string | undefined): readonly LicenseRoot
   checkOwner(path);
   let value: unknown;
   try {
-    value = parseJson(readFileSync(path));
+    const text = textFromFile(readFileSync(path));
+    value = parseJson(text.ok ? text.value : "");
   } catch (error) {
     throw new Error(`${path} is not JSON: ${messageOf(error)}`);
   }

@@ -1,5 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { BlockList, isIP } from "node:net";
+import { parseAnyAddress } from "@arctic/core/cidr";
+import { forbiddenKindOf } from "@arctic/dataplane";
 
 /** The parts of `host:port`. An IPv6 host has no brackets here. */
 export interface HostPort {
@@ -30,7 +32,8 @@ export function plainAddress(address: string): string {
 }
 
 export function isLoopback(address: string): boolean {
-  return inList(LOOPBACK, address);
+  const family = isIP(address);
+  return family !== 0 && LOOPBACK.check(address, family === 4 ? "ipv4" : "ipv6");
 }
 
 /**
@@ -50,30 +53,16 @@ export async function resolvePermitted(host: string, allowLoopback: boolean): Pr
   throw new Error(`${host} is an address that agents never dial (link-local, metadata or multicast)`);
 }
 
-function isPermitted(address: string, allowLoopback: boolean): boolean {
-  // Node's BlockList treats an IPv4-mapped IPv6 address as the IPv4 address.
-  return !inList(NEVER, address) && (allowLoopback || !isLoopback(address));
+/** The data plane's list decides. Loopback is on it, too, but several agents may share a host. */
+export function isPermitted(address: string, allowLoopback: boolean): boolean {
+  if (isLoopback(address)) return allowLoopback;
+  const parsed = parseAnyAddress(plainAddress(address));
+  return parsed !== undefined && forbiddenKindOf(parsed) === undefined;
 }
 
 const LOOPBACK = new BlockList();
 LOOPBACK.addSubnet("127.0.0.0", 8, "ipv4");
 LOOPBACK.addAddress("::1", "ipv6");
-
-const NEVER = new BlockList();
-NEVER.addSubnet("0.0.0.0", 8, "ipv4");
-NEVER.addSubnet("169.254.0.0", 16, "ipv4");
-NEVER.addSubnet("224.0.0.0", 3, "ipv4");
-NEVER.addAddress("100.100.100.200", "ipv4");
-NEVER.addAddress("::", "ipv6");
-NEVER.addSubnet("fe80::", 10, "ipv6");
-NEVER.addSubnet("ff00::", 8, "ipv6");
-NEVER.addSubnet("64:ff9b::", 96, "ipv6");
-NEVER.addAddress("fd00:ec2::254", "ipv6");
-
-function inList(list: BlockList, address: string): boolean {
-  const family = isIP(address);
-  return family !== 0 && list.check(address, family === 4 ? "ipv4" : "ipv6");
-}
 
 async function resolveName(host: string): Promise<string[]> {
   try {

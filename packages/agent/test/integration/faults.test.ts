@@ -279,7 +279,7 @@ describe("adding a peer at the address of another service", () => {
     });
   });
 
-  it.each(["http://192.0.2.1:80", "user@192.0.2.1:80", "192.0.2.1", "2130706433:80", "0x7f.1:80", "192.0.2.1:80/path"])(
+  it.each(["http://192.0.2.1:80", "user@192.0.2.1:80", "192.0.2", "2130706433:80", "0x7f.1:80", "192.0.2.1:80/path"])(
     "takes %s for no address",
     async (address) => {
       await expect(client.addPeer({ address })).rejects.toMatchObject({ status: 400 });

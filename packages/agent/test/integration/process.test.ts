@@ -169,9 +169,9 @@ describe("the arctic-agent process", () => {
   it.each([
     [["--help"], {}, 0, /CLUSTER_HEARTBEAT_INTERVAL_SECONDS +60/],
     [["--version"], {}, 0, /^\d+\.\d+\.\d+\n$/],
-    [["--port"], {}, 2, /has no option --port/],
+    [["--port"], {}, 2, /Unknown option '--port'/],
     [["backup"], {}, 2, /backup needs one file/],
-    [[], { API_PORT: "eighty" }, 3, /API_PORT=eighty is not a port/],
+    [[], { API_PORT: "eighty" }, 3, /API_PORT=eighty is not a whole number/],
     [["--config", "/nonexistent/agent.yaml"], {}, 3, /\/nonexistent\/agent.yaml cannot be read/],
     [[], { ARCTIC_STATE_DIRS: "/x" }, 3, /ARCTIC_STATE_DIRS is not a setting: did you mean ARCTIC_STATE_DIR\?/],
   ] as const)("answers %j with %j by exit code %i", async (flags, environment, code, text) => {

@@ -43,7 +43,9 @@ describe.each<LogOptions["format"]>(["json", "text"])("a log line as %s", (forma
 
   it("stays JSON if a secret follows a character that JSON escapes", () => {
     const line = lineOf("x", { reason: "\u001eyJaaaaaaaa.aaaaaaaa" });
-    expect(format === "json" ? JSON.parse(line).reason : line).toContain("\u001eyJaaaaaaaa.aaaaaaaa");
+    expect(format === "json" ? JSON.parse(line).reason : JSON.parse(line.split("reason=")[1] ?? "")).toContain(
+      "\u001eyJaaaaaaaa.aaaaaaaa",
+    );
   });
 
   it("is one line, whatever is in it", () => {

@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@arctic/agent/client";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
+import { readText } from "../host/files.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
 import { isEnded } from "../session/pick.ts";
@@ -24,6 +24,8 @@ export default class Join extends ClusterCommand {
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
     "is interrupted, run it again: within the hour, the ticket still works on this host.";
   static override examples = ["arctic join arctic1:7Qk… --name site-b", "arctic join - --name site-b < ticket"];
+  // A wrapped ticket can arrive as several words.
+  static override strict = false;
   static override args = {
     ticket: Args.string({ required: true, ignoreStdin: true, description: "The ticket, or - to read it from stdin." }),
   };
@@ -32,10 +34,10 @@ export default class Join extends ClusterCommand {
   };
 
   async run(): Promise<void> {
-    const { args, flags } = await this.parse(Join);
+    const { args, argv, flags } = await this.parse(Join);
     // Others on this host can read the command line of a process.
     process.title = "arctic join";
-    const ticket = ticketFrom((args.ticket === "-" ? readFileSync(0, "utf8") : args.ticket).trim());
+    const ticket = ticketFrom(args.ticket === "-" ? readText("-", "the ticket") : argv.join(" "));
     const local = await openLocalAgent(flags);
     if (local.identity !== undefined) await requireNotRemoved(local);
     if (local.identity === undefined) await joinBy(ticket, local, flags);

@@ -1,4 +1,5 @@
 import type { Command } from "@oclif/core/command";
+import { withPluralTopic } from "../oclif/topics.ts";
 import type { Named } from "../session/name-cache.ts";
 
 /** The commands in oclif's manifest, by id (`topic:verb`). */
@@ -26,7 +27,7 @@ export interface KnownNames {
 /** Completes a line. `words` are the words after `arctic`. The last one is being typed and may be empty. */
 export function completionsFor(words: readonly string[], commands: Commands, names: KnownNames): Completions {
   const typed = words.at(-1) ?? "";
-  const before = words.slice(0, -1);
+  const before = withPluralTopic(words.slice(0, -1));
   const found = commandIn(before, commands);
   if (found === undefined) return matching(typed, nextWords(before, commands));
   const { command, rest } = found;
@@ -127,6 +128,7 @@ function valuesNamed(name: string, typed: string, names: KnownNames): Completion
       return matching(typed, namesAndIds(typed, names.services));
     case "cluster":
       return matching(typed, namesAndIds(typed, names.clusters));
+    case "file":
     case "license":
       return { type: "files" };
     case "key":

@@ -7,7 +7,7 @@ import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/cl
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
 import { say, showProgress } from "../view/output.ts";
-import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
+import { closesApi, composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
 
@@ -59,7 +59,7 @@ class PlanRunner {
     const { steps, unreachable } = this.#prepared.plan;
     for (const { peer, reason } of unreachable) this.#failed.push({ text: `peer ${peer}`, reason });
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
-    const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add");
+    const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add" && !closesApi(step));
     const { store } = this.#options.access;
     // If this run is interrupted, the next one finds the cluster here.
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
@@ -69,6 +69,9 @@ class PlanRunner {
     for (const step of rest) await this.#attempt(step);
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#savePeers();
+    // An internal peer answers no further request, and the hub relays those for the others.
+    const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
+    for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b))) await this.#attempt(step);
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
   }
 
@@ -208,6 +211,8 @@ class PlanRunner {
   async #askAll(members: readonly Peer[], ask: (client: Client) => Promise<string[]>): Promise<string[]> {
     const missing = [...this.#idByName].map(async ([name, id]) => {
       const peer = members.find((candidate) => candidate.id === id);
+      // An internal peer takes relayed changes, but answers no questions.
+      if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
       if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
       try {
         return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);

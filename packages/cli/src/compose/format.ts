@@ -1,11 +1,19 @@
-import { Document, isCollection, isMap, isScalar, isSeq } from "yaml";
+import { foldedWord } from "@arctic/core/readers";
+import { Document, isCollection, isMap, isNode, isScalar, isSeq } from "yaml";
+import { parseYaml } from "../config/yaml-file.ts";
+import { configFailure } from "../host/failure.ts";
+import { expand } from "./expand.ts";
 import type { ComposeValue } from "./export.ts";
-import { parseComposeDocument } from "./read.ts";
+import { asComposeFile } from "./read.ts";
 
 /** Formats a compose file: fixed order of fields, two spaces. Comments and values stay. */
 export function formatCompose(text: string, path: string): string {
-  const { document } = parseComposeDocument(text, path);
-  return canonicalText(document);
+  if (text.includes("\ufffd"))
+    throw configFailure(`${path} is not UTF-8, so formatting would lose characters.`, "Save it as UTF-8.");
+  const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
+  // It finds repeated fields, and aliases without an anchor.
+  asComposeFile(path, () => expand(file));
+  return canonicalText(file.document);
 }
 
 export function composeText(value: ComposeValue): string {
@@ -13,6 +21,7 @@ export function composeText(value: ComposeValue): string {
 }
 
 const FIELD_ORDER = [
+  "<<",
   "version",
   "name",
   "license",
@@ -52,13 +61,14 @@ function canonicalText(document: Document): string {
   return document.toString({ indent: 2, lineWidth: 0, flowCollectionPadding: true });
 }
 
-function sortFields(node: unknown): void {
-  if (isSeq(node)) for (const item of node.items) sortFields(item);
-  if (!isMap(node)) return;
+/** Returns whether the node has an anchor in it. Such a mapping keeps its order, because an alias must follow its anchor. */
+function sortFields(node: unknown): boolean {
+  const children = isSeq(node) ? node.items : isMap(node) ? node.items.flatMap(({ key, value }) => [key, value]) : [];
+  const hasAnchorBelow = children.map(sortFields).includes(true);
   const place = (pair: { key: unknown }) => {
-    const at = isScalar(pair.key) ? FIELD_ORDER.indexOf(String(pair.key.value)) : -1;
+    const at = isScalar(pair.key) ? FIELD_ORDER.indexOf(foldedWord(pair.key.value)) : -1;
     return at < 0 ? FIELD_ORDER.length : at;
   };
-  node.items.sort((a, b) => place(a) - place(b));
-  for (const pair of node.items) sortFields(pair.value);
+  if (isMap(node) && !hasAnchorBelow) node.items.sort((a, b) => place(a) - place(b));
+  return hasAnchorBelow || (isNode(node) && node.anchor !== undefined);
 }

@@ -1,5 +1,6 @@
 import type { CreateService, Peer, RouteInput, Service, UpdatePeer, UpdateService } from "@arctic/agent/client";
-import { addressWithPort, type Compose, type ComposePeer, type ComposeService } from "./schema.ts";
+import { hostPortReader } from "@arctic/core/readers";
+import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
 /** The state of a peer in the file before the first change. */
 export type ObservedPeer =
@@ -81,11 +82,11 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
         (peer): Step => ({
           type: "bootstrap",
           peer: peer.name,
-          address: addressWithPort(peer.address),
+          address: peer.address,
           role: peer.name === founder ? "founder" : "joiner",
         }),
       ),
-      ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: addressWithPort(peer.address) })),
+      ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: peer.address })),
       ...peerUpdates.filter((step) => !closesApi(step)),
       ...services,
       ...(isPruning ? pruned : []),
@@ -105,39 +106,26 @@ export function hubCandidates(compose: Compose): string[] {
   );
 }
 
+/** Whether the peer announces this canonical address, in any spelling. */
+export function hasAddress({ addresses }: Peer, address: string): boolean {
+  return addresses.map(hostPortReader()).some((read) => read.ok && read.value === address);
+}
+
 /** The request that creates the service. */
 export function serviceBody(
   service: ComposeService,
   ids: { readonly source: Service["source_peer_id"]; readonly target: Service["target_peer_id"] },
 ): CreateService {
-  const { ipv4, ipv6 } = service.interface ?? {};
-  return {
-    ...settingsOf(service),
-    source_peer_id: ids.source,
-    target_peer_id: ids.target,
-    desired_ipv4_cidr: ipv4,
-    desired_ipv6_cidr: ipv6,
-  };
+  return { ...serviceFields(service), source_peer_id: ids.source, target_peer_id: ids.target };
 }
 
 /** The request that makes an existing service match the file. */
 export function serviceChange(service: ComposeService, target: Service["target_peer_id"]): UpdateService {
   return {
-    ...settingsOf(service),
+    ...serviceFields(service),
     target_peer_id: target,
     desired_ipv4_cidr: service.interface?.ipv4 ?? null,
     desired_ipv6_cidr: service.interface?.ipv6 ?? null,
-  };
-}
-
-function settingsOf(service: ComposeService) {
-  return {
-    name: service.name,
-    transport_type: service.transport_type,
-    requires_interface: service.interface?.enabled ?? false,
-    fully_transparent: service.fully_transparent,
-    bandwidth_limit_mbps: service.qos?.bandwidth_limit_mbps ?? 0,
-    routes: service.routes,
   };
 }
 
@@ -152,8 +140,8 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const webui = compose.server?.features?.webui;
   const currentWebui = current?.dashboard ?? true;
   const isRelay = relayRole(compose, wanted.name);
-  const address = addressWithPort(wanted.address);
-  const isMoved = current !== undefined && !current.addresses.includes(address);
+  const { address } = wanted;
+  const isMoved = current !== undefined && !hasAddress(current, address);
   const change: UpdatePeer = {
     ...(name === wanted.name ? {} : { name: wanted.name }),
     ...(wanted.api_access === undefined || wanted.api_access === currentAccess
@@ -188,7 +176,7 @@ function relayRole({ server }: Compose, peer: string): boolean | undefined {
   return server?.peer === peer || server?.fallback_peer === peer ? server.features?.stun : undefined;
 }
 
-function closesApi(step: Step): boolean {
+export function closesApi(step: Step): boolean {
   return step.type === "update_peer" && step.change.api_access === "internal";
 }
 
@@ -245,7 +233,7 @@ function serviceDifferences(
   targetId: string | undefined,
   observed: Observed,
 ): string[] {
-  const wanted = settingsOf(service);
+  const wanted = serviceFields(service);
   const pairs: [field: string, current: string, wanted: string][] = [
     ["transport_type", current.transport_type, wanted.transport_type],
     ["interface", String(current.requires_interface), String(wanted.requires_interface)],

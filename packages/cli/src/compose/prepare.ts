@@ -17,8 +17,8 @@ import { configFailure, EXIT, Failure } from "../host/failure.ts";
 import { credentialsOf, identityOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
-import { composePlan, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
-import { addressWithPort, type Compose } from "./schema.ts";
+import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
+import type { Compose } from "./schema.ts";
 
 /** The plan, with the state that it is based on. */
 export interface Prepared {
@@ -36,8 +36,7 @@ export async function prepare(
   options: { readonly isPruning: boolean; readonly isIgnoringUnreachable: boolean },
 ): Promise<Prepared> {
   const probes = await probePeers(compose, access.timeoutMs);
-  const hub = findHub(compose, probes, access);
-  const observed = await observe(compose, probes, hub);
+  const { hub, observed } = await observeByFirst(compose, probes, hubsOf(compose, probes, access));
   const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
@@ -79,13 +78,13 @@ export interface Access {
 /** Asks every host in the file for its identity. */
 async function probePeers(compose: Compose, timeoutMs: number): Promise<Map<string, Probe>> {
   const probes = compose.peers.map(
-    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(addressWithPort(address), timeoutMs)],
+    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(address, timeoutMs)],
   );
   return new Map(await Promise.all(probes));
 }
 
-/** The first peer that we have credentials for, preferably in the current cluster. `undefined` if no host is bootstrapped yet. */
-function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub | undefined {
+/** The peers that we have credentials for, those of the current cluster first. Empty if no host is bootstrapped yet. */
+function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub[] {
   const peers = hubCandidates(compose).flatMap((name) => {
     const seen = probes.get(name);
     return seen?.type === "peer" ? [{ name, seen }] : [];
@@ -95,16 +94,33 @@ function findHub(compose: Compose, probes: ReadonlyMap<string, Probe>, access: A
     .flatMap((cluster) =>
       peers.filter(({ seen }) => isKnownIn(cluster, seen.identity)).map((peer) => ({ ...peer, cluster })),
     );
-  for (const { name, seen, cluster } of [...known, ...peers.map((peer) => ({ ...peer, cluster: undefined }))]) {
+  const candidates = [...known, ...peers.map((peer) => ({ ...peer, cluster: undefined }))];
+  const hubs = candidates.flatMap(({ name, seen, cluster }): Hub[] => {
     const trust = access.trust ?? (cluster === undefined ? undefined : trustOfCluster(cluster));
     const auth = access.given ?? (cluster === undefined ? undefined : credentialsOf(cluster));
-    if (trust === undefined || auth === undefined) continue;
+    if (trust === undefined || auth === undefined) return [];
     const address = addressOf(compose, name);
     const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
-    return { name, publicKey: seen.identity.public_key, client, auth, cluster };
+    return [{ name, publicKey: seen.identity.public_key, client, auth, cluster }];
+  });
+  if (hubs.length === 0 && peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
+  return hubs;
+}
+
+/** Reads the cluster through the first hub that is not an internal peer. */
+async function observeByFirst(
+  compose: Compose,
+  probes: ReadonlyMap<string, Probe>,
+  [hub, ...others]: readonly Hub[],
+): Promise<Pick<Prepared, "hub" | "observed">> {
+  try {
+    return { hub, observed: await observe(compose, probes, hub) };
+  } catch (error) {
+    const sameCluster = others.filter(({ cluster }) => cluster?.cluster_id === hub?.cluster?.cluster_id);
+    if (error instanceof ApiError && error.code === "API_INTERNAL_ONLY" && sameCluster.length > 0)
+      return observeByFirst(compose, probes, sameCluster);
+    throw error;
   }
-  if (peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
-  return undefined;
 }
 
 /** Combines the answers of the hosts with the state of the cluster. */
@@ -114,7 +130,7 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
   const peerByName = new Map(
     compose.peers.map(({ name, address }): [string, ObservedPeer] => [
       name,
-      observedPeer(name, addressWithPort(address), probes.get(name), members),
+      observedPeer(name, address, probes.get(name), members),
     ]),
   );
   return { peerByName, services };
@@ -122,7 +138,7 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
 
 export function addressOf(compose: Compose, name: string): string {
   const peer = compose.peers.find((candidate) => candidate.name === name);
-  return peer === undefined ? "" : addressWithPort(peer.address);
+  return peer?.address ?? "";
 }
 
 async function probe(address: string, timeoutMs: number): Promise<Probe> {
@@ -158,7 +174,7 @@ function observedPeer(name: string, address: string, seen: Probe | undefined, me
     }
     default: {
       const named = live.filter((peer) => peer.name === name);
-      const found = named.length === 1 ? named : live.filter((peer) => peer.addresses.includes(address));
+      const found = named.length === 1 ? named : live.filter((peer) => hasAddress(peer, address));
       const [member] = found;
       if (member !== undefined && found.length === 1 && member.state !== "unreachable")
         return { type: "member", peer: member };

@@ -1,23 +1,24 @@
-import { parseCidr } from "@arctic/core";
+import {
+  createServiceSchema,
+  readBy,
+  routeInputSchema,
+  sizeProblemOfNew,
+  updatePeerSchema,
+} from "@arctic/agent/client";
+import { LIMITS, parseCidr } from "@arctic/core";
+import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers";
 import * as z from "zod";
 import type { Issue } from "../config/yaml-issue.ts";
+import { withName } from "../session/pick.ts";
 
-const name = z.string().min(1).max(128);
-const address = z
-  .string()
-  .regex(/^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+)(:\d{1,5})?$/, "is not HOST:PORT (an IPv6 host in brackets)")
-  .refine((text) => portOf(text) >= 1 && portOf(text) <= 65535, "has a port that is not 1 to 65535");
-const cidr = z
-  .string()
-  .refine((text) => parseCidr(text) !== undefined, "is not a canonical CIDR, such as 10.0.0.0/8 or fd00::/48");
+// Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
+const api = createServiceSchema.shape;
+const name = api.name.unwrap().refine((text) => !/\p{Surrogate}/u.test(text), "has half of a character");
+const address = readBy(hostPortReader(8080), z.string());
+const yesOrNo = readBy(readBoolean, z.boolean());
 
-const routeSchema = z
-  .strictObject({
-    priority: z.int().min(-1_000_000).max(1_000_000).default(0),
-    weight: z.int().min(1).max(100).optional(),
-    source_cidr: cidr.optional(),
-    dest_cidr: cidr.optional(),
-  })
+const routeSchema = routeInputSchema
+  .extend({ priority: routeInputSchema.shape.priority.default(0) })
   .refine((route) => route.source_cidr !== undefined || route.dest_cidr !== undefined, "needs source_cidr or dest_cidr")
   .refine(
     ({ source_cidr, dest_cidr }) =>
@@ -27,26 +28,21 @@ const routeSchema = z
     "mixes IPv4 and IPv6",
   );
 
-const interfaceSchema = z.strictObject({
-  enabled: z.boolean(),
-  ipv4: z.cidrv4("is not an IPv4 address with its prefix length, such as 10.0.0.9/24").optional(),
-  ipv6: z.cidrv6("is not an IPv6 address with its prefix length, such as fd00::9/64").optional(),
-});
+const interfaceSchema = z.strictObject({ enabled: yesOrNo, ipv4: api.desired_ipv4_cidr, ipv6: api.desired_ipv6_cidr });
 
 const serviceSchema = z
   .strictObject({
     name,
     source_peer: name,
     target_peer: name,
-    transport_type: z.literal("tcp", "must be tcp").default("tcp"),
-    fully_transparent: z.boolean().default(false),
+    transport_type: readBy(choiceReader(["tcp", "kcp"]), z.enum(["tcp", "kcp"])).default("tcp"),
+    fully_transparent: yesOrNo.default(false),
     interface: interfaceSchema.optional(),
-    qos: z.strictObject({ bandwidth_limit_mbps: z.int().min(0).max(1_000_000) }).optional(),
-    routes: z.array(routeSchema).max(256).default([]),
-  })
-  .refine(({ source_peer, target_peer }) => source_peer !== target_peer, {
-    message: "must differ from source_peer",
-    path: ["target_peer"],
+    qos: z.strictObject({ bandwidth_limit_mbps: api.bandwidth_limit_mbps }).optional(),
+    routes: z
+      .array(routeSchema)
+      .max(LIMITS.routesPerService, "has too many routes for one service: move some to another one")
+      .default([]),
   })
   .refine(
     (service) => service.interface?.enabled === true || service.routes.length > 0,
@@ -57,16 +53,19 @@ const serviceSchema = z
     path: ["fully_transparent"],
   });
 
-const peerSchema = z.strictObject({ name, address, api_access: z.enum(["full", "internal"]).optional() });
+const peerSchema = z.strictObject({ name, address, api_access: updatePeerSchema.shape.api_access });
 
 const fileSchema = z.strictObject({
-  version: z.literal("v1", "must be v1. If a newer version of arctic wrote this file, use that version"),
+  version: z
+    .string()
+    .regex(/^v?1$/i, "must be v1. If a newer version of arctic wrote this file, use that version")
+    .transform(() => "v1" as const),
   license: z.string().min(1).optional(),
   server: z
     .strictObject({
       peer: name.optional(),
       fallback_peer: name.optional(),
-      features: z.strictObject({ webui: z.boolean().optional(), stun: z.boolean().optional() }).optional(),
+      features: z.strictObject({ webui: yesOrNo.optional(), stun: yesOrNo.optional() }).optional(),
     })
     .optional(),
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
@@ -84,19 +83,50 @@ export function checkCompose(value: unknown): { compose: Compose } | { issues: r
   if (!parsed.success) {
     return { issues: parsed.error.issues };
   }
-  const issues = referenceIssues(parsed.data);
-  return issues.length === 0 ? { compose: parsed.data } : { issues };
+  const compose = withPeersAsListed(parsed.data);
+  const issues = [...referenceIssues(compose), ...limitIssues(compose)];
+  return issues.length === 0 ? { compose } : { issues };
 }
 
-/** `host:port`, with the default port if there is none. */
-export function addressWithPort(text: string): string {
-  return /:\d+$/.test(text) && !text.endsWith("]") ? text : `${text}:${DEFAULT_PORT}`;
+/** The fields of the request that creates the service, without its peers. */
+export function serviceFields(service: ComposeService) {
+  return {
+    name: service.name,
+    transport_type: "tcp" as const,
+    requires_interface: service.interface?.enabled ?? false,
+    desired_ipv4_cidr: service.interface?.ipv4,
+    desired_ipv6_cidr: service.interface?.ipv6,
+    fully_transparent: service.fully_transparent,
+    bandwidth_limit_mbps: service.qos?.bandwidth_limit_mbps ?? 0,
+    routes: service.routes,
+  };
 }
 
-const DEFAULT_PORT = 8080;
-
-function portOf(text: string): number {
-  return Number(/\]?:(\d+)$/.exec(text)?.[1] ?? DEFAULT_PORT);
+/** Spells each reference to a peer as the list of peers does. */
+function withPeersAsListed(compose: Compose): Compose {
+  const known = new Map(compose.peers.map(({ name }) => [name, name]));
+  const listed = (name: string): string => {
+    if (known.has(name)) return known.get(name) ?? name;
+    const [found, another] = withName(compose.peers, name);
+    known.set(name, found === undefined || another !== undefined ? name : found.name);
+    return listed(name);
+  };
+  const { server } = compose;
+  return {
+    ...compose,
+    ...(server && {
+      server: {
+        ...server,
+        peer: server.peer && listed(server.peer),
+        fallback_peer: server.fallback_peer && listed(server.fallback_peer),
+      },
+    }),
+    services: compose.services.map((service) => ({
+      ...service,
+      source_peer: listed(service.source_peer),
+      target_peer: listed(service.target_peer),
+    })),
+  };
 }
 
 function referenceIssues(compose: Compose): Issue[] {
@@ -109,7 +139,7 @@ function referenceIssues(compose: Compose): Issue[] {
       path: ["peers", index, "name"],
       message: "is used twice",
     })),
-    ...repeated(compose.peers.map((peer) => addressWithPort(peer.address))).map((index) => ({
+    ...repeated(compose.peers.map((peer) => peer.address)).map((index) => ({
       path: ["peers", index, "address"],
       message: "is used twice",
     })),
@@ -125,11 +155,29 @@ function referenceIssues(compose: Compose): Issue[] {
     ...compose.services.flatMap((service, index) => [
       ...unknown(["services", index, "source_peer"], service.source_peer),
       ...unknown(["services", index, "target_peer"], service.target_peer),
+      ...(service.source_peer === service.target_peer
+        ? [{ path: ["services", index, "target_peer"], message: "must differ from source_peer" }]
+        : []),
     ]),
   ];
 }
 
+/** The limits of records. */
+function limitIssues({ services }: Compose): Issue[] {
+  const countByPeer = new Map<string, number>();
+  return services.flatMap((service, index) => {
+    const count = (countByPeer.get(service.source_peer) ?? 0) + 1;
+    countByPeer.set(service.source_peer, count);
+    const message =
+      count === LIMITS.servicesPerPeer + 1
+        ? `is one too many: a peer is the source of at most ${LIMITS.servicesPerPeer} services`
+        : sizeProblemOfNew(serviceFields(service));
+    return message === undefined ? [] : [{ path: ["services", index], message }];
+  });
+}
+
 /** Indexes of values that occur earlier in the list. */
 function repeated(values: readonly string[]): number[] {
-  return values.flatMap((value, index) => (values.indexOf(value) < index ? [index] : []));
+  const firstAt = new Map(values.map((value, index) => [value, index] as const).reverse());
+  return values.flatMap((value, index) => (firstAt.get(value) === index ? [] : [index]));
 }

@@ -12,15 +12,15 @@ export interface Missing {
 }
 
 /**
- * Replaces `${NAME}` and `${NAME:-default}` in the document's values. `$${` becomes `${`. An unquoted value can become a
- * number or a boolean. Returns the variables that have no value.
+ * Replaces `${NAME}` and `${NAME:-default}` in the document's values. `$${` becomes `${`.
+ * Returns the variables that have no value.
  */
 export function substitute(document: Document, variables: Variables): Missing[] {
   const missing: Missing[] = [];
   visit(document, {
     Scalar(key, node) {
       if (key === "key" || !isScalar(node) || typeof node.value !== "string" || !node.value.includes("${")) return;
-      const text = node.value.replace(PLACEHOLDER, (_, escaped?: string, name?: string, otherwise?: string) => {
+      node.value = node.value.replace(PLACEHOLDER, (_, escaped?: string, name?: string, otherwise?: string) => {
         if (escaped !== undefined || name === undefined) return "${";
         const value = variables[name] ?? otherwise;
         if (value === undefined) {
@@ -28,7 +28,6 @@ export function substitute(document: Document, variables: Variables): Missing[] 
         }
         return value ?? "";
       });
-      node.value = node.type === "PLAIN" ? typed(text) : text;
     },
   });
   return missing;
@@ -41,11 +40,11 @@ export function escapeVariables(text: string): string {
 
 /** Reads `NAME=value` lines. Skips empty lines and comments (#). */
 export function readEnvFile(path: string): Variables {
-  const lines = readText(path, "the variables file").split(/\r?\n/);
+  const lines = readText(path, "the variables file").split("\n");
   return Object.fromEntries(
     lines.flatMap((line, index) => {
       if (/^\s*(#|$)/.test(line)) return [];
-      const [, name, value = ""] = /^\s*(?:export\s+)?([A-Za-z_]\w*)=(.*)$/.exec(line) ?? [];
+      const [, name, value = ""] = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=(.*)$/.exec(line) ?? [];
       // The line may have a secret, so it is not in the message.
       if (name === undefined) throw usageFailure(`${path}:${index + 1}: is not NAME=value.`);
       return [[name, unquoted(value.trim())]];
@@ -54,12 +53,6 @@ export function readEnvFile(path: string): Variables {
 }
 
 const PLACEHOLDER = /\$(\$)\{|\$\{([A-Za-z_]\w*)(?::-([^}]*))?\}/g;
-
-function typed(text: string): string | number | boolean {
-  if (text === "true") return true;
-  if (text === "false") return false;
-  return /^-?(0|[1-9]\d{0,14})$/.test(text) ? Number(text) : text;
-}
 
 function unquoted(text: string): string {
   return /^(["']).*\1$/.test(text) ? text.slice(1, -1) : text;

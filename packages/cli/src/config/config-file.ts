@@ -1,9 +1,10 @@
-import { LineCounter, parseDocument, stringify } from "yaml";
+import { stringify } from "yaml";
 import { environmentOf } from "../host/environment.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
 import { readPrivate, replacePrivate } from "../host/files.ts";
 import { type Config, EMPTY_CONFIG } from "./config.ts";
 import { configSchema } from "./schema.ts";
+import { parseYaml, YamlError } from "./yaml-file.ts";
 import { issueText, positionOf } from "./yaml-issue.ts";
 
 /** The file that `--config` or the environment names. */
@@ -29,21 +30,30 @@ export function requireWritable(path: string): void {
 }
 
 export function parseConfig(text: string, path: string): Config {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, uniqueKeys: true });
-  const [broken] = document.errors;
-  if (broken !== undefined) {
-    const { line, col } = lines.linePos(broken.pos[0]);
-    // The parser's message quotes the file, which holds secrets. Its code does not.
-    throw malformed(`${path}:${line}:${col}`, `not valid YAML (${broken.code.toLowerCase().replaceAll("_", " ")})`);
-  }
-  const value: Partial<Config> = document.toJS() ?? {};
+  const { document, lines, value } = yamlIn(text, path);
   const checked = configSchema.safeParse(value);
   // Not the parsed data, which has the fields in another order.
-  if (checked.success) return { ...value, clusters: value.clusters ?? {}, preferences: value.preferences ?? {} };
+  if (checked.success)
+    return {
+      ...value,
+      clusters: value.clusters ?? {},
+      preferences: { ...value.preferences, ...checked.data.preferences },
+    };
   const [issue = { path: [], message: "is not a configuration" }] = checked.error.issues;
   const { line, col } = positionOf(document, lines, issue.path);
   throw malformed(`${path}:${line}:${col}`, issueText(issue));
+}
+
+function yamlIn(text: string, path: string) {
+  try {
+    const file = parseYaml(text, "core");
+    return { ...file, value: (file.document.toJS() ?? {}) as Partial<Config> };
+  } catch (error) {
+    if (error instanceof ReferenceError) throw malformed(path, "an alias has no anchor, or repeats too much");
+    if (!(error instanceof YamlError)) throw error;
+    // Not the parser's message, which quotes the file and its secrets.
+    throw malformed(`${path}:${error.position.line}:${error.position.col}`, error.message);
+  }
 }
 
 function malformed(where: string, what: string): Failure {

@@ -30,12 +30,12 @@ export interface KnownCluster extends KnownClient {
 }
 
 export interface Preferences {
-  readonly output_format?: "table" | "json" | "yaml";
+  readonly output_format?: "table" | "json" | "yaml" | undefined;
   /** Seconds for each request. */
-  readonly timeout?: number;
+  readonly timeout?: number | undefined;
   /** Seconds until the names for completion are fetched again. */
-  readonly cache_ttl?: number;
-  readonly color?: "auto" | "never";
+  readonly cache_ttl?: number | undefined;
+  readonly color?: "auto" | "never" | undefined;
 }
 
 /** The configuration file. */

@@ -1,3 +1,4 @@
+import { choiceReader, integerReader, type Reader } from "@arctic/core/readers";
 import * as z from "zod";
 
 const id = (prefix: string) => z.string().regex(new RegExp(`^${prefix}_[0-9A-Z]{26}$`), `is not a ${prefix}_ id`);
@@ -24,17 +25,23 @@ const cluster = client.extend({
   peers: z.array(peer),
 });
 
-const seconds = (min: number, max: number) => {
-  const message = `is not a whole number from ${min} to ${max} (seconds)`;
-  return z.int(message).min(min, message).max(max, message);
-};
+/** Not the API's `readBy`: every command reads the configuration, and loading the client would slow down the others. */
+const preference = <T>(reader: Reader<T>) =>
+  z
+    .unknown()
+    .transform((given, context) => {
+      const read = reader(given);
+      if (!read.ok) context.addIssue(read.problem);
+      return read.ok ? read.value : z.NEVER;
+    })
+    .optional();
 
 /** The preferences that `arctic config set` changes. */
 export const preferencesSchema = z.looseObject({
-  output_format: z.enum(["table", "json", "yaml"], "is not table, json or yaml").optional(),
-  timeout: seconds(1, 3600).optional(),
-  cache_ttl: seconds(0, 604_800).optional(),
-  color: z.enum(["auto", "never"], "is not auto or never").optional(),
+  output_format: preference(choiceReader(["table", "json", "yaml"])),
+  timeout: preference(integerReader(1, 3600)),
+  cache_ttl: preference(integerReader(0, 604_800)),
+  color: preference(choiceReader(["auto", "never"])),
 });
 
 /** The configuration file. Fields that this version does not know are kept. */

@@ -1,3 +1,4 @@
+import { foldedWord } from "@arctic/core/readers";
 import { type Document, isCollection, isMap, isNode, isPair, isScalar, isSeq, type LineCounter, type Node } from "yaml";
 
 export interface Position {
@@ -39,7 +40,10 @@ function offsetOf(start: Node | null, path: readonly PropertyKey[]): number {
   let offset = offsetOfNode(node) ?? 0;
   for (const step of path) {
     if (isMap(node)) {
-      const pair = node.items.find((item) => isPair(item) && isScalar(item.key) && item.key.value === step);
+      const pair = node.items.find(
+        (item) =>
+          isPair(item) && isScalar(item.key) && (item.key.value === step || foldedWord(item.key.value) === step),
+      );
       if (pair === undefined) return offset;
       offset = offsetOfNode(pair.key) ?? offset;
       node = pair.value;

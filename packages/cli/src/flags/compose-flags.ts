@@ -1,15 +1,37 @@
+import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { readCompose } from "../compose/read.ts";
+import type { Compose } from "../compose/schema.ts";
 import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { environmentOf } from "../host/environment.ts";
-import { EXIT, Failure } from "../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
+import { KCP_NOTICE } from "../view/services.ts";
 
 export const fileFlag = Flags.string({
   char: "f",
-  default: "cluster.yaml",
   helpValue: "FILE",
-  summary: "Compose file.",
+  summary: "Compose file, like the argument.",
 });
+
+export const fileArgs = {
+  file: Args.string({ ignoreStdin: true, description: "Compose file. Default: cluster.yaml." }),
+};
+
+/** The compose file that the argument or the flag names. */
+export function composePath(...given: readonly { readonly file?: string | undefined }[]): string {
+  const [path = "cluster.yaml", other] = new Set(given.flatMap(({ file }) => file ?? []));
+  if (other !== undefined)
+    throw usageFailure(`both ${path} and ${other} are named as the compose file.`, "Name one of them.");
+  return path;
+}
+
+/** Reads the compose file, and writes to stderr what its author should know. */
+export function composeAt(path: string, flags: { readonly "env-file"?: string | undefined }): Compose {
+  const compose = readCompose(path, variablesFrom(flags));
+  if (compose.services.some(({ transport_type }) => transport_type === "kcp")) say(`Note: ${KCP_NOTICE}.`);
+  return compose;
+}
 
 export const credentialsFileFlag = Flags.string({
   helpValue: "FILE",
@@ -26,7 +48,7 @@ export const readingFlags = {
 };
 
 /** The values for `${NAME}` in the file. */
-export function variablesFrom(flags: { readonly "env-file"?: string | undefined }): Variables {
+function variablesFrom(flags: { readonly "env-file"?: string | undefined }): Variables {
   const path = flags["env-file"];
   return { ...environmentOf().variables, ...(path === undefined ? {} : readEnvFile(path)) };
 }

@@ -1,30 +1,38 @@
 import { type CreateService, createServiceSchema } from "@arctic/agent/client";
+import { interfaceAddressReader, readRate } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import type { InferredFlags } from "@oclif/core/interfaces";
 import { usageFailure } from "../host/failure.ts";
+import { flagReadBy } from "../oclif/read-flags.ts";
+import { say } from "../view/output.ts";
+import { KCP_NOTICE } from "../view/services.ts";
 
 /** Flags of `services create` and `services update`. */
 export const serviceFlags = {
   name: Flags.string({ helpValue: "NAME", summary: "Name of the service." }),
-  transport: Flags.string({ options: ["tcp"], summary: "Transport for TCP between the peers." }),
+  transport: Flags.string({
+    options: ["tcp", "kcp"],
+    summary: "Transport for TCP between the peers. kcp is the same as tcp.",
+  }),
   "requires-interface": Flags.boolean({
     allowNo: true,
     summary: "Give the service its own address in the source peer's LAN.",
   }),
-  "desired-ipv4": Flags.string({
+  "desired-ipv4": flagReadBy(interfaceAddressReader(4))({
     helpValue: "CIDR",
     summary: "IPv4 address of that interface, such as 10.0.0.9/24. Default: from DHCP.",
   }),
-  "desired-ipv6": Flags.string({ helpValue: "CIDR", summary: "IPv6 address of that interface, such as fd00::9/64." }),
+  "desired-ipv6": flagReadBy(interfaceAddressReader(6))({
+    helpValue: "CIDR",
+    summary: "IPv6 address of that interface, such as fd00::9/64.",
+  }),
   "fully-transparent": Flags.boolean({
     allowNo: true,
     summary: "Keep the client's source address. Needs --requires-interface.",
   }),
-  "bandwidth-limit": Flags.integer({
-    min: 0,
-    max: 1_000_000,
+  "bandwidth-limit": flagReadBy(readRate)({
     helpValue: "MBIT/S",
-    summary: "Bandwidth limit for each direction. 0 means no limit.",
+    summary: "Bandwidth limit for each direction, such as 100 or 2.5G. 0 means no limit.",
   }),
 };
 
@@ -32,6 +40,7 @@ export const serviceFlags = {
 export function serviceFieldsFrom(
   flags: Partial<InferredFlags<typeof serviceFlags>>,
 ): Omit<CreateService, "target_peer_id" | "source_peer_id" | "routes"> {
+  if (flags.transport === "kcp") say(`Note: ${KCP_NOTICE}.`);
   const given = {
     name: flags.name,
     transport_type: flags.transport,
@@ -47,15 +56,5 @@ export function serviceFieldsFrom(
     .safeParse(present);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  const field = String(issue?.path[0]);
-  const next = field.startsWith("desired_") ? "Add the prefix length, such as 10.0.0.9/24 or fd00::9/64." : undefined;
-  throw usageFailure(`${flagOf[field] ?? "a flag"} is not valid: ${issue?.message}.`, next);
+  throw usageFailure(`--${String(issue?.path[0])} is not valid: ${issue?.message}.`);
 }
-
-const flagOf: Readonly<Record<string, string | undefined>> = {
-  name: "--name",
-  transport_type: "--transport",
-  desired_ipv4_cidr: "--desired-ipv4",
-  desired_ipv6_cidr: "--desired-ipv6",
-  bandwidth_limit_mbps: "--bandwidth-limit",
-};

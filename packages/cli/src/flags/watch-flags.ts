@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as Flags from "@oclif/core/flags";
 import { type GlobalFlags, outputFormat } from "../oclif/base-command.ts";
+import { integerFlag } from "../oclif/read-flags.ts";
 
 const DEFAULT_INTERVAL_SECONDS = 2;
 const CLEAR_SCREEN = "\u001b[2J\u001b[H";
 
 export const watchFlags = {
   watch: Flags.boolean({ char: "w", summary: "Repeat until Ctrl-C." }),
-  interval: Flags.integer({
+  interval: integerFlag({
     min: 1,
     max: 3600,
     helpValue: "SECONDS",

@@ -1,3 +1,5 @@
+import type { Reader } from "@arctic/core/readers";
+
 /** The exit codes. `compose diff` also uses 2 for "different". */
 export const EXIT = {
   ok: 0,
@@ -36,6 +38,13 @@ export class Failure extends Error {
 
 export function usageFailure(message: string, next?: string): Failure {
   return new Failure(EXIT.usage, "USAGE", message, { next });
+}
+
+/** Reads the value of a flag or an argument. Throws a usage failure that begins with `name`. */
+export function valueFrom<T>(name: string, text: string, reader: Reader<T>): T {
+  const read = reader(text);
+  if (read.ok) return read.value;
+  throw usageFailure(`${name} ${text} ${read.problem}.`);
 }
 
 export function configFailure(message: string, next?: string): Failure {

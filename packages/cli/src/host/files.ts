@@ -5,27 +5,32 @@ import {
   fsyncSync,
   mkdirSync,
   openSync,
-  readFileSync,
+  readSync,
   realpathSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { textFromFile } from "@arctic/core/readers";
 import { configFailure, EXIT, Failure, messageOf, usageFailure } from "./failure.ts";
 
 const TEXT_LIMIT_BYTES = 4 * 1024 * 1024;
 
-/** Reads a text file. Throws a Failure that names the file and the cause. */
-export function readText(path: string, what: string): string {
+/**
+ * Reads a text file, or stdin for `-`. Throws a Failure that names the file and the cause.
+ * @param wrongFile makes the Failure for a file that is too large or no text
+ */
+export function readText(path: string, what: string, wrongFile = usageFailure): string {
+  let file: number | undefined;
   try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(path));
-    if (text.length > TEXT_LIMIT_BYTES) throw usageFailure(`${what} ${path} is over 4 MiB.`);
-    return text;
+    if (path !== "-") file = openSync(path, "r");
+    return textOf(file ?? 0, `${what} ${path}`, wrongFile);
   } catch (error) {
     if (error instanceof Failure) throw error;
-    if (error instanceof TypeError) throw usageFailure(`${what} ${path} is not UTF-8 text.`);
     throw usageFailure(`cannot read ${what} ${path}: ${reasonOf(error)}.`);
+  } finally {
+    if (file !== undefined) closeSync(file);
   }
 }
 
@@ -46,7 +51,7 @@ export function readPrivate(path: string, what: string): string | undefined {
         `Run: chmod 600 ${path}`,
       );
     }
-    return readFileSync(file, "utf8");
+    return textOf(file, `${what} ${path}`, configFailure);
   } catch (error) {
     if (error instanceof Failure) throw error;
     throw configFailure(`cannot read ${what} ${path}: ${reasonOf(error)}.`);
@@ -94,6 +99,19 @@ export function replacePrivate(path: string, text: string, what: string): void {
     rmSync(temporary, { force: true });
     throw configFailure(`cannot write ${what} ${path}: ${reasonOf(error)}.`);
   }
+}
+
+/** Stops at the limit, because a pipe or a device has no size to check first. */
+function textOf(file: number, name: string, wrongFile: typeof usageFailure): string {
+  const bytes = Buffer.allocUnsafe(TEXT_LIMIT_BYTES + 1);
+  let length = 0;
+  for (let count = -1; count !== 0; length += count) {
+    if (length === bytes.length) throw wrongFile(`${name} is over 4 MiB.`);
+    count = readSync(file, bytes, length, bytes.length - length, null);
+  }
+  const text = textFromFile(bytes.subarray(0, length));
+  if (text.ok) return text.value;
+  throw wrongFile(`${name} ${text.problem}.`);
 }
 
 function syncDirectory(path: string): void {

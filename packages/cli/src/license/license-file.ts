@@ -4,10 +4,10 @@ import {
   type License,
   type LicenseTerms,
   licenseStateAt,
-  msFromRfc3339,
   nobleCrypto,
   rfc3339FromMs,
 } from "@arctic/core";
+import { foldedWord, readTime } from "@arctic/core/readers";
 import { usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { expiryText, limitText, NEVER_EXPIRES } from "../view/format.ts";
@@ -45,17 +45,15 @@ export function licenseText(license: License): string {
   return `${JSON.stringify(license, null, 2)}\n`;
 }
 
-/** Parses `never`, `365d` or a future RFC 3339 time in UTC. */
+/** Parses `never`, `365d` or a future time. */
 export function expiryFrom(text: string, now: number): string {
-  if (text === "never") return NEVER_EXPIRES;
-  const days = /^([1-9]\d{0,4})d$/.exec(text)?.[1];
-  const at = days === undefined ? msFromRfc3339(text) : now + Number(days) * DAY_MS;
-  if (at === undefined) {
-    throw usageFailure(
-      `--expires ${text} is not a number of days or a time.`,
-      "Use never, 365d or 2030-01-31T00:00:00Z.",
-    );
-  }
+  const word = foldedWord(text);
+  if (word === "never") return NEVER_EXPIRES;
+  const days = /^([1-9]\d{0,4}) ?d(ays?)?$/.exec(word)?.[1];
+  const time = readTime(text);
+  const at = time.ok ? Date.parse(time.value) : now + Number(days) * DAY_MS;
+  if (!time.ok && days === undefined)
+    throw usageFailure(`--expires ${text} ${time.problem}.`, "Use never, 365d or 2030-01-31T00:00:00Z.");
   if (at <= now) throw usageFailure(`--expires ${text} is in the past.`);
   return rfc3339FromMs(at);
 }

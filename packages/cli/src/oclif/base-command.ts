@@ -5,13 +5,18 @@ import { stringify } from "yaml";
 import type { Preferences } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { type Paint, paintFor } from "../view/color.ts";
+import { integerFlag, withPlainChoices } from "./read-flags.ts";
 
 const helpGroup = "GLOBAL";
 
 /** The base of every command: the flags that all have, and the output that they choose. */
 export abstract class BaseCommand extends Command {
   static override baseFlags = {
-    json: Flags.boolean({ helpGroup, summary: "Write data as JSON to stdout and errors as JSON to stderr." }),
+    json: Flags.boolean({
+      char: "j",
+      helpGroup,
+      summary: "Write data as JSON to stdout and errors as JSON to stderr.",
+    }),
     output: Flags.option({
       char: "o",
       helpGroup,
@@ -60,7 +65,7 @@ export abstract class BaseCommand extends Command {
       helpValue: "FILE",
       summary: "Certificate authorities (PEM) to verify the agent with, instead of fingerprints.",
     }),
-    timeout: Flags.integer({
+    timeout: integerFlag({
       helpGroup,
       helpValue: "SECONDS",
       min: 1,
@@ -69,6 +74,11 @@ export abstract class BaseCommand extends Command {
     }),
     yes: Flags.boolean({ char: "y", helpGroup, summary: "Answer yes to every question." }),
   };
+
+  protected override async init(): Promise<void> {
+    await super.init();
+    this.argv = withPlainChoices(this.argv, { ...BaseCommand.baseFlags, ...this.ctor.flags });
+  }
 
   /** Writes the result to stdout in the chosen format. `asText` writes it for a person. */
   protected print(flags: GlobalFlags, value: unknown, asText: (paint: Paint) => string): void {

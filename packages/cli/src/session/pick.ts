@@ -9,7 +9,7 @@ export function isEnded({ state }: Pick<Peer, "state">): boolean {
 /** The peer with that id or name. A name belongs to live peers only; an id may belong to an ended peer. */
 export function pickPeer(peers: readonly Peer[], text: string): Peer {
   const live = peers.filter((peer) => !isEnded(peer));
-  const named = live.filter((peer) => peer.name === text);
+  const named = withName(live, text);
   const found = [peers.find((peer) => peer.id === text) ?? [], named].flat();
   return onlyOne("peer", text, found, live);
 }
@@ -17,8 +17,15 @@ export function pickPeer(peers: readonly Peer[], text: string): Peer {
 /** The service with that id or name. */
 export function pickService(services: readonly Service[], text: string): Service {
   const byId = services.filter((service) => service.id === text);
-  const found = byId.length > 0 ? byId : services.filter((service) => service.name === text);
+  const found = byId.length > 0 ? byId : withName(services, text);
   return onlyOne("service", text, found, services);
+}
+
+/** The items with exactly that name. If there are none, those whose name differs in letter case or spaces only. */
+export function withName<T extends { readonly name: string }>(items: readonly T[], name: string): T[] {
+  const folded = (text: string) => text.normalize("NFC").replace(/\s+/g, " ").trim().toLowerCase();
+  const exact = items.filter((item) => item.name === name);
+  return exact.length > 0 ? exact : items.filter((item) => folded(item.name) === folded(name));
 }
 
 /** The client with that id. Clients have no names. */

@@ -1,5 +1,6 @@
 import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/agent/client";
 import { isId, type PeerId } from "@arctic/core";
+import { readFingerprint } from "@arctic/core/readers";
 import {
   type Config,
   clusterAt,
@@ -10,7 +11,7 @@ import {
 } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
-import { configFailure, EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
+import { configFailure, EXIT, Failure, messageOf, usageFailure, valueFrom } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
@@ -94,11 +95,7 @@ export function givenAuth(flags: SessionFlags): ClientAuth | undefined {
 export function givenTrust(flags: SessionFlags): Trust | undefined {
   if (flags["ca-file"] !== undefined) return { type: "ca_file", path: flags["ca-file"] };
   const text = flags["tls-fingerprint"];
-  if (text === undefined) return undefined;
-  const sha256 = text.toLowerCase().replaceAll(":", "");
-  if (!/^[0-9a-f]{64}$/.test(sha256))
-    throw usageFailure("--tls-fingerprint is not a SHA-256 fingerprint.", "It has 64 hex digits. Colons are allowed.");
-  return pinned(sha256);
+  return text === undefined ? undefined : pinned(valueFrom("--tls-fingerprint", text, readFingerprint));
 }
 
 /** Throws a usage failure if the text is not the address of an agent. */

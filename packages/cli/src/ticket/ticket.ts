@@ -39,22 +39,21 @@ export function ticketText({ expiresAt, secret, licenseRoot, tlsFingerprint, clu
   return PREFIX + base64urlFromBytes(Buffer.concat([body, checkSum(body)]));
 }
 
-/** Parses a ticket. Throws a usage failure if it is not valid. */
+/** Finds the ticket in a text, which a mail program may have wrapped and quoted. Throws a usage failure if there is none. */
 export function ticketFrom(text: string): Ticket {
-  if (!text.startsWith(PREFIX)) {
-    if (/^arctic\d+:/.test(text))
-      throw usageFailure("this ticket comes from a newer version of Arctic.", "Upgrade this host first.");
+  const [, version, rest = ""] = /arctic(\d+):(.{0,8192})/is.exec(text) ?? [];
+  if (version === undefined)
     throw usageFailure(
       "this is not a ticket: tickets begin with arctic1:",
       "Make one on a member: arctic peers invite",
     );
-  }
-  const bytes = Buffer.from(bytesFromBase64url(text.slice(PREFIX.length)) ?? []);
-  const body = bytes.subarray(0, -CHECK_BYTES);
+  if (version !== "1")
+    throw usageFailure("this ticket comes from a newer version of Arctic.", "Upgrade this host first.");
+  const body = bodyAtStartOf(rest) ?? Buffer.alloc(0);
   const [ulid, ...addresses] = body.subarray(100).toString("utf8").split(",");
   const clusterId = `clu_${ulid}`;
-  if (!checkSum(body).equals(bytes.subarray(-CHECK_BYTES)) || !isId("clu", clusterId))
-    throw usageFailure("the ticket is incomplete or was changed.", "Copy the whole text again, without line breaks.");
+  if (!isId("clu", clusterId))
+    throw usageFailure("the ticket is incomplete or was changed.", "Copy the whole text again.");
   return {
     expiresAt: body.readUInt32BE(0) * 1000,
     secret: body.subarray(4, 36),
@@ -63,6 +62,18 @@ export function ticketFrom(text: string): Ticket {
     clusterId,
     addresses,
   };
+}
+
+/** Joins the pieces of base64url until the check sum is right. So the words after a ticket do not count. */
+function bodyAtStartOf(text: string): Buffer | undefined {
+  let joined = "";
+  for (const piece of text.match(/[\w-]+/g) ?? []) {
+    joined += piece;
+    const bytes = Buffer.from(bytesFromBase64url(joined) ?? []);
+    const body = bytes.subarray(0, -CHECK_BYTES);
+    if (checkSum(body).equals(bytes.subarray(-CHECK_BYTES))) return body;
+  }
+  return undefined;
 }
 
 /** Detects typing errors. It does not protect against deliberate changes. */

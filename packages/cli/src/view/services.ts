@@ -103,3 +103,5 @@ function interfaceText(service: Service): string {
 function limitText(service: Service): string {
   return service.bandwidth_limit_mbps === 0 ? "-" : `${service.bandwidth_limit_mbps} Mbit/s`;
 }
+
+export const KCP_NOTICE = "Arctic's own transport carries services with the transport kcp, and shows them as tcp";

@@ -171,7 +171,7 @@ test.each([
   [["license", "verify", "/nonexistent", "--roots", "/nonexistent"], 2, "no such file"],
   [["compose", "validate", "-f", "/nonexistent"], 2, "no such file"],
   [["services", "create", "--target-peer", "b", "--fully-transparent"], 2, "--requires-interface"],
-  [["routes", "add", "--service", "s", "--dest-cidr", "10.0.0.1/08"], 2, "not a canonical CIDR"],
+  [["routes", "add", "--service", "s", "--dest-cidr", "10.0.0.1/08"], 2, "can mean the network"],
 ])("%j exits with %i", async (args, exitCode, word) => {
   const { code, stdout, stderr } = await runArctic(args, { ARCTIC_CONFIG: "/nonexistent/config" });
   expect([code, stdout]).toEqual([exitCode, ""]);

@@ -26,7 +26,7 @@ interface Draft {
   readonly limit: string;
 }
 
-/** Creates or changes a service. The agent checks the values, and its answer appears beside the field that is wrong. */
+/** Creates or changes a service. The agent reads the values as they were typed, and its answer appears beside the field that is wrong. */
 export function ServiceForm({ state, service }: { readonly state: State; readonly service?: Service }) {
   const [draft, setDraft] = useState(() => draftFrom(service, state.peers));
   const [refusal, setRefusal] = useState<RequestError>();
@@ -108,7 +108,6 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
               </Field>
               <Field label="Priority" problem={problemOf(`routes.${index}.priority`)}>
                 <input
-                  type="number"
                   value={priority}
                   onInput={(event) => changeRoute(key, { priority: event.currentTarget.value })}
                 />
@@ -161,8 +160,6 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         )}
         <Field label="Limit for each direction, in Mbit/s" problem={problemOf("bandwidth_limit_mbps")}>
           <input
-            type="number"
-            min={0}
             placeholder="no limit"
             value={draft.limit}
             onInput={(event) => change({ limit: event.currentTarget.value })}
@@ -228,14 +225,14 @@ function bodyFrom(draft: Draft, service?: Service) {
     name: draft.name.trim(),
     target_peer_id: draft.target,
     routes: draft.routes.map(({ from, to, priority, weight }) => ({
-      priority: Number(priority),
+      priority: priority.trim() || 0,
       weight,
       ...given("source_cidr", from.trim()),
       ...given("dest_cidr", to.trim()),
     })),
     requires_interface: draft.hasInterface,
     fully_transparent: draft.isTransparent,
-    bandwidth_limit_mbps: Number(draft.limit),
+    bandwidth_limit_mbps: draft.limit.trim() || 0,
     ...given("desired_ipv4_cidr", ipv4, service?.desired_ipv4_cidr),
     ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),
   };

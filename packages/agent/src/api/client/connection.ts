@@ -3,7 +3,6 @@ import type { AgentOptions, IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { Duplex } from "node:stream";
 import { systemClock } from "../../host/clock.ts";
-import { hostPortText } from "../../transport/address.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { ConnectionError, reasonOf, TlsMismatchError } from "./error.ts";
 import { type Opened, openSocket, type Trust } from "./opening.ts";
@@ -112,7 +111,7 @@ export class Connection {
       agent,
       method: wire.method,
       path: wire.path,
-      headers: { host: hostPortText(this.endpoint), ...bodyHeaders(wire.body), ...wire.headers },
+      headers: { host: this.endpoint.text.replace(/^https?:\/\//, ""), ...bodyHeaders(wire.body), ...wire.headers },
       ...(signal === undefined ? {} : { signal }),
     });
   }

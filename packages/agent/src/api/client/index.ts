@@ -39,6 +39,7 @@ export type {
   Token,
 } from "../schema/credential.ts";
 export type { ClusterEvent } from "../schema/event.ts";
+export { readBy } from "../schema/fields.ts";
 export type { Readiness } from "../schema/health.ts";
 export type { LicenseReply } from "../schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
@@ -56,6 +57,7 @@ export {
   updateServiceSchema,
 } from "../schema/service.ts";
 export type { Redeemed } from "../schema/ticket.ts";
+export { sizeProblemOfNew } from "../service-body.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export type { DeletedPeer, KeptToken, TokenStore } from "./deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";

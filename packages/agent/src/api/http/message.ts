@@ -8,6 +8,7 @@ export interface RequestHeaders {
 
 /** The way by which a request arrived. */
 export type RequestOrigin =
+  /** `isLoopback`: a program on this host sent it, and not as a proxy for somebody else. */
   | { readonly type: "http"; readonly remoteAddress: string; readonly isLoopback: boolean }
   /** A member relayed it. `hops` counts the links that it has travelled. */
   | { readonly type: "relay"; readonly from: PeerId; readonly hops: number };

@@ -80,7 +80,6 @@ function codeOfIssue(issue: z.core.$ZodIssue | undefined): ProblemCode {
   const last = issue?.path.at(-1);
   if (last === "transport_type") return "INVALID_TRANSPORT";
   if (issue?.code === "custom" && issue.params?.code === "INVALID_CIDR") return "INVALID_CIDR";
-  if (issue?.code === "invalid_format" && /^cidr/.test(issue.format)) return "INVALID_CIDR";
   if (issue?.code === "invalid_type" && /received undefined$/.test(issue.message)) return "MISSING_FIELD";
   if (issue?.code === "invalid_union") return codeOfIssue(issue.errors[0]?.[0]);
   return "INVALID_REQUEST";

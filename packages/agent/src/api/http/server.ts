@@ -96,6 +96,8 @@ const HTTP_LIMITS = {
   connectionsCheckingInterval: 1_000,
   keepAliveTimeout: 5_000,
   maxHeaderSize: 16 * 1024,
+  // RFC 9110 section 7.8: a server may ignore an upgrade. Java's client and `curl --http2` offer h2c with each request.
+  shouldUpgradeCallback: ({ headers }: IncomingMessage) => /\bwebsocket\b/i.test(headers.upgrade ?? ""),
 } as const;
 
 function prepare(server: HttpServer, onUpgrade: ServerOptions["onUpgrade"]): void {

@@ -11,7 +11,7 @@ import type { StaticFile } from "../http/static-files.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { TOKEN_PATH } from "../schema/operations.ts";
+import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
@@ -42,7 +42,7 @@ export function createApi(context: ApiContext): Api {
   const pages = extraPages(state);
 
   const reply = async (incoming: IncomingRequest): Promise<Answer | undefined> => {
-    const { path } = incoming;
+    const path = incoming.path === OAUTH_METADATA_PATH ? OPERATIONS.getDiscovery.path : incoming.path;
     const method = incoming.method === "HEAD" ? "GET" : incoming.method;
     const route = routeOf(method, path);
     try {
@@ -72,6 +72,9 @@ export function createApi(context: ApiContext): Api {
     answerRelayed: createRelayAnswerer(perform),
   };
 }
+
+/** RFC 8414 has this path for the discovery document, and OpenID Connect another one. */
+const OAUTH_METADATA_PATH = "/.well-known/oauth-authorization-server";
 
 /** Turns an error into what the caller may see. The log gets the details of a bug. */
 function problemOf(context: ApiContext, error: unknown, method: string, route: Route | undefined): Problem {
@@ -135,17 +138,17 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
   checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
   if (origin.type === "relay") throw new Problem("FORBIDDEN", "tokens are not issued over a relay");
-  const form = Buffer.from(await withShortBody(incoming).readBody()).toString("utf8");
+  const body = await withShortBody(incoming).readBody();
   return answerTokenRequest(
     context,
     requirePeer(context),
-    { headers, form, remoteAddress: origin.remoteAddress },
+    { headers, body, remoteAddress: origin.remoteAddress },
     refusals,
     tokens,
   );
 }
 
-/** Callers on this host need no token. All others need `peers.read`. */
+/** Callers on this host need no token, unless they are proxies. All others need `peers.read`. */
 async function answerMetrics({ context, ...authState }: ApiState, incoming: IncomingRequest): Promise<Answer> {
   const { headers, origin, path, search } = incoming;
   const isHere = origin.type === "http" && origin.isLoopback;

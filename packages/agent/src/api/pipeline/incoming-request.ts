@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { LIMITS, type PeerId, parseJson } from "@arctic/core";
 import type * as z from "zod";
@@ -34,16 +33,21 @@ export interface IncomingRequest {
 /** Wraps an HTTP request. The body is read on demand, so an early refusal costs little. */
 export function incomingFromHttp(message: IncomingMessage, response: ServerResponse): IncomingRequest {
   const { socket, headers } = message;
-  const { path, search } = partsOf(message.url ?? "/");
+  // RFC 9112 section 3.2.2: the target can be a whole URL, whose host then replaces the header.
+  const [, authority, target = ""] = /^(?:https?:\/\/([^/?]+))?(.*)$/is.exec(message.url ?? "/") ?? [];
+  if (authority !== undefined) headers.host = authority;
+  const { path, search } = partsOf(target);
   const isTls = socket instanceof TLSSocket;
+  const isTlsAtProxy =
+    /^https\b/i.test(textOf(headers["x-forwarded-proto"]) ?? "") || /\bproto="?https\b/i.test(headers.forwarded ?? "");
   return {
     method: message.method ?? "GET",
     path,
     search,
     headers: { get: (name) => textOf(headers[name]) },
-    origin: originOf(socket),
+    origin: originOf(message),
     isTls,
-    baseUrl: `${isTls ? "https" : "http"}://${headers.host ?? "localhost"}`,
+    baseUrl: `${isTls || isTlsAtProxy ? "https" : "http"}://${headers.host ?? "localhost"}`,
     readBody: () => bodyOf(message),
     markProven: () => markProven(socket),
     response,
@@ -94,9 +98,13 @@ function textOf(value: string | string[] | undefined): string | null {
   return value === undefined ? null : String(value);
 }
 
-function originOf(socket: Socket): RequestOrigin {
+/** Headers by which a proxy shows itself (RFC 9110 section 7.6.3, RFC 7239, and the usual others). */
+const PROXY_HEADER = /^(via|forwarded|x-forwarded-.*|x-(real|client)-ip|(cf-connecting|true-client)-ip)$/;
+
+function originOf({ socket, headers }: IncomingMessage): RequestOrigin {
   const remoteAddress = plainAddress(socket.remoteAddress ?? "");
-  return { type: "http", remoteAddress, isLoopback: isLoopback(remoteAddress) };
+  const isForwarded = Object.keys(headers).some((name) => PROXY_HEADER.test(name));
+  return { type: "http", remoteAddress, isLoopback: isLoopback(remoteAddress) && !isForwarded };
 }
 
 const MAX_BODY_BYTES = LIMITS.frameBytes;
@@ -162,10 +170,13 @@ function checked(where: string, schema: z.ZodType, value: unknown): unknown {
   return parsed.data;
 }
 
-/** Throws Problem if the bytes are not JSON. */
+/** A string, or the `.0` with which Python and others end a whole number. `1.000` may have been meant as 1000. */
+const STRING_OR_POINT_ZERO = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0(?![\deE])/gs;
+
+/** Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. Throws Problem. */
 export function jsonFrom(bytes: Uint8Array): unknown {
   try {
-    return parseJson(bytes);
+    return parseJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes).replace(STRING_OR_POINT_ZERO, "$1"));
   } catch (error) {
     throw new Problem("INVALID_REQUEST", error instanceof Error ? error.message.slice(0, 200) : "the body is not JSON");
   }

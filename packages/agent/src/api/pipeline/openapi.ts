@@ -89,25 +89,22 @@ const PARAMETERS = {
 } as const;
 
 function tokenOperation(): object {
+  const schema = {
+    type: "object",
+    required: ["grant_type"],
+    properties: {
+      grant_type: { const: "client_credentials" },
+      client_id: { type: "string" },
+      client_secret: { type: "string" },
+      scope: { type: "string" },
+    },
+  };
   return {
     operationId: "issueToken",
     summary: "Issues a token for client credentials (RFC 6749 section 4.4)",
     requestBody: {
       required: true,
-      content: {
-        "application/x-www-form-urlencoded": {
-          schema: {
-            type: "object",
-            required: ["grant_type"],
-            properties: {
-              grant_type: { const: "client_credentials" },
-              client_id: { type: "string" },
-              client_secret: { type: "string" },
-              scope: { type: "string" },
-            },
-          },
-        },
-      },
+      content: { "application/x-www-form-urlencoded": { schema }, ...jsonContent(schema) },
     },
     responses: {
       200: { description: "Done", content: jsonContent(jsonSchema(tokenSchema, "output")) },

@@ -8,22 +8,31 @@ import {
   type Scope,
   scopeName,
 } from "@arctic/core";
+import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import { createRequestId, signToken } from "../access/sign-token.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import type { ApiContext } from "../resources/context.ts";
+import { jsonFrom } from "./incoming-request.ts";
 
-/** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. */
+/** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. JSON may stand for the form. */
 export async function answerTokenRequest(
   context: ApiContext,
   peer: LocalPeer,
-  request: { readonly headers: RequestHeaders; readonly form: string; readonly remoteAddress: string },
+  request: { readonly headers: RequestHeaders; readonly body: Uint8Array; readonly remoteAddress: string },
   refusals: RefusalLog,
   tokens: TokenVerifier,
 ): Promise<Answer> {
-  const form = new URLSearchParams(request.form);
+  const form = parametersIn(request.headers, request.body);
+  if (form === undefined)
+    return refusal(
+      400,
+      "invalid_request",
+      "INVALID_REQUEST",
+      "the body has to be application/x-www-form-urlencoded, or a JSON object of texts",
+    );
   if (hasRepeats(form)) return refusal(400, "invalid_request", "INVALID_REQUEST", "a parameter is given twice");
   if (form.get("grant_type") !== "client_credentials") {
     return refusal(400, "unsupported_grant_type", "INVALID_REQUEST", "grant_type has to be client_credentials");
@@ -59,6 +68,23 @@ export async function answerTokenRequest(
   return tokenReply(context, tokens, operator, scopes);
 }
 
+/** Returns `undefined` if the body is neither a form nor JSON. `curl -d` labels JSON as a form, so the first character decides. */
+function parametersIn(headers: RequestHeaders, body: Uint8Array): URLSearchParams | undefined {
+  if (/^multipart\//i.test(headers.get("content-type") ?? "")) return undefined;
+  const text = new TextDecoder().decode(body).trim();
+  if (!/^[{[]/.test(text)) return new URLSearchParams(text);
+  try {
+    const entries = Object.entries(jsonParameters.parse(jsonFrom(body)));
+    return new URLSearchParams(
+      entries.flatMap(([name, value]) => (value === null ? [] : [[name, [value].flat().join(" ")]])),
+    );
+  } catch {
+    return undefined;
+  }
+}
+
+const jsonParameters = z.record(z.string(), z.union([z.string(), z.array(z.string()), z.null()]));
+
 /** Issues a token. This peer has the client's secret, so it signs the client's decisions until the token expires. */
 function tokenReply(
   { crypto, clock }: ApiContext,
@@ -91,10 +117,10 @@ function clientCredentials(headers: RequestHeaders, form: URLSearchParams) {
   const basic = /^Basic ([A-Za-z0-9+/=]{1,1024})$/i.exec(headers.get("authorization") ?? "")?.[1];
   const id = form.get("client_id");
   const secret = form.get("client_secret");
-  if (basic === undefined) return id === null || secret === null ? undefined : { id, secret };
+  if (basic === undefined) return id === null || secret === null ? undefined : { id: id.trim(), secret: secret.trim() };
   if (secret !== null) return undefined;
   const [user, password] = splitOnce(Buffer.from(basic, "base64").toString("utf8"));
-  return password === undefined ? undefined : { id: decoded(user), secret: decoded(password) };
+  return password === undefined ? undefined : { id: decoded(user).trim(), secret: decoded(password).trim() };
 }
 
 function splitOnce(text: string): readonly [string, string | undefined] {

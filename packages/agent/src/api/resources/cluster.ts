@@ -1,4 +1,4 @@
-import { founderOf, LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
@@ -40,11 +40,12 @@ export const clusterHandlers: Pick<
     const keys = [...peer().node.cluster.clients.all()].flatMap((client) => client.keys);
     return reply({ keys: keys.filter(({ opensUntil }) => now < opensUntil).map(publicJwk) });
   },
-  getDiscovery: ({ peer, baseUrl }) =>
+  getDiscovery: ({ baseUrl }) =>
     reply({
-      issuer: founderOf(peer().node.cluster.id),
+      issuer: baseUrl,
       token_endpoint: `${baseUrl}${TOKEN_PATH}`,
       jwks_uri: `${baseUrl}/.well-known/jwks.json`,
+      response_types_supported: [],
       grant_types_supported: ["client_credentials"],
       token_endpoint_auth_methods_supported: ["client_secret_basic", "client_secret_post"],
       scopes_supported: SCOPES.map(scopeName),

@@ -1,17 +1,10 @@
-import {
-  createId,
-  isTombstone,
-  LIMITS,
-  type PeerId,
-  rfc3339FromMs,
-  type ServiceBody,
-  type ServiceId,
-} from "@arctic/core";
+import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
+import type { Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
+import { compact, newBody, sizeProblemOf } from "../service-body.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
 
@@ -114,21 +107,6 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   return serviceFrom(peer, writeService(peer, id, newBody(call.body, id, rfc3339FromMs(now))));
 }
 
-function newBody(body: CreateService, id: ServiceId, createdAt: string): ServiceBody {
-  return {
-    name: body.name ?? id,
-    target_peer_id: body.target_peer_id,
-    transport_type: body.transport_type ?? "tcp",
-    requires_interface: body.requires_interface ?? false,
-    ...(body.desired_ipv4_cidr === undefined ? {} : { desired_ipv4_cidr: body.desired_ipv4_cidr }),
-    ...(body.desired_ipv6_cidr === undefined ? {} : { desired_ipv6_cidr: body.desired_ipv6_cidr }),
-    fully_transparent: body.fully_transparent ?? false,
-    bandwidth_limit_mbps: body.bandwidth_limit_mbps ?? 0,
-    routes: (body.routes ?? []).map((route, index) => ({ route_id: index + 1, ...compact(route) })),
-    created_at: createdAt,
-  };
-}
-
 /** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address. */
 function merged(current: ServiceBody, change: UpdateService): ServiceBody {
   const ipv4 = change.desired_ipv4_cidr;
@@ -197,21 +175,13 @@ function writeService(peer: LocalPeer, id: ServiceId, body: ServiceBody): Servic
       "body.fully_transparent: a transparent service needs requires_interface: true",
     );
   }
-  const document = jsonFromBody(body);
-  if (Buffer.byteLength(JSON.stringify(document)) > LIMITS.recordBytes - RECORD_HEAD_BYTES) {
-    throw new Problem(
-      "INVALID_REQUEST",
-      `the service ${body.name} is larger than a record may be (8 KiB): give it fewer routes`,
-    );
-  }
-  const { record, rejection } = peer.write("service", id, document);
+  const problem = sizeProblemOf(body);
+  if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the service ${body.name} ${problem}`);
+  const { record, rejection } = peer.write("service", id, jsonFromBody(body));
   throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");
   return { ...record, owner: peer.identity.peerId };
 }
-
-/** The space that a record needs besides its body. */
-const RECORD_HEAD_BYTES = 512;
 
 type Filter = Call<"listServices">["query"];
 
@@ -244,13 +214,4 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
 
 function routeFrom(route: ServiceBody["routes"][number]): Route {
   return { route_id: route.route_id, ...compact(route) };
-}
-
-function compact({ priority, weight, source_cidr, dest_cidr }: RouteInput) {
-  return {
-    priority,
-    ...(weight === undefined ? {} : { weight }),
-    ...(source_cidr === undefined ? {} : { source_cidr }),
-    ...(dest_cidr === undefined ? {} : { dest_cidr }),
-  };
 }

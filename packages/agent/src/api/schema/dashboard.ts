@@ -1,12 +1,12 @@
 import type { ClientId, PeerId, Scope } from "@arctic/core";
 import * as z from "zod";
-import { instant } from "./fields.ts";
+import { instant, yesOrNo } from "./fields.ts";
 
 export const createDashboardLinkSchema = z.strictObject({
   /** The caller's own. The agent keeps it in memory and signs the browser's requests with it. */
   client_secret: z.string().max(256),
   /** The browser may look at everything that the client may, and change nothing. */
-  read_only: z.boolean().optional(),
+  read_only: yesOrNo.optional(),
 });
 
 export const dashboardLinkSchema = z.object({

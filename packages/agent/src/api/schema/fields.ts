@@ -5,11 +5,17 @@ import {
   isId,
   type LicenseId,
   type PeerId,
-  parseCidr,
   type ServiceId,
 } from "@arctic/core";
+import {
+  choiceReader,
+  hostPortReader,
+  integerReader,
+  type Reader,
+  readBoolean,
+  readNetwork,
+} from "@arctic/core/readers";
 import * as z from "zod";
-import { parseHostPort } from "../../transport/address.ts";
 
 /** Fields that several resources share. */
 
@@ -38,28 +44,56 @@ export const licenseRoot = z.strictObject({
 export const tlsFingerprint = z.string().regex(/^[0-9a-f]{64}$/, "not a SHA-256 in lower-case hex");
 
 /** `host:port`; an IPv6 host in brackets. */
-export const address = z
-  .string()
-  .max(262)
-  .refine((text) => parseHostPort(text) !== undefined, "not host:port");
+export const address = readBy(hostPortReader(8080), z.string().max(262));
 
-/** The one canonical spelling of a network: no leading zeros, no host bits. */
-export const cidr = z.string().refine((text) => parseCidr(text) !== undefined, {
-  message: "not a canonical CIDR",
-  params: { code: "INVALID_CIDR" },
-});
+/** A network without host bits. */
+export const cidr = readBy(readNetwork, z.string(), "INVALID_CIDR");
 
-export const apiAccess = z.enum(["full", "internal"]);
+export const apiAccess = choice(["full", "internal"]);
+
+export const yesOrNo = readBy(readBoolean, z.boolean());
 
 /** A page holds at most 1,000 items. `cursor` is the `next_cursor` of the previous page. */
 export const pageQuery = {
-  limit: z.coerce.number().int().min(1).max(1000).optional(),
+  limit: integer(1, 1000).optional(),
   cursor: z.string().max(256).optional(),
 };
 export const nextCursor = z.string().optional();
 
 /** A yes or no in a query string. */
-export const queryFlag = z.enum(["true", "false"]);
+export const queryFlag = choice(["true", "false"], {
+  yes: "true",
+  on: "true",
+  1: "true",
+  no: "false",
+  off: "false",
+  0: "false",
+});
+
+/**
+ * A field that takes each spelling that the reader accepts. `canonical` describes the result, for types and for OpenAPI.
+ * `code` is the API's code for a wrong value.
+ */
+export function readBy<T>(reader: Reader<T>, canonical: z.ZodType<NoInfer<T>>, code?: string): z.ZodType<T> {
+  return z.preprocess((given, context) => {
+    if (given === undefined) return given;
+    const read = reader(given);
+    if (read.ok) return read.value;
+    context.addIssue({ code: "custom", message: read.problem, params: { code }, continue: false });
+    return z.NEVER;
+  }, canonical);
+}
+
+export function integer(least: number, most: number): z.ZodType<number> {
+  return readBy(integerReader(least, most), z.int().min(least).max(most));
+}
+
+export function choice<const T extends string>(
+  words: readonly T[],
+  synonyms?: Readonly<Record<string, NoInfer<T>>>,
+): z.ZodType<T> {
+  return readBy(choiceReader(words, synonyms), z.enum(words) as z.ZodType as z.ZodType<T>);
+}
 
 function base64urlOf32Bytes() {
   return z.string().regex(/^[A-Za-z0-9_-]{43}$/, "not 32 bytes in base64url");

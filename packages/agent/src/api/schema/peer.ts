@@ -3,6 +3,7 @@ import { OLD_FIELDS } from "../deprecated/fields.ts";
 import {
   address,
   apiAccess,
+  choice,
   description,
   instant,
   name,
@@ -12,6 +13,7 @@ import {
   publicKey,
   queryFlag,
   tlsFingerprint,
+  yesOrNo,
 } from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
 import { createTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
@@ -77,9 +79,9 @@ export const updatePeerSchema = z.strictObject({
   /** Announced instead of the configured or detected addresses. An empty list goes back to those. */
   addresses: z.array(address).max(16).optional(),
   api_access: apiAccess.optional(),
-  entry: z.strictObject({ role: z.enum(["server", "fallback", "none"]) }).optional(),
-  dashboard: z.boolean().optional(),
-  is_relay: z.boolean().optional(),
+  entry: z.strictObject({ role: choice(["server", "fallback", "none"]) }).optional(),
+  dashboard: yesOrNo.optional(),
+  is_relay: yesOrNo.optional(),
 });
 export type UpdatePeer = z.infer<typeof updatePeerSchema>;
 

@@ -1,16 +1,17 @@
+import { readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { createDashboardLinkSchema, dashboardLinkSchema } from "./dashboard.ts";
-import { instant, peerId, serviceId } from "./fields.ts";
+import { choice, instant, integer, peerId, readBy, serviceId } from "./fields.ts";
 import { checkSchema } from "./health.ts";
 import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { serviceStateSchema } from "./service.ts";
 
 const count = z.int().min(0);
-const address = z.union([z.ipv4(), z.ipv6()]);
+const address = readBy(readHost, z.union([z.ipv4(), z.ipv6()]));
 
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs `admin`. */
-const reportQuery = z.strictObject({ detail: z.enum(["state", "host", "texts"]).optional() });
+const reportQuery = z.strictObject({ detail: choice(["state", "host", "texts"]).optional() });
 
 /** A peer's report about itself and its links. */
 const reportSchema = z.object({
@@ -49,8 +50,8 @@ const traceRequestSchema = z.strictObject({
   /** The client. Default: the answering host's own address in one of its networks. */
   source: address.optional(),
   destination: address,
-  port: z.int().min(1).max(65535).optional(),
-  protocol: z.enum(["tcp", "udp", "icmp"]),
+  port: integer(1, 65535).optional(),
+  protocol: choice(["tcp", "udp", "icmp"]),
   /** The answering peer checks its end of this service. Default: the service that takes the connection there. */
   service_id: serviceId.optional(),
 });

@@ -1,5 +1,19 @@
+import { LIMITS } from "@arctic/core";
+import { choiceReader, interfaceAddressReader, readRate } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, instant, name, nextCursor, pageQuery, peerId, queryFlag, serviceId } from "./fields.ts";
+import {
+  cidr,
+  instant,
+  integer,
+  name,
+  nextCursor,
+  pageQuery,
+  peerId,
+  queryFlag,
+  readBy,
+  serviceId,
+  yesOrNo,
+} from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
 
 const routeSchema = z.object({
@@ -15,14 +29,19 @@ const routeSchema = z.object({
 export type Route = z.infer<typeof routeSchema>;
 
 export const routeInputSchema = z.strictObject({
-  priority: z.int().min(-1_000_000).max(1_000_000),
-  weight: z.int().min(1).max(100).optional(),
+  priority: integer(-1_000_000, 1_000_000),
+  weight: integer(1, 100).optional(),
   source_cidr: cidr.optional(),
   dest_cidr: cidr.optional(),
 });
 export type RouteInput = z.infer<typeof routeInputSchema>;
 
-const addRoutesSchema = z.strictObject({ routes: z.array(routeInputSchema).min(1).max(256) });
+const routeInputs = z
+  .array(routeInputSchema)
+  .max(LIMITS.routesPerService)
+  .describe("A service has at most 8 KiB, which is about 120 routes with one IPv4 network each");
+
+const addRoutesSchema = z.strictObject({ routes: routeInputs.min(1) });
 const addedRoutesSchema = z.object({ route_ids: z.array(z.int()), count: z.int() });
 const routeListSchema = z.object({ routes: z.array(routeSchema), next_cursor: nextCursor });
 
@@ -74,20 +93,24 @@ const serviceListQuery = z.strictObject({
 
 const settings = {
   name: name.optional(),
-  transport_type: z.literal("tcp").optional(),
-  requires_interface: z.boolean().optional(),
-  fully_transparent: z.boolean().optional(),
-  bandwidth_limit_mbps: z.int().min(0).max(1_000_000).optional(),
-  routes: z.array(routeInputSchema).max(256).optional(),
+  /** Tillered Arctic also has `kcp`. Here one transport carries both. */
+  transport_type: readBy(choiceReader(["tcp"], { kcp: "tcp" }), z.literal("tcp")).optional(),
+  requires_interface: yesOrNo.optional(),
+  fully_transparent: yesOrNo.optional(),
+  bandwidth_limit_mbps: readBy(readRate, z.int().min(0).max(1_000_000)).optional(),
+  routes: routeInputs.optional(),
 };
+
+const ipv4Interface = readBy(interfaceAddressReader(4), z.cidrv4(), "INVALID_CIDR");
+const ipv6Interface = readBy(interfaceAddressReader(6), z.string().meta({ format: "cidrv6" }), "INVALID_CIDR");
 
 export const createServiceSchema = z.strictObject({
   ...settings,
   /** The peer where traffic enters. Defaults to the answering peer. */
   source_peer_id: peerId.optional(),
   target_peer_id: peerId,
-  desired_ipv4_cidr: z.cidrv4().optional(),
-  desired_ipv6_cidr: z.cidrv6().optional(),
+  desired_ipv4_cidr: ipv4Interface.optional(),
+  desired_ipv6_cidr: ipv6Interface.optional(),
 });
 export type CreateService = z.infer<typeof createServiceSchema>;
 
@@ -95,8 +118,8 @@ export type CreateService = z.infer<typeof createServiceSchema>;
 export const updateServiceSchema = z.strictObject({
   ...settings,
   target_peer_id: peerId.optional(),
-  desired_ipv4_cidr: z.cidrv4().nullable().optional(),
-  desired_ipv6_cidr: z.cidrv6().nullable().optional(),
+  desired_ipv4_cidr: ipv4Interface.nullable().optional(),
+  desired_ipv6_cidr: ipv6Interface.nullable().optional(),
 });
 export type UpdateService = z.infer<typeof updateServiceSchema>;
 

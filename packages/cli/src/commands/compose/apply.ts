@@ -5,10 +5,17 @@ import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
-import { readCompose } from "../../compose/read.ts";
 import type { Compose } from "../../compose/schema.ts";
 import { planText, planValue, stepText } from "../../compose/step-text.ts";
-import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
+import {
+  composeAt,
+  composePath,
+  credentialsFileFlag,
+  fileArgs,
+  fileFlag,
+  readingFlags,
+  sayWarnings,
+} from "../../flags/compose-flags.ts";
 import { EXIT, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
@@ -25,10 +32,11 @@ export default class ComposeApply extends ClusterCommand {
     `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
-    "arctic compose apply -f cluster.yaml --save-config",
-    "arctic compose apply -f cluster.yaml --license-file license.json --credentials-file credentials.yaml",
-    "arctic compose apply -f cluster.yaml --prune --dry-run",
+    "arctic compose apply cluster.yaml --save-config",
+    "arctic compose apply cluster.yaml --license-file license.json --credentials-file credentials.yaml",
+    "arctic compose apply cluster.yaml --prune --dry-run",
   ];
+  static override args = fileArgs;
   static override flags = {
     file: fileFlag,
     "license-file": Flags.string({
@@ -45,8 +53,9 @@ export default class ComposeApply extends ClusterCommand {
   };
 
   async run(): Promise<void> {
-    const { flags } = await this.parse(ComposeApply);
-    const compose = readCompose(flags.file, variablesFrom(flags));
+    const { args, flags } = await this.parse(ComposeApply);
+    const path = composePath(args, flags);
+    const compose = composeAt(path, flags);
     const isValidating = !flags["skip-validate"];
     if (isValidating) sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, {
@@ -66,7 +75,7 @@ export default class ComposeApply extends ClusterCommand {
         "Add --save-config or --credentials-file FILE. Nothing was changed.",
       );
     }
-    const license = isBootstrapping ? readLicense(licensePath(compose, flags.file, flags["license-file"])) : undefined;
+    const license = isBootstrapping ? readLicense(licensePath(compose, path, flags["license-file"])) : undefined;
     if (isValidating) await checkLicense(prepared, license);
     if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;

@@ -1,9 +1,16 @@
 import * as Flags from "@oclif/core/flags";
 import { fileWarnings } from "../../compose/checks.ts";
 import { accessFrom, prepare } from "../../compose/prepare.ts";
-import { readCompose } from "../../compose/read.ts";
 import { planText, planValue } from "../../compose/step-text.ts";
-import { credentialsFileFlag, fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
+import {
+  composeAt,
+  composePath,
+  credentialsFileFlag,
+  fileArgs,
+  fileFlag,
+  readingFlags,
+  sayWarnings,
+} from "../../flags/compose-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
 const DIFFERENT = 2;
@@ -12,7 +19,8 @@ export default class ComposeDiff extends ClusterCommand {
   static override summary = "Show what arctic compose apply would change.";
   static override description =
     "Changes nothing. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
-  static override examples = ["arctic compose diff -f cluster.yaml"];
+  static override examples = ["arctic compose diff cluster.yaml"];
+  static override args = fileArgs;
   static override flags = {
     file: fileFlag,
     "credentials-file": credentialsFileFlag,
@@ -22,8 +30,9 @@ export default class ComposeDiff extends ClusterCommand {
   };
 
   async run(): Promise<void> {
-    const { flags } = await this.parse(ComposeDiff);
-    const compose = readCompose(flags.file, variablesFrom(flags));
+    const { args, flags } = await this.parse(ComposeDiff);
+    const path = composePath(args, flags);
+    const compose = composeAt(path, flags);
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };

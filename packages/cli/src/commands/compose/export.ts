@@ -14,7 +14,12 @@ export default class ComposeExport extends ClusterCommand {
     "arctic compose export --license-file license.json --out cluster.yaml",
   ];
   static override flags = {
-    out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: stdout." }),
+    out: Flags.string({
+      char: "f",
+      aliases: ["file"],
+      helpValue: "FILE",
+      summary: "File to create. --file is the same. Default: stdout.",
+    }),
     "license-file": Flags.string({ helpValue: "FILE", summary: "Path of the license to put into the file." }),
   };
 

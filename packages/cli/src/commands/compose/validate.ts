@@ -1,6 +1,5 @@
 import { fileWarnings } from "../../compose/checks.ts";
-import { readCompose } from "../../compose/read.ts";
-import { fileFlag, readingFlags, sayWarnings, variablesFrom } from "../../flags/compose-flags.ts";
+import { composeAt, composePath, fileArgs, fileFlag, readingFlags, sayWarnings } from "../../flags/compose-flags.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { countText } from "../../view/format.ts";
 
@@ -8,19 +7,21 @@ export default class ComposeValidate extends BaseCommand {
   static override summary = "Check a compose file without contacting any agent.";
   static override description =
     "Reports every mistake with its line, column and path in the file. Exits with 3 if there are any.";
-  static override examples = ["arctic compose validate -f cluster.yaml"];
+  static override examples = ["arctic compose validate cluster.yaml"];
+  static override args = fileArgs;
   static override flags = { file: fileFlag, ...readingFlags };
 
   async run(): Promise<void> {
-    const { flags } = await this.parse(ComposeValidate);
-    const compose = readCompose(flags.file, variablesFrom(flags));
+    const { args, flags } = await this.parse(ComposeValidate);
+    const path = composePath(args, flags);
+    const compose = composeAt(path, flags);
     const { peers, services } = compose;
     const warnings = fileWarnings(compose);
     sayWarnings(warnings, flags);
     this.print(
       flags,
-      { file: flags.file, valid: true, peers: peers.length, services: services.length, warnings },
-      () => `${flags.file} is valid: ${countText(peers.length, "peer")}, ${countText(services.length, "service")}.`,
+      { file: path, valid: true, peers: peers.length, services: services.length, warnings },
+      () => `${path} is valid: ${countText(peers.length, "peer")}, ${countText(services.length, "service")}.`,
     );
   }
 }

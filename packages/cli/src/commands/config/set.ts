@@ -31,10 +31,9 @@ export default class ConfigSet extends BaseCommand {
 }
 
 function withPreference(config: Config, key: string, value: string): Config {
-  const change = { [key]: /^\d+$/.test(value) ? Number(value) : value };
-  const checked = preferencesSchema.safeParse(change);
+  const checked = preferencesSchema.safeParse({ [key]: value });
   if (!checked.success) throw usageFailure(`${key}: "${value}" ${checked.error.issues[0]?.message}.`);
-  return { ...config, preferences: { ...config.preferences, ...change } };
+  return { ...config, preferences: { ...config.preferences, ...checked.data } };
 }
 
 function withClusterField(config: Config, key: string, value: string): Config {

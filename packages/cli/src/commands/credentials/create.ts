@@ -41,7 +41,7 @@ export default class CredentialsCreate extends ClusterCommand {
 }
 
 function scopeFrom(text: string): Scope {
-  const scope = parseScope(text.trim());
+  const scope = parseScope(text.trim().toLowerCase());
   if (scope !== undefined) return scope;
   throw usageFailure(`--scopes has an unknown scope: "${text}".`, `Scopes: ${SCOPES.join(", ")}`);
 }

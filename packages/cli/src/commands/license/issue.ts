@@ -5,6 +5,7 @@ import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, signLicense } from "../../license/license-file.ts";
 import { customerFrom, readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
+import { integerFlag } from "../../oclif/read-flags.ts";
 
 export default class LicenseIssue extends BaseCommand {
   static override summary = "Issue a license.";
@@ -21,8 +22,8 @@ export default class LicenseIssue extends BaseCommand {
       helpValue: "CUSTOMER",
       summary: "Customer id. Default: the customer of the license root.",
     }),
-    "max-nodes": Flags.integer({ required: true, min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
-    "max-services": Flags.integer({
+    "max-nodes": integerFlag({ required: true, min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
+    "max-services": integerFlag({
       required: true,
       min: 0,
       helpValue: "COUNT",

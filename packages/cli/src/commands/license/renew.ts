@@ -7,6 +7,7 @@ import { expiryFrom, licenseFields, licenseText, readLicense, signLicense } from
 import { operatorFrom } from "../../license/operator-key.ts";
 import { readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
+import { integerFlag } from "../../oclif/read-flags.ts";
 
 export default class LicenseRenew extends BaseCommand {
   static override summary = "Issue the successor of a license.";
@@ -27,8 +28,8 @@ export default class LicenseRenew extends BaseCommand {
       helpValue: "WHEN",
       summary: "never, days from now (365d) or a time (RFC 3339, UTC).",
     }),
-    "max-nodes": Flags.integer({ min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
-    "max-services": Flags.integer({ min: 0, helpValue: "COUNT", summary: "Maximum number of services." }),
+    "max-nodes": integerFlag({ min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
+    "max-services": integerFlag({ min: 0, helpValue: "COUNT", summary: "Maximum number of services." }),
     feature: Flags.string({
       multiple: true,
       multipleNonGreedy: true,

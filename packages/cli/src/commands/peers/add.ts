@@ -1,8 +1,9 @@
-import { addPeerSchema, type FoundPeer } from "@arctic/agent/client";
+import type { FoundPeer } from "@arctic/agent/client";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { clusterAt } from "../../config/config.ts";
-import { usageFailure } from "../../host/failure.ts";
+import { valueFrom } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { savePeers } from "../../session/update-config.ts";
@@ -29,16 +30,12 @@ export default class PeersAdd extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersAdd);
-    if (!addPeerSchema.shape.address.safeParse(args.address).success)
-      throw usageFailure(
-        `"${args.address}" is not an address.`,
-        "Use HOST:PORT, such as 10.0.0.2:8080 or [fd00::2]:8080.",
-      );
+    const address = valueFrom("the address", args.address, hostPortReader(8080));
     const session = await this.connect(flags);
-    const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
-    const wanted = { address: args.address, name: flags.name, expect_key: expected };
+    const expected = flags["expect-key"] ?? clusterAt(session.config, address)?.peer.public_key;
+    const wanted = { address, name: flags.name, expect_key: expected };
     const peer = await session.client.addPeer(wanted, async (found) => {
-      if (expected === undefined) await confirmKey(found, args.address, flags);
+      if (expected === undefined) await confirmKey(found, address, flags);
     });
     savePeers(session, await session.client.allPeers());
     this.print(flags, peer, () => peerFields(peer, Date.now()));

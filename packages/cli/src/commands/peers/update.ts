@@ -1,8 +1,10 @@
 import type { UpdatePeer } from "@arctic/agent/client";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { flagReadBy } from "../../oclif/read-flags.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { peerFields } from "../../view/peers.ts";
 
@@ -19,7 +21,7 @@ export default class PeersUpdate extends ClusterCommand {
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "New name." }),
     description: Flags.string({ helpValue: "TEXT", summary: "New description." }),
-    address: Flags.string({
+    address: flagReadBy(hostPortReader(8080))({
       multiple: true,
       multipleNonGreedy: true,
       helpValue: "HOST:PORT",

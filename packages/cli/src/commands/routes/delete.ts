@@ -1,6 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { integerFlag } from "../../oclif/read-flags.ts";
 import { pickRoute, pickService } from "../../session/pick.ts";
 
 export default class RoutesDelete extends ClusterCommand {
@@ -8,7 +9,7 @@ export default class RoutesDelete extends ClusterCommand {
   static override examples = ["arctic routes delete --service lan --route 2 --yes"];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
-    route: Flags.integer({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
+    route: integerFlag({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
   };
 
   async run(): Promise<void> {

@@ -1,6 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { integerFlag } from "../../oclif/read-flags.ts";
 import { pickRoute, pickService } from "../../session/pick.ts";
 import { routesTable } from "../../view/services.ts";
 
@@ -13,7 +14,7 @@ export default class RoutesUpdate extends ClusterCommand {
   ];
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
-    route: Flags.integer({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
+    route: integerFlag({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
     ...routeFlags,
   };
 
@@ -38,5 +39,5 @@ export default class RoutesUpdate extends ClusterCommand {
 
 function changed(old: string | undefined, given: string | undefined): string | undefined {
   if (given === undefined) return old;
-  return given === "any" ? undefined : given;
+  return given.toLowerCase() === "any" ? undefined : given;
 }

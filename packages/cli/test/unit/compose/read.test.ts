@@ -42,10 +42,10 @@ describe("a compose file", () => {
 
   test.each([
     ["routes: []", "f:8:5: services[0] needs an enabled interface or a route"],
-    ["routes: [{dest_cidr: 10.0.0.1/08}]", "services[0].routes[0].dest_cidr is not a canonical CIDR"],
+    ["routes: [{dest_cidr: 10.0.0.1/8}]", "dest_cidr can mean the network 10.0.0.0/8 or the host 10.0.0.1/32"],
     ["routes: [{priority: 1}]", "services[0].routes[0] needs source_cidr or dest_cidr"],
     ["routes: [{source_cidr: 10.0.0.0/8, dest_cidr: fd00::/48}]", "services[0].routes[0] mixes IPv4 and IPv6"],
-    ["transport_type: udp", "f:11:21: services[0].transport_type must be tcp"],
+    ["transport_type: udp", "f:11:21: services[0].transport_type is not tcp or kcp"],
     [
       "fully_transparent: true, routes: [{dest_cidr: 10.0.0.0/8}]",
       "services[0].fully_transparent needs an enabled interface",
@@ -75,7 +75,7 @@ describe("a compose file", () => {
 
   test("a syntax error has its line", () => {
     expect(() => parseCompose("version: v1\npeers: [\n", "f")).toThrow(/^f:\d+:\d+: /);
-    expect(() => parseCompose("version: v1\nversion: v1\n", "f")).toThrow("f:2:1: Map keys must be unique");
+    expect(() => parseCompose("version: v1\nversion: v1\n", "f")).toThrow("f:2:1: the field version is given twice");
   });
 
   test("the example is valid and formatted", () => {

@@ -27,7 +27,7 @@ test("variables are replaced, and unquoted values get their type", () => {
     "        dest_cidr: 10.0.0.0/8",
   ].join("\n");
   const { peers, services } = parseCompose(text, "c", { A: "alpha", P: "7" });
-  expect(peers.map(({ name, address }) => `${name} ${address}`)).toEqual(["alpha 10.0.0.1:8080", "b-alpha b"]);
+  expect(peers.map(({ name, address }) => `${name} ${address}`)).toEqual(["alpha 10.0.0.1:8080", "b-alpha b:8080"]);
   expect(services[0]).toMatchObject({ name: "${A}", source_peer: "alpha", routes: [{ priority: 7 }] });
 });
 

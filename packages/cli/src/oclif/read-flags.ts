@@ -1,0 +1,33 @@
+/** Flags whose values go through the readers that files and the API use, too. */
+
+import { choiceReader, integerReader, type Reader } from "@arctic/core/readers";
+import * as Flags from "@oclif/core/flags";
+import { valueFrom } from "../host/failure.ts";
+
+/** A kind of flag, like `Flags.string`. */
+export function flagReadBy<T extends string | number>(reader: Reader<T>) {
+  return Flags.custom<T>({
+    // oclif's types cannot tell that T is no list.
+    parse: async (text: string, _context: unknown, { name }: { name: string }) =>
+      valueFrom(`--${name}`, text, reader) as never,
+  });
+}
+
+export const integerFlag = Flags.custom<number, { min: number; max?: number }>({
+  parse: async (text, _context, { name, min, max }) => valueFrom(`--${name}`, text, integerReader(min, max)),
+});
+
+/** Respells the values of flags with `options`, such as `-o JSON`. oclif compares them before it calls a flag's parser. */
+export function withPlainChoices(argv: readonly string[], flags: Readonly<Record<string, ChoiceFlag>>): string[] {
+  return argv.map((word, at) => {
+    const [, flag = argv[at - 1], value = word] = /^(--[\w-]+)=(.*)$/.exec(word) ?? [];
+    const found = Object.entries(flags).find(([name, { char }]) => flag === `--${name}` || flag === `-${char}`);
+    const read = choiceReader(found?.[1].options ?? [])(value);
+    return read.ok ? word.slice(0, -value.length) + read.value : word;
+  });
+}
+
+interface ChoiceFlag {
+  readonly char?: string | undefined;
+  readonly options?: readonly string[] | undefined;
+}

@@ -1,0 +1,71 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type RunningAgent, startAgent } from "../support/agents.ts";
+import { personWith, runArctic } from "../support/arctic.ts";
+
+let directory = "";
+let agents: RunningAgent[] = [];
+const at = (name: string) => join(directory, name);
+const environment = () => ({ ARCTIC_CONFIG: at("config.yaml") });
+const { ok, json } = personWith(environment);
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), "arctic-as-typed-"));
+  await ok("license", "keygen", "--out", at("root.key"), "--roots", at("roots.json"));
+  const limits = ["--max-nodes", "5", "--max-services", "1 000", "--expires", "365 days"];
+  await ok("license", "issue", "--key", at("root.key"), ...limits, "--out", at("license.json"));
+  agents = await Promise.all(["london", "sydney"].map((name) => startAgent(at(name), at("roots.json"))));
+});
+afterAll(async () => {
+  await Promise.all(agents.map((agent) => agent.stop()));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** Saves a file as Windows PowerShell does. The internal peer comes first, so it creates the cluster. */
+function saveCompose(routes: number): string {
+  const text = `\ufeffversion: v1
+license: ./license.json
+peers:
+  - { name: london, address: "${agents[0]?.address}", api_access: internal }
+  - { name: sydney, address: "${agents[1]?.address}" }
+services:
+  - name: back
+    source_peer: london
+    target_peer: sydney
+    transport_type: kcp
+    routes: [${Array.from({ length: routes }, (_, at) => `{ dest_cidr: 10.80.${at}.0/24 }`).join(", ")}]
+`;
+  writeFileSync(at("cluster.yaml"), text.replaceAll("\n", "\r\n"), "utf16le");
+  return at("cluster.yaml");
+}
+
+test("a file with an internal peer and kcp applies, and so does the largest service that is valid", async () => {
+  const first = await runArctic(["compose", "apply", saveCompose(1), "--save-config", "--strict"], environment());
+  expect(first).toMatchObject({ code: 0, stderr: expect.stringContaining("own transport") });
+  await ok("compose", "diff", saveCompose(1));
+
+  const tooLarge = await runArctic(["compose", "validate", saveCompose(256)], environment());
+  expect(tooLarge.code).toBe(3);
+  const fitting = Number(/(\d+) of its 256 routes fit/.exec(tooLarge.stderr)?.[1]);
+  expect((await runArctic(["compose", "validate", saveCompose(fitting + 1)], environment())).code).toBe(3);
+  await ok("config", "set", "default_peer", "sydney");
+  await ok("service", "delete", "back", "--yes");
+  await ok("compose", "apply", saveCompose(fitting));
+  expect((await json("service", "get", "BACK")).routes).toHaveLength(fitting);
+
+  await ok("compose", "export", "--file", at("export.yaml"));
+  expect(readFileSync(at("export.yaml"), "utf8")).toContain("api_access: internal");
+});
+
+test("flags take values as files do", async () => {
+  const flags = ["--target-peer", "London", "--dest-cidr", "10.9.0.9", "--bandwidth-limit", "1G", "--transport", "KCP"];
+  const created = await runArctic(["service", "create", ...flags, "-j"], environment());
+  expect(JSON.parse(created.stdout)).toMatchObject({
+    bandwidth_limit_mbps: 1000,
+    routes: [{ dest_cidr: "10.9.0.9/32" }],
+  });
+  const refused = await runArctic(["service", "update", "to-london", "--bandwidth-limit", "1.000", "-o", "JSON"]);
+  expect(JSON.parse(refused.stderr).error).toBe("--bandwidth-limit 1.000 can mean 1 or 1000: write one of them.");
+});
