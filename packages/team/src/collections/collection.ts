@@ -65,6 +65,7 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const apply = (records: readonly LiveRecord[]) => {
     const mine = records.filter(({ kind }) => kinds.includes(kind));
     for (const record of mine) writer.note(record);
+    for (const record of mine) if (record.owner === host.device) writer.undoRollback(items.replacedBy(record), record);
     if (mine.map((record) => items.apply(record)).includes(true)) callAll(listeners);
   };
   const reload = () => {

@@ -60,12 +60,18 @@ export class Items {
   apply(record: LiveRecord): boolean {
     const entry = this.#entryOf(record);
     if (entry === undefined) return false;
-    const before = this.#entriesByItem.get(this.#keyOf(entry.id, entry.by))?.find((one) => isSameKey(one, entry));
+    const before = this.#entryAt(entry);
     // The news of a record may come after that of its successor.
     if (before?.record === record || (before && before.version > entry.version && !this.#options.isHeld(record)))
       return false;
     this.#add(entry);
     return true;
+  }
+
+  /** The applied record whose place this one has taken in the node. */
+  replacedBy(record: LiveRecord): LiveRecord | undefined {
+    const entry = this.#options.isHeld(record) ? this.#entryOf(record) : undefined;
+    return entry && this.#entryAt(entry)?.record;
   }
 
   /** Replaces all records. True if the items have changed. */
@@ -137,6 +143,10 @@ export class Items {
     const { count, at, after } = stampOf(record);
     if (id === undefined || !Number.isSafeInteger(count)) return undefined;
     return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, after, record };
+  }
+
+  #entryAt(entry: Entry): Entry | undefined {
+    return this.#entriesByItem.get(this.#keyOf(entry.id, entry.by))?.find((one) => isSameKey(one, entry));
   }
 
   #add(entry: Entry): void {

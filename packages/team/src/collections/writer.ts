@@ -42,6 +42,17 @@ export class Writer {
     if (id !== undefined) this.#countById.set(id, Math.max(this.#ownCountOf(id), stampOf(record).count));
   }
 
+  /** Signs a record of this device again if an older change has replaced it. A running copy of the store can cause that by a renewal. */
+  undoRollback(before: LiveRecord | undefined, record: LiveRecord): void {
+    if (before === undefined || stampOf(before).count <= stampOf(record).count) return;
+    try {
+      this.#sign(before.kind, before.id, before.body);
+    } catch (error) {
+      // A device that cannot write shows what the others show.
+      if (!(error instanceof TeamError)) throw error;
+    }
+  }
+
   /** True if an item with these entries has a value, or is about to have one. */
   exists(id: string, entries: readonly Entry[]): boolean {
     const winner = winnerOf(entries);

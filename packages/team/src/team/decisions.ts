@@ -73,7 +73,7 @@ export function removalBy(signer: Signer, id: string, reason: string): readonly 
   const { crypto, profile } = signer;
   const { member, ids, keys } = /^(cli|peer)_/.test(id) ? memberOrDevice(signer, id) : unusedInvite(signer, id);
   const founder = founderOf(profile.cluster);
-  const subjects = [...(member === undefined ? [] : [member]), ...keys.map(({ clientId }) => clientId)];
+  const subjects = [...new Set([member ?? [], keys.map(({ clientId }) => clientId)].flat())];
   const own = deciderOf(signer, profile.member.clientId, subjects);
   const founders = holdsFoundersKey(signer) ? deciderOf(signer, founder, subjects) : own;
   const by = member === founder || actsAsFounder(signer) ? founders : own;

@@ -13,7 +13,6 @@ import {
   type OperatorKeyId,
   operatorKeyFrom,
   type PeerId,
-  versionAt,
 } from "@arctic/core";
 import type { Profile } from "./profile.ts";
 
@@ -31,15 +30,9 @@ export interface Signer {
  */
 export function deciderOf(signer: Signer, clientId: ClientId, subjects: readonly ClientId[] = []): Decider {
   const { crypto, node, profile } = signer;
-  const { clients, license } = node.cluster;
-  const involved = new Set<string | undefined>([clientId, ...subjects]);
-  const isInvolved = (keyId: string) => involved.has(clients.key(keyId as OperatorKeyId)?.clientId);
-  let { now } = signer;
-  for (const kind of ["credential", "rotation", "admission", "revocation"])
-    for (const { owner, id, version } of node.registry.live(kind))
-      if (isInvolved(owner) || isInvolved(id)) now = Math.max(now, versionAt(version) + 1);
+  const now = Math.max(signer.now, ...[clientId, ...subjects].map((client) => node.cluster.decidedUntil(client) + 1));
   const operator = operatorKeyFrom(crypto, profile.member.secret, { clientId });
-  return { crypto, operator, customerId: license.customer_id, now };
+  return { crypto, operator, customerId: node.cluster.license.customer_id, now };
 }
 
 /** True for a device of the founder or of a deputy. */

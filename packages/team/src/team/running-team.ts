@@ -74,7 +74,10 @@ export class RunningTeam {
       log: {
         info: () => undefined,
         error: (event, fields) => {
-          if (event === "storage.failed") this.#warn("store_failed", unsavedError(store.name, fields?.detail).message);
+          if (event !== "storage.failed") return;
+          this.#warn("store_failed", unsavedError(store.name, fields?.detail).message);
+          // The node is about to forget what was not saved.
+          queueMicrotask(() => this.#reload());
         },
       },
       profile,
@@ -170,6 +173,10 @@ export class RunningTeam {
   }
 
   #notice(notice: Notice): void {
+    if (notice.type === "clock_skew" && notice.skewMs !== undefined) {
+      const how = `${Math.round(Math.abs(notice.skewMs) / 60_000)} minutes ${notice.skewMs > 0 ? "behind" : "ahead"}`;
+      this.#warn("clock_differs", `this device's clock seems ${how}: check it, and those of the connected devices`);
+    }
     if (notice.type === "duplicate_identity")
       this.#warn(
         "duplicate_device",
@@ -181,9 +188,12 @@ export class RunningTeam {
       const isAboutMembers = notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer");
       if (!isAboutMembers && notice.dropped.length === 0) return;
     }
-    if (["applied", "peer_ended", "cluster_changed"].includes(notice.type))
-      for (const { reload } of this.#open) reload();
+    if (["applied", "peer_ended", "cluster_changed"].includes(notice.type)) this.#reload();
     callAll(this.#memberListeners);
+  }
+
+  #reload(): void {
+    for (const { reload } of this.#open) reload();
   }
 
   #warn(code: TeamWarning["code"], message: string): void {
@@ -226,14 +236,21 @@ export class RunningTeam {
     const records = removalBy(this.#signer(), id, reason);
     try {
       this.#device.feed({ type: "decide", records });
+      await this.#device.saved();
     } catch (error) {
-      if (!(error instanceof TeamError) || error.code !== "decision_without_right") throw error;
+      if (!(error instanceof TeamError)) throw error;
+      const { registry } = this.#device.node;
+      if (error.code === "store_failed" && records.some(({ kind, owner, id }) => registry.get(kind, owner, id)))
+        throw new TeamError(
+          error.code,
+          `${error.message}. Make room before the program ends: the removal is in effect, but not saved`,
+        );
+      if (error.code !== "decision_without_right") throw error;
       throw new TeamError(
         error.code,
         "you can remove only those who joined by your invites, or by theirs: ask an admin above. Only the founder's own admins remove the founder's devices",
       );
     }
-    await this.#device.saved();
     const until = clock.elapsedMs() + REMOVAL_DELIVERY_MS;
     while (this.#deps.transport.isClosing && clock.elapsedMs() < until) await this.#device.pause();
   }
