@@ -78,12 +78,16 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByLabel("Destinations").fill("192.168.2.1/24");
     await press("Save");
     await page.getByText("Correct the marked fields").waitFor();
-    await page.locator(".wrong", { hasText: "Destinations" }).getByText("not a canonical CIDR").waitFor();
-    await page.getByLabel("Destinations").fill("192.168.2.0/24");
+    await page.locator(".wrong", { hasText: "Destinations" }).getByText("or the host 192.168.2.1/32").waitFor();
+    await page.getByLabel("Destinations").fill("192.168.2.0/255.255.255.0");
+    await page.getByLabel("Limit for each direction").fill("1.000");
+    await press("Save");
+    await page.getByText("can mean 1 or 1000").waitFor();
+    await page.getByLabel("Limit for each direction").fill("1 Gbit/s");
     await press("Save");
     await page.getByRole("heading", { name: "office", level: 1 }).waitFor();
     const [made] = await cluster.at(1).client.allServices();
-    expect(made).toMatchObject({ name: "office", source_peer_id: cluster.at(1).made.peer_id });
+    expect(made).toMatchObject({ name: "office", bandwidth_limit_mbps: 1000, source_peer_id: cluster.at(1).made.peer_id });
     expect(made?.routes).toMatchObject([{ dest_cidr: "192.168.2.0/24" }]);
   });
 
@@ -96,6 +100,18 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await press("Save");
     await page.getByRole("heading", { name: "office", exact: true }).waitFor();
     expect(await client.allServices()).toMatchObject([{ routes }]);
+  });
+
+  it("does not overwrite a route that a colleague adds while the form is open", async () => {
+    const { client } = cluster.at(1);
+    await follow("Edit");
+    await page.getByLabel("Name").waitFor();
+    const routes = [{ priority: 0, dest_cidr: "192.168.4.0/24" }];
+    for (const { id } of await client.allServices()) await client.addRoutes(id, { routes });
+    await press("Save");
+    await page.getByText("has changed since it was read").waitFor();
+    await follow("Cancel");
+    await page.getByText("192.168.4.0/24").waitFor();
   });
 
   it("changes and deletes it with the keyboard alone", async () => {
@@ -141,7 +157,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
 
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(pageErrors.filter((text) => !/status of (400|401|404)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404|412)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

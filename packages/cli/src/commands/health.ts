@@ -6,8 +6,8 @@ import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts"
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { openClient, pinned, trustOfCluster } from "../session/clients.ts";
-import { checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
+import { acceptTimeoutMsOf, checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { table } from "../view/table.ts";
 
 /** An agent to check. */
@@ -29,7 +29,7 @@ interface Answer {
 export default class Health extends ClusterCommand {
   static override summary = "Check whether agents are running, or with --readyz whether they are ready.";
   static override description =
-    "Asks all endpoints of the current cluster, or the agent at --url. It needs no credentials. Exit codes: 0 all are healthy, " +
+    "Asks all endpoints of the current cluster, or the agent at --url. It needs no credentials. A host that accepts no connection within 1.4 s, or within --timeout, does not answer. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
   static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
@@ -42,7 +42,7 @@ export default class Health extends ClusterCommand {
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
     const agents = agentsToAsk(config, flags, flags["all-contexts"]);
-    const answers = await Promise.all(agents.map((agent) => ask(agent, flags.readyz, timeoutMs)));
+    const answers = await Promise.all(agents.map((agent) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config))));
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
   }
@@ -68,9 +68,10 @@ function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean
   );
 }
 
-async function ask(agent: Target, isReadiness: boolean, timeoutMs: number): Promise<Answer> {
+async function ask(agent: Target, isReadiness: boolean, timeoutMs: number, acceptTimeoutMs: number): Promise<Answer> {
   const { context, endpoint } = agent;
   try {
+    await requireListening(endpoint, acceptTimeoutMs);
     const trust = agent.trust ?? (await trustOnFirstUse(endpoint, timeoutMs));
     const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
     if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };

@@ -7,7 +7,7 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
-import { isEnded } from "../session/pick.ts";
+import { isEnded, warnOfNamesakes } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
 import { invitedIdentity, type Ticket, ticketFrom } from "../ticket/ticket.ts";
@@ -43,6 +43,8 @@ export default class Join extends ClusterCommand {
     if (local.identity === undefined) await joinBy(ticket, local, flags);
     else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
     const status = await connectedStatus(local);
+    const named = status.peers.filter((peer) => !isEnded(peer)).map(({ peer_id, name }) => ({ id: peer_id, name }));
+    for (const self of named.filter(({ id }) => id === status.peer_id)) warnOfNamesakes("peer", self, named);
     this.print(flags, status, () => joinedText(status, local.identity !== undefined));
   }
 }

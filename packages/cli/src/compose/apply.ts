@@ -3,6 +3,7 @@ import { ApiError, type Client, ConnectionError, type Peer, type Service } from 
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
+import { failureFromClient } from "../session/client-failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
@@ -28,9 +29,20 @@ export interface Applied {
 
 const CONVERGE_TIMEOUT_MS = 60_000;
 
-/** Carries out the plan. If it is interrupted, the next run continues from there. */
-export function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
-  return new PlanRunner(prepared, options).run();
+/** Carries out the plan. If it is interrupted, the next run continues from there. A Failure says which steps were made. */
+export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
+  const runner = new PlanRunner(prepared, options);
+  try {
+    return await runner.run();
+  } catch (error) {
+    const failure = failureFromClient(error);
+    if (!(failure instanceof Failure)) throw failure;
+    const done = runner.done.map(stepText);
+    const made = `${done.length} of ${prepared.plan.steps.length} steps were made${done.length === 0 ? "" : ", those marked ✓"}.`;
+    // "Nothing was changed" is true of the last request only.
+    const next = [failure.next?.replace(/ ?Nothing was changed\. ?/, ""), made].filter(Boolean).join(" ");
+    throw new Failure(failure.exitCode, failure.code, failure.message, { next, details: { ...(failure.details as object), done } });
+  }
 }
 
 class PlanRunner {
@@ -39,7 +51,7 @@ class PlanRunner {
   readonly #idByName = new Map<string, Peer["id"]>();
   readonly #keyByName = new Map<string, string>();
   readonly #clientByName = new Map<string, Client>();
-  readonly #done: Step[] = [];
+  readonly done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
   #hub: Hub | undefined;
 
@@ -72,7 +84,7 @@ class PlanRunner {
     // An internal peer answers no further request, and the hub relays those for the others.
     const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
     for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b))) await this.#attempt(step);
-    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
+    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed };
   }
 
   async #attempt(step: Step): Promise<void> {
@@ -90,7 +102,7 @@ class PlanRunner {
       say(`  ✗  ${text}: ${error.message}`);
       return;
     }
-    this.#done.push(step);
+    this.done.push(step);
     say(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
   }
 
@@ -107,12 +119,12 @@ class PlanRunner {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
         const client = await this.#ownerClient(service.source_peer);
-        await client.createService(serviceBody(service, ids));
+        await client.ifNew().createService(serviceBody(service, ids));
         return;
       }
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
-        await client.updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
+        await client.ifMatch(step.etag).updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service":

@@ -18,7 +18,6 @@ export function composeFrom(
   const names = new Map(members.map((peer) => [peer.id, peer.name]));
   const server = entryOf(members, "server");
   const fallback = entryOf(members, "fallback");
-  // The file has one switch for all peers.
   const isDashboardOff = members.length > 0 && members.every(({ dashboard }) => dashboard === false);
   const features = {
     ...(isDashboardOff ? { webui: false } : {}),
@@ -35,8 +34,11 @@ export function composeFrom(
     ...(Object.keys(serverValue).length === 0 ? {} : { server: serverValue }),
     peers: members.map((peer) => ({
       name: peer.name,
+      description: peer.description || undefined,
       address: addressOf(peer),
       ...(peer.api_access === "full" ? {} : { api_access: peer.api_access }),
+      ...(peer.dashboard === false && !isDashboardOff ? { dashboard: false } : {}),
+      ...(peer.is_relay === (features.stun === true && (peer === server || peer === fallback)) ? {} : { relay: peer.is_relay }),
     })),
     services: [...services].sort(byName).flatMap((service) => {
       const source = names.get(service.source_peer_id);

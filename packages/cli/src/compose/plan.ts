@@ -33,14 +33,16 @@ export type Step =
       readonly type: "update_service";
       readonly service: ComposeService;
       readonly id: Service["id"];
+      /** Of the service that the plan saw. */
+      readonly etag: string | undefined;
       readonly differs: readonly string[];
     }
   | {
       readonly type: "delete_service";
       readonly name: string;
       readonly id: Service["id"];
-      /** `moved`: it is created again on another source peer. */
-      readonly why: "moved" | "pruned";
+      /** `moved`: it is created again on another source peer. `repeated`: its source peer has another one of that name. */
+      readonly why: "moved" | "pruned" | "repeated";
     };
 
 export interface Plan {
@@ -137,11 +139,14 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const role = primaryRole(compose, wanted.name);
   const currentRole = current?.entry?.role ?? "none";
   const currentAccess = current?.api_access ?? "full";
-  const webui = compose.server?.features?.webui;
+  const webui = wanted.dashboard ?? compose.server?.features?.webui;
   const currentWebui = current?.dashboard ?? true;
-  const isRelay = relayRole(compose, wanted.name);
+  const isRelay = wanted.relay ?? relayRole(compose, wanted.name);
   const { address } = wanted;
   const isMoved = current !== undefined && !hasAddress(current, address);
+  const announced = current === undefined ? [address] : current.addresses;
+  const addresses = wanted.addresses ?? (isMoved ? [address] : announced);
+  const { description = current?.description ?? "" } = wanted;
   const change: UpdatePeer = {
     ...(name === wanted.name ? {} : { name: wanted.name }),
     ...(wanted.api_access === undefined || wanted.api_access === currentAccess
@@ -149,7 +154,8 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
       : { api_access: wanted.api_access }),
     ...(role === undefined || role === currentRole ? {} : { entry: { role } }),
     ...(webui === undefined || webui === currentWebui ? {} : { dashboard: webui }),
-    ...(isMoved ? { addresses: [address] } : {}),
+    ...(addresses.join() === announced.join() ? {} : { addresses }),
+    ...(description === (current?.description ?? "") ? {} : { description }),
     ...(isRelay === undefined || isRelay === (current?.is_relay ?? false) ? {} : { is_relay: isRelay }),
   };
   const differs = [
@@ -159,7 +165,8 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
     ...(change.dashboard === undefined ? [] : [`dashboard: ${currentWebui} → ${webui}`]),
   ];
   if (change.is_relay !== undefined) differs.push(`relay: ${!change.is_relay} → ${change.is_relay}`);
-  if (isMoved) differs.push(`address: ${current.addresses[0] ?? "none"} → ${address}`);
+  if (change.addresses !== undefined) differs.push(`address: ${announced.join(" ") || "none"} → ${addresses.join(" ")}`);
+  if (change.description !== undefined) differs.push(`description: "${current?.description ?? ""}" → "${description}"`);
   return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs }];
 }
 
@@ -190,7 +197,12 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
     return [...moved, { type: "create_service", service }];
   }
   const differs = serviceDifferences(service, current, targetId, observed);
-  return differs.length === 0 ? [] : [{ type: "update_service", service, id: current.id, differs }];
+  // A copy would keep carrying the networks that the file no longer has.
+  const steps = observed.services
+    .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
+    .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
+  if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, etag: current.etag, differs });
+  return steps;
 }
 
 /** The existing service with the same name and source peer. */
@@ -215,14 +227,14 @@ function idOf(peer: ObservedPeer | undefined): string | undefined {
   }
 }
 
-/** Services that are not in the file, and duplicates of a name that is. */
+/** Services that are not in the file, and those of another peer with a name that is. */
 function unlistedServices(compose: Compose, observed: Observed): Service[] {
   const listed = new Map(compose.services.map((service) => [service.name, service]));
   return observed.services.filter((candidate) => {
     const service = listed.get(candidate.name);
     if (service === undefined) return true;
     const current = existingService(service, observed, idOf(observed.peerByName.get(service.source_peer)));
-    return current !== undefined && current !== candidate;
+    return current !== undefined && current.source_peer_id !== candidate.source_peer_id;
   });
 }
 

@@ -14,9 +14,9 @@ import type { KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
-import { credentialsOf, identityOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
+import { credentialsOf, identityOf, openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
-import { givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
+import { acceptTimeoutMsOf, givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
@@ -35,7 +35,7 @@ export async function prepare(
   access: Access,
   options: { readonly isPruning: boolean; readonly isIgnoringUnreachable: boolean },
 ): Promise<Prepared> {
-  const probes = await probePeers(compose, access.timeoutMs);
+  const probes = await probePeers(compose, access);
   const { hub, observed } = await observeByFirst(compose, probes, hubsOf(compose, probes, access));
   const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
@@ -73,12 +73,13 @@ export interface Access {
   readonly trust: Trust | undefined;
   readonly store: CredentialStore;
   readonly timeoutMs: number;
+  readonly acceptTimeoutMs: number;
 }
 
 /** Asks every host in the file for its identity. */
-async function probePeers(compose: Compose, timeoutMs: number): Promise<Map<string, Probe>> {
+async function probePeers(compose: Compose, access: Access): Promise<Map<string, Probe>> {
   const probes = compose.peers.map(
-    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(address, timeoutMs)],
+    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(address, access)],
   );
   return new Map(await Promise.all(probes));
 }
@@ -141,8 +142,9 @@ export function addressOf(compose: Compose, name: string): string {
   return peer?.address ?? "";
 }
 
-async function probe(address: string, timeoutMs: number): Promise<Probe> {
+async function probe(address: string, { timeoutMs, acceptTimeoutMs }: Access): Promise<Probe> {
   try {
+    await requireListening(address, acceptTimeoutMs);
     const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
     const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
     const identity = await identityOf(client);
@@ -209,5 +211,6 @@ export function accessFrom(
     trust: givenTrust(flags),
     store: new CredentialStore(configPath, writable),
     timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
+    acceptTimeoutMs: acceptTimeoutMsOf(flags, readConfig(configPath)),
   };
 }

@@ -53,7 +53,16 @@ const serviceSchema = z
     path: ["fully_transparent"],
   });
 
-const peerSchema = z.strictObject({ name, address, api_access: updatePeerSchema.shape.api_access });
+const peerSchema = z.strictObject({
+  name,
+  description: updatePeerSchema.shape.description,
+  address,
+  /** What the peer announces, if that is more than `address`. */
+  addresses: z.array(address).min(1).max(16).optional(),
+  api_access: updatePeerSchema.shape.api_access,
+  dashboard: yesOrNo.optional(),
+  relay: yesOrNo.optional(),
+});
 
 const fileSchema = z.strictObject({
   version: z

@@ -16,11 +16,15 @@ export function stepText(step: Step): string {
     case "update_service":
       return `update service ${step.service.name}: ${step.differs.join(", ")}`;
     case "delete_service":
-      return step.why === "moved"
-        ? `delete service ${step.name} (${step.id}): it moves to another source peer`
-        : `delete service ${step.name} (${step.id}): it is not in the file`;
+      return `delete service ${step.name} (${step.id}): ${REASON_TO_DELETE[step.why]}`;
   }
 }
+
+const REASON_TO_DELETE = {
+  moved: "it moves to another source peer",
+  pruned: "it is not in the file",
+  repeated: "its source peer has two of that name, and the file has one",
+};
 
 export function planText(plan: Plan): string {
   const steps =

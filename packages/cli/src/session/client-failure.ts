@@ -52,6 +52,7 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
   SERVICE_LIMIT_EXCEEDED: "Renew the license with a higher --max-services.",
   PEER_UNREACHABLE: "Nothing was changed. To see which peers are connected: arctic cluster status",
   OUTCOME_UNKNOWN: "The change may have been made. Check before you repeat it.",
+  PRECONDITION_FAILED: "Somebody else changed it at the same time. Run the command again.",
   RATE_LIMITED: "Wait a minute, then try again.",
 };
 

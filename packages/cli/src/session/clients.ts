@@ -5,6 +5,8 @@ import {
   type ClientOptions,
   type ClusterIdentity,
   createClient,
+  firstListening,
+  parseEndpoint,
   type Trust,
 } from "@arctic/agent/client";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
@@ -24,6 +26,12 @@ export function openClient({
 
 export function closeClients(): void {
   for (const client of clients.splice(0)) client.close();
+}
+
+/** Throws ConnectionError unless the host accepts a connection in time. A dead host, or one behind NAT, never answers. */
+export async function requireListening(endpoint: string, timeoutMs: number): Promise<void> {
+  const outcome = await firstListening([parseEndpoint(endpoint)], timeoutMs);
+  if (Array.isArray(outcome)) throw outcome[0];
 }
 
 /** Accepts the certificates with these SHA-256 fingerprints. */

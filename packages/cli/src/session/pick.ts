@@ -1,5 +1,6 @@
 import type { Credential, Peer, Route, Service } from "@arctic/agent/client";
 import { EXIT, Failure } from "../host/failure.ts";
+import { say } from "../view/output.ts";
 
 /** Whether the peer has left the cluster or was revoked. Both are permanent. */
 export function isEnded({ state }: Pick<Peer, "state">): boolean {
@@ -26,6 +27,19 @@ export function withName<T extends { readonly name: string }>(items: readonly T[
   const folded = (text: string) => text.normalize("NFC").replace(/\s+/g, " ").trim().toLowerCase();
   const exact = items.filter((item) => item.name === name);
   return exact.length > 0 ? exact : items.filter((item) => folded(item.name) === folded(name));
+}
+
+/** Warns if another one of `all` has the item's name. */
+export function warnOfNamesakes(what: "peer" | "service", item: Named, all: readonly Named[]): void {
+  const others = all.filter(({ id, name }) => name === item.name && id !== item.id).map(({ id }) => id);
+  if (others.length === 0) return;
+  const rename = `arctic ${what}s update ${item.id} --name NAME`;
+  say(`Warning: ${others.join(", ")} is also named "${item.name}", so commands need the id. To rename the new one: ${rename}`);
+}
+
+interface Named {
+  readonly id: string;
+  readonly name: string;
 }
 
 /** The client with that id. Clients have no names. */

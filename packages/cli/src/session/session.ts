@@ -81,6 +81,11 @@ export function timeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? DEFAULT_TIMEOUT_SECONDS) * 1000;
 }
 
+/** How long a command that asks many hosts waits for each to accept. The default allows for one lost SYN. */
+export function acceptTimeoutMsOf(flags: SessionFlags, config: Config): number {
+  return (flags.timeout ?? config.preferences.timeout ?? 1.4) * 1000;
+}
+
 /** The token from the flags or the environment. A recovery token overrides an access token. */
 export function givenAuth(flags: SessionFlags): ClientAuth | undefined {
   const environment = environmentOf();

@@ -22,8 +22,9 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
 }
 
 /** Whether the peer can carry traffic, and the path that the answering peer's services use. */
-function trafficText({ has_dataplane, path, relay_id, udp_over_tcp }: Peer, peers: readonly Peer[]): string {
+function trafficText({ state, has_dataplane, path, relay_id, udp_over_tcp }: Peer, peers: readonly Peer[]): string {
   if (!has_dataplane) return "no data plane";
+  if (state !== "connected" && state !== "idle") return state === "unreachable" ? "unknown" : "no";
   const way = path === "relayed" ? `via ${peers.find(({ id }) => id === relay_id)?.name ?? relay_id}` : (path ?? "yes");
   return udp_over_tcp === true ? `${way}, UDP over TCP` : way;
 }

@@ -29,7 +29,7 @@ function saveCompose(routes: number): string {
 license: ./license.json
 peers:
   - { name: london, address: "${agents[0]?.address}", api_access: internal }
-  - { name: sydney, address: "${agents[1]?.address}" }
+  - { name: sydney, address: "${agents[1]?.address}", description: rack 4, relay: yes, dashboard: no }
 services:
   - name: back
     source_peer: london
@@ -50,13 +50,13 @@ test("a file with an internal peer and kcp applies, and so does the largest serv
   expect(tooLarge.code).toBe(3);
   const fitting = Number(/(\d+) of its 256 routes fit/.exec(tooLarge.stderr)?.[1]);
   expect((await runArctic(["compose", "validate", saveCompose(fitting + 1)], environment())).code).toBe(3);
-  await ok("config", "set", "default_peer", "sydney");
   await ok("service", "delete", "back", "--yes");
   await ok("compose", "apply", saveCompose(fitting));
   expect((await json("service", "get", "BACK")).routes).toHaveLength(fitting);
 
   await ok("compose", "export", "--file", at("export.yaml"));
-  expect(readFileSync(at("export.yaml"), "utf8")).toContain("api_access: internal");
+  expect(readFileSync(at("export.yaml"), "utf8")).toMatch(/api_access: internal.*description: rack 4.*dashboard: false\s+relay: true/s);
+  await ok("compose", "diff", at("export.yaml"));
 });
 
 test("flags take values as files do", async () => {
@@ -68,4 +68,10 @@ test("flags take values as files do", async () => {
   });
   const refused = await runArctic(["service", "update", "to-london", "--bandwidth-limit", "1.000", "-o", "JSON"]);
   expect(JSON.parse(refused.stderr).error).toBe("--bandwidth-limit 1.000 can mean 1 or 1000: write one of them.");
+});
+
+test("a second service of a name gets a warning, and the name then picks neither", async () => {
+  const create = ["service", "create", "--target-peer", "london", "--dest-cidr", "10.9.1.0/24", "--name", "to-london"];
+  expect(await runArctic(create, environment())).toMatchObject({ code: 0, stderr: expect.stringContaining("also named") });
+  expect((await runArctic(["service", "get", "to-london"], environment())).stderr).toContain("2 services are named");
 });

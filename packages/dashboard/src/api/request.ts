@@ -18,17 +18,20 @@ interface Options {
   readonly body?: object;
   /** The peer that should answer. The agent relays the request to it. */
   readonly peer?: string | undefined;
+  /** Such as `if-match`. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** Pages of other sites cannot send this header, so the agent accepts the session's cookie only with it. */
 const MARKER = { "x-arctic-dashboard": "1" };
 
 /** Calls the agent's API as the operator who is signed in. Throws RequestError. */
-export async function request<T>(method: string, path: string, { body, peer }: Options = {}): Promise<T> {
+export async function request<T>(method: string, path: string, { body, peer, headers }: Options = {}): Promise<T> {
   const response = await send(path, {
     method,
     headers: {
       ...MARKER,
+      ...headers,
       ...(body === undefined ? {} : { "content-type": "application/json" }),
       ...(peer === undefined ? {} : { "x-arctic-peer": peer }),
     },

@@ -29,6 +29,8 @@ interface Draft {
 /** Creates or changes a service. The agent reads the values as they were typed, and its answer appears beside the field that is wrong. */
 export function ServiceForm({ state, service }: { readonly state: State; readonly service?: Service }) {
   const [draft, setDraft] = useState(() => draftFrom(service, state.peers));
+  // Of the service that the draft was made from. Events replace `service` when a colleague changes it.
+  const [etag = "*"] = useState(service?.etag);
   const [refusal, setRefusal] = useState<RequestError>();
   const [isSaving, setSaving] = useState(false);
   const change = (next: Partial<Draft>) => setDraft({ ...draft, ...next });
@@ -46,8 +48,9 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         service === undefined
           ? await request<Service>("POST", "/v1/services", {
               body: { ...bodyFrom(draft), source_peer_id: draft.source },
+headers: { "if-none-match": "*" },
             })
-          : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service) });
+          : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service), headers: { "if-match": etag } });
       setService(saved.id, saved);
       location.hash = `#/services/${saved.id}`;
     } catch (error) {
@@ -169,6 +172,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
       {refusal !== undefined && (
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
+          {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit its present state."}
         </p>
       )}
       <div class="actions">

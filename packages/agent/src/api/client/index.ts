@@ -62,7 +62,7 @@ export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export type { DeletedPeer, KeptToken, TokenStore } from "./deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";
 export { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
-export { fetchCertificate, fetchTlsFingerprint, type Trust } from "./opening.ts";
+export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./opening.ts";
 export type { ClientAuth, ClientOptions } from "./session.ts";
 
 /**
@@ -262,6 +262,10 @@ function clientOver(session: Session, extra: CallHeaders) {
     viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),
     /** A client for a single write that is carried out at most once under this key. 16 to 64 letters, digits, _ and -. */
     withIdempotencyKey: (key: string) => clientOver(session, { ...extra, idempotencyKey: key }),
+    /** A client that changes a service only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
+    ifMatch: (etag: string | undefined) => clientOver(session, { ...extra, ifMatch: etag }),
+    /** A client that creates a service only if its source peer has none of that name. */
+    ifNew: () => clientOver(session, { ...extra, ifNoneMatch: "*" }),
     /** The endpoint that answered last. */
     currentEndpoint: () => session.currentEndpoint,
     close: () => session.close(),

@@ -42,6 +42,42 @@ export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<U
   });
 }
 
+/** The time in which a working host accepts a connection, also over a satellite link. */
+const HEAD_START_MS = 750;
+
+/**
+ * Finds an endpoint that accepts a TCP connection, as in Happy Eyeballs (RFC 8305). Each one that refuses passes its turn
+ * to the next. If one stays silent for 750 ms, all others are tried at once. Sends nothing.
+ * @returns the endpoint, or else the error of each
+ */
+export function firstListening(endpoints: readonly Endpoint[], timeoutMs: number): Promise<Endpoint | ConnectionError[]> {
+  return new Promise((resolve) => {
+    const waiting = [...endpoints];
+    const sockets: Socket[] = [];
+    const errors = new Map<Endpoint, ConnectionError>();
+    const finish = (outcome: Endpoint | ConnectionError[]) => {
+      cancel();
+      waiting.length = 0;
+      for (const socket of sockets) socket.destroy();
+      resolve(outcome);
+    };
+    const tryNext = (count: number) => {
+      for (const endpoint of waiting.splice(0, count)) {
+        const socket = tcpConnect({ host: endpoint.host, port: endpoint.port });
+        sockets.push(socket);
+        once(socket, "connect", endpoint, timeoutMs, (error) => {
+          if (error === undefined) return finish(endpoint);
+          errors.set(endpoint, error as ConnectionError);
+          if (errors.size < endpoints.length) tryNext(1);
+          else finish(endpoints.flatMap((one) => errors.get(one) ?? []));
+        });
+      }
+    };
+    const cancel = systemClock.after(HEAD_START_MS, () => tryNext(waiting.length));
+    tryNext(1);
+  });
+}
+
 /** Opens a connection and authenticates the server by `trust`. */
 export function openSocket(endpoint: Endpoint, trust: Trust | undefined, timeoutMs: number, opened: Opened): void {
   if (!endpoint.isTls) {

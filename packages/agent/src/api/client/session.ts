@@ -7,12 +7,12 @@ import type { LicenseReply } from "../schema/license.ts";
 import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type WireReply } from "./connection.ts";
 import type { TokenStore } from "./deprecated.ts";
-import { parseEndpoint } from "./endpoint.ts";
+import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
-import type { Trust } from "./opening.ts";
+import { firstListening, type Trust } from "./opening.ts";
 import { type RequestToSign, Signer } from "./signer.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
@@ -24,7 +24,7 @@ export type ClientAuth =
   | { readonly type: "recovery"; readonly token: string };
 
 export interface ClientOptions {
-  /** `https://host:port` or `host:port` (TLS), `http://` on loopback only. Tried in order, starting with the last that worked. */
+  /** `https://host:port` or `host:port` (TLS), `http://` on loopback only. Tried in order, starting with the last that worked. A silent host delays the others by 750 ms. */
   readonly endpoints: readonly string[];
   /** Required for endpoints over TLS. */
   readonly trust?: Trust;
@@ -52,6 +52,8 @@ export interface CallHeaders {
   readonly peer: PeerId | undefined;
   /** Identifies a write, so that sending it again does not repeat it. */
   readonly idempotencyKey: string | undefined;
+  readonly ifMatch?: string | undefined;
+  readonly ifNoneMatch?: string | undefined;
 }
 
 /** @throws TypeError for a malformed client id. */
@@ -65,6 +67,7 @@ export class Session {
   readonly #options: ClientOptions;
   readonly #timeoutMs: number;
   #connections: Connection[];
+  #working: Endpoint | undefined;
   readonly #signer: Signer | undefined;
   #customerId: CustomerId | undefined;
 
@@ -243,19 +246,47 @@ export class Session {
     isSafe = method === "GET",
   ) {
     const failures: (ConnectionError | TlsMismatchError)[] = [];
-    for (const connection of [...this.#connections]) {
+    const left = new Map(this.#connections.map((connection) => [connection.endpoint, connection]));
+    let internal: (WireReply & { endpoint: string }) | undefined;
+    for (
+      let next = await this.#takeNext(left, failures);
+      next !== undefined;
+      next = await this.#takeNext(left, failures)
+    ) {
+      const connection = next;
       try {
         const wire = { method, path, headers, body, timeoutMs: this.#timeoutMs, isRepeatable: isSafe };
-        const reply = await connection.send(wire);
+        const reply = { ...(await connection.send(wire)), endpoint: connection.endpoint.text };
+        // An internal peer refuses before it reads the request, so another peer can still answer it.
+        if (reply.status === 403 && reply.text.includes('"API_INTERNAL_ONLY"') && !("x-arctic-peer" in headers)) {
+          internal = reply;
+          continue;
+        }
         this.#connections = [connection, ...this.#connections.filter((other) => other !== connection)];
-        return { ...reply, endpoint: connection.endpoint.text };
+        this.#working = connection.endpoint;
+        return reply;
       } catch (error) {
         if (!(error instanceof ConnectionError || error instanceof TlsMismatchError)) throw error;
         failures.push(error);
         if (error instanceof ConnectionError && error.wasSent && !isSafe) throw error;
       }
     }
+    if (internal !== undefined) return internal;
     throw summaryOf(failures);
+  }
+
+  /** Removes and returns the connection to try next: the one that worked last, or else one whose host is there. */
+  async #takeNext(left: Map<Endpoint, Connection>, failures: Error[]): Promise<Connection | undefined> {
+    const [first, ...others] = left.keys();
+    if (first === undefined) return undefined;
+    const found =
+      others.length === 0 || first === this.#working
+        ? first
+        : await firstListening([first, ...others], this.#timeoutMs);
+    if (Array.isArray(found)) return void failures.push(...found);
+    const connection = left.get(found);
+    left.delete(found);
+    return connection;
   }
 }
 
@@ -265,10 +296,12 @@ function jsonHeader(body: string | undefined): Record<string, string> {
   return body === undefined ? {} : { "content-type": "application/json" };
 }
 
-function headersOf({ peer, idempotencyKey }: CallHeaders): Record<string, string> {
+function headersOf({ peer, idempotencyKey, ifMatch, ifNoneMatch }: CallHeaders): Record<string, string> {
   return {
     ...(peer === undefined ? {} : { "x-arctic-peer": peer }),
     ...(idempotencyKey === undefined ? {} : { "idempotency-key": idempotencyKey }),
+    ...(ifMatch === undefined ? {} : { "if-match": ifMatch }),
+    ...(ifNoneMatch === undefined ? {} : { "if-none-match": ifNoneMatch }),
   };
 }
 

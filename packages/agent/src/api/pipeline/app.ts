@@ -5,6 +5,7 @@ import { RefusalLog } from "../access/refusal-log.ts";
 import { createRequestId } from "../access/sign-token.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
+import { withEtagHeader } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
@@ -48,7 +49,10 @@ export function createApi(context: ApiContext): Api {
     try {
       if (route !== undefined && WITHOUT_TOKEN.has(route.name))
         return await handleRequest(state, route, withShortBody(incoming));
-      if (route !== undefined) return await handleRequest(state, route, await signedForBrowser(state, incoming, route));
+      if (route !== undefined) {
+        const answer = await handleRequest(state, route, await signedForBrowser(state, incoming, route));
+        return answer !== undefined && WITH_ETAG.has(route.name) ? withEtagHeader(answer) : answer;
+      }
       const page = pages.get(`${method} ${path}`);
       if (page !== undefined) return await page(incoming);
       throw new Problem("NOT_FOUND", `there is no ${method} ${path}`);
@@ -83,6 +87,9 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
   context.log.error("api.failed", { method, path: route?.operation.path, reason: String(error) });
   return new Problem("INTERNAL", "the request failed because of a bug in the agent; its log says more");
 }
+
+/** Operations that answer with one service. */
+const WITH_ETAG: ReadonlySet<string> = new Set(["getService", "createService", "updateService"]);
 
 /** Operations with a body that need no token. */
 const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);

@@ -4,6 +4,7 @@ import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
 import { createRequestId } from "../access/sign-token.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
+import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { atPrimary } from "../relaying/primary.ts";
@@ -216,6 +217,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     context,
     caller,
     origin,
+    conditions: conditionsFrom(headers),
     baseUrl,
     peer,
     attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
@@ -261,6 +263,7 @@ export function relayRequest(
     token: bearer,
     decision: headers.get(DECISION_HEADER) ?? undefined,
     body: bytes.length === 0 ? undefined : Buffer.from(bytes).toString("utf8"),
+    ...conditionsFrom(headers),
     hops: origin.type === "relay" ? origin.hops + 1 : 1,
   });
 }

@@ -56,13 +56,15 @@ export function incomingFromHttp(message: IncomingMessage, response: ServerRespo
 
 /** Wraps a request that a member relays. */
 export function incomingFromRelay(from: PeerId, request: RelayedRequest): IncomingRequest {
-  const { id, method, token, decision, body, hops } = request;
+  const { id, method, token, decision, body, hops, if_match, if_none_match } = request;
   const headers = new Map([
     ["authorization", `Bearer ${token}`],
     ["idempotency-key", id],
   ]);
   if (body !== undefined) headers.set("content-type", JSON_TYPE);
   if (decision !== undefined) headers.set(DECISION_HEADER, decision);
+  if (if_match !== undefined) headers.set("if-match", if_match);
+  if (if_none_match !== undefined) headers.set("if-none-match", if_none_match);
   return {
     method,
     ...partsOf(request.path),

@@ -63,15 +63,30 @@ function operationObject(name: string, operation: Operation): object {
 const TYPE_BY_FORMAT = { json: "application/json", event_stream: "text/event-stream" } as const;
 
 /** Streams are not relayed, and only writes take an idempotency key. */
-function headersOf({ format, effect, access }: Operation): object[] {
+function headersOf({ format, effect, access, condition }: Operation): object[] {
   const names = [
     ...(format === "json" && access !== "own_rule" ? ["PeerToAnswer"] : []),
     ...(effect === "write" && access !== "own_rule" ? ["IdempotencyKey"] : []),
+    ...(condition === undefined ? [] : [condition]),
   ];
   return names.map((name) => ({ $ref: `#/components/parameters/${name}` }));
 }
 
 const PARAMETERS = {
+  IfMatch: {
+    name: "If-Match",
+    in: "header",
+    required: false,
+    description: "The service's etag as it was read; 412 if the service has changed since",
+    schema: { type: "string" },
+  },
+  IfNoneMatch: {
+    name: "If-None-Match",
+    in: "header",
+    required: false,
+    description: "412 if the source peer has a service of this name",
+    schema: { const: "*" },
+  },
   PeerToAnswer: {
     name: "X-Arctic-Peer",
     in: "header",

@@ -1,11 +1,12 @@
 import { isId, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { Conditions } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 
 /** An operator's request on its way to another peer. */
-export interface RelayedRequest {
+export interface RelayedRequest extends Conditions {
   /** Chosen by the operator, or else by the first peer. A request that repeats an id is answered but not carried out again. */
   readonly id: string;
   readonly method: string;
@@ -43,6 +44,8 @@ const requestSchema = z
       .max(16_384)
       .regex(/^[A-Za-z0-9_-]*$/)
       .optional(),
+    if_match: z.string().max(16_384).optional(),
+    if_none_match: z.string().max(16_384).optional(),
     body: z.string().optional(),
     hops: z.int().min(1).max(MAX_HOPS),
   })
@@ -106,8 +109,8 @@ function requestFrom(text: string): RelayedRequest | undefined {
   try {
     const parsed = requestSchema.safeParse(parseJson(text));
     if (!parsed.success) return undefined;
-    const { id, method, path, token, decision, body, hops } = parsed.data;
-    return { id, method, path, token, decision, body, hops };
+    const { id, method, path, token, decision, body, hops, if_match, if_none_match } = parsed.data;
+    return { id, method, path, token, decision, body, hops, if_match, if_none_match };
   } catch {
     return undefined;
   }

@@ -13,6 +13,7 @@ import type { Traffic } from "../../transport/traffic.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
+import type { Conditions } from "../http/conditions.ts";
 import type { RequestOrigin } from "../http/message.ts";
 import type { StaticFiles } from "../http/static-files.ts";
 import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
@@ -70,6 +71,7 @@ export interface Call<N extends OperationName> {
   /** Throws Problem if this host is not bootstrapped. */
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
+  readonly conditions: Conditions;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
   /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */

@@ -1,5 +1,6 @@
-import type { LiveRecord, PeerId, ServiceBody, ServiceId } from "@arctic/core";
+import { canonicalJson, type LiveRecord, type PeerId, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { etagOf } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
 import type { Service } from "../schema/service.ts";
 
@@ -27,6 +28,10 @@ export function serviceRecord(peer: LocalPeer, id: ServiceId): ServiceRecord {
 /** The registry has validated the body already. */
 export function bodyOf(record: LiveRecord): ServiceBody {
   return record.body as unknown as ServiceBody;
+}
+
+export function serviceEtag(record: LiveRecord): string {
+  return etagOf(canonicalJson(record.body));
 }
 
 /** The state of the service's end on this peer. Each peer knows only its own end. */

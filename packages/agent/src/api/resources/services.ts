@@ -1,12 +1,13 @@
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
 import { compact, newBody, sizeProblemOf } from "../service-body.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
+import { bodyOf, liveServices, liveState, type ServiceRecord, serviceEtag, serviceRecord } from "./service-records.ts";
 
 export const serviceHandlers: Pick<
   Handlers,
@@ -89,10 +90,15 @@ function onOwner<N extends "updateService" | "deleteService" | "addRoutes" | "up
 ) {
   const peer = call.peer();
   const record = serviceRecord(peer, (call.params as { service_id: ServiceId }).service_id);
-  return record.owner === peer.identity.peerId ? reply(act(peer, bodyOf(record))) : relayTo<R>(record.owner);
+  if (record.owner !== peer.identity.peerId) return relayTo<R>(record.owner);
+  checkConditions(call.conditions, serviceEtag(record), `the service ${bodyOf(record).name}`);
+  return reply(act(peer, bodyOf(record)));
 }
 
 function createService(call: Call<"createService">, peer: LocalPeer): Service {
+  const { name } = call.body;
+  const namesake = liveServices(peer).find((record) => record.owner === peer.identity.peerId && bodyOf(record).name === name);
+  checkConditions(call.conditions, namesake && serviceEtag(namesake), `the service ${name}`);
   const { max_services } = peer.node.cluster.license;
   const count = liveServices(peer).length;
   if (count >= max_services) {
@@ -208,6 +214,7 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,
+    etag: serviceEtag(record),
     ...liveState(peer, record),
   };
 }

@@ -16,6 +16,7 @@ export interface RawReply {
   readonly body: Readonly<Record<string, unknown>>;
   /** Empty if there is none. */
   readonly setCookie: string;
+  readonly etag?: string | undefined;
 }
 
 /** Sends a request over TLS as it is, and trusts any certificate. */
@@ -38,7 +39,7 @@ export function sendRaw(
         const text = Buffer.concat(chunks).toString("utf8");
         const parsed = text.startsWith("{") ? JSON.parse(text) : {};
         const setCookie = incoming.headers["set-cookie"]?.[0] ?? "";
-        resolve({ status: incoming.statusCode ?? 0, code: parsed.code, body: parsed, setCookie });
+        resolve({ status: incoming.statusCode ?? 0, code: parsed.code, body: parsed, setCookie, etag: incoming.headers.etag });
       });
     });
     outgoing.on("error", reject);

@@ -28,7 +28,7 @@ export default class ComposeApply extends ClusterCommand {
   static override description = [
     "Bootstraps new hosts, adds them to the cluster, creates and updates services, and waits until all peers have the new",
     "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes services only",
-    "with --prune. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
+    "with --prune, or if a peer has two of one name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
     `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
@@ -78,11 +78,11 @@ export default class ComposeApply extends ClusterCommand {
     const license = isBootstrapping ? readLicense(licensePath(compose, path, flags["license-file"])) : undefined;
     if (isValidating) await checkLicense(prepared, license);
     if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
-    const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why === "pruned").length;
+    const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     const applied = await applyPlan(prepared, { access, license, ...options });
-    this.print(flags, appliedValue(applied), () => appliedText(applied, pruned > 0 ? [] : plan.unlisted));
+    this.print(flags, appliedValue(applied), () => appliedText(applied, flags.prune ? [] : plan.unlisted));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }

@@ -6,6 +6,7 @@ import { clusterAt } from "../../config/config.ts";
 import { valueFrom } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { isEnded, warnOfNamesakes } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { peerFields } from "../../view/peers.ts";
@@ -37,7 +38,9 @@ export default class PeersAdd extends ClusterCommand {
     const peer = await session.client.addPeer(wanted, async (found) => {
       if (expected === undefined) await confirmKey(found, address, flags);
     });
-    savePeers(session, await session.client.allPeers());
+    const peers = await session.client.allPeers();
+    savePeers(session, peers);
+    warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

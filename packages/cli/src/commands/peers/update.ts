@@ -5,7 +5,7 @@ import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { flagReadBy } from "../../oclif/read-flags.ts";
-import { pickPeer } from "../../session/pick.ts";
+import { isEnded, pickPeer, warnOfNamesakes } from "../../session/pick.ts";
 import { peerFields } from "../../view/peers.ts";
 
 export default class PeersUpdate extends ClusterCommand {
@@ -62,8 +62,10 @@ export default class PeersUpdate extends ClusterCommand {
         "Add a flag, such as --name. arctic peers update --help lists them.",
       );
     const { client } = await this.connect(flags);
-    const { id } = pickPeer(await client.allPeers(), args.peer);
+    const peers = await client.allPeers();
+    const { id } = pickPeer(peers, args.peer);
     const peer = await client.updatePeer(id, change);
+    if (flags.name !== undefined) warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

@@ -23,7 +23,7 @@ export default class RoutesUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), flags.service);
     const old = pickRoute(service, flags.route);
-    const route = await client.updateRoute(
+    const route = await client.ifMatch(service.etag).updateRoute(
       service.id,
       old.route_id,
       routeFrom({

@@ -4,7 +4,7 @@ import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer } from "../../session/pick.ts";
+import { pickPeer, warnOfNamesakes } from "../../session/pick.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
 
 export default class ServicesCreate extends ClusterCommand {
@@ -46,13 +46,15 @@ export default class ServicesCreate extends ClusterCommand {
     const peers = await client.allPeers();
     const target = pickPeer(peers, flags["target-peer"]);
     const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
+    const services = await client.allServices();
     const service = await client.createService({
       ...fields,
-      name: fields.name ?? freeName(`to-${target.name}`, await client.allServices()),
+      name: fields.name ?? freeName(`to-${target.name}`, services),
       routes,
       target_peer_id: target.id,
       source_peer_id: source,
     });
+    warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

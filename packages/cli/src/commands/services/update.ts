@@ -3,7 +3,7 @@ import * as Flags from "@oclif/core/flags";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer, pickService } from "../../session/pick.ts";
+import { pickPeer, pickService, warnOfNamesakes } from "../../session/pick.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
 
 export default class ServicesUpdate extends ClusterCommand {
@@ -38,6 +38,7 @@ export default class ServicesUpdate extends ClusterCommand {
       ...fields,
       target_peer_id: target,
     });
+    if (flags.name !== undefined) warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }
 }

@@ -125,6 +125,14 @@ describe("a compose plan", () => {
     expect(plan(FILE, members(), [twin, lan]).unlisted).toEqual([{ name: "lan", id: twin.id }]);
   });
 
+  test("deletes a second service of the same name on the same peer", () => {
+    const copy = { ...lan, id: sampleService("copy").id };
+    expect(plan(FILE, members(), [lan, copy])).toMatchObject({
+      steps: [{ type: "delete_service", id: copy.id, why: "repeated" }],
+      unlisted: [],
+    });
+  });
+
   test("skips an unreachable peer and its services", () => {
     const peers = members().map(([name, peer]): [string, ObservedPeer] =>
       name === "beta" ? [name, { type: "unreachable", reason: "no answer" }] : [name, peer],

@@ -1,0 +1,41 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
+import { type Endpoint, parseEndpoint } from "../../../src/api/client/endpoint.ts";
+import { firstListening } from "../../../src/api/client/opening.ts";
+
+/** Longer than the test may take, so a search that waits for a silent host fails. */
+const TIMEOUT_MS = 600_000;
+
+async function listening(isClosed = false): Promise<Endpoint> {
+  const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const endpoint = parseEndpoint(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+  if (isClosed) server.close();
+  else onTestFinished(() => void server.close());
+  return endpoint;
+}
+
+/** The kernel drops each SYN for a port whose queue is full, as a dead host would. */
+async function silent(): Promise<Endpoint> {
+  const program = `net.createServer().listen({ port: 0, host: "127.0.0.1", backlog: 1 }, function () {
+    fs.writeSync(1, String(this.address().port));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120000);
+  })`;
+  const child = spawn(process.execPath, ["-e", program]);
+  const endpoint = parseEndpoint(`127.0.0.1:${await once(child.stdout, "data")}`);
+  const queue = [connect(endpoint.port, endpoint.host), connect(endpoint.port, endpoint.host)];
+  onTestFinished(() => {
+    for (const socket of queue) socket.destroy();
+    child.kill("SIGKILL");
+  });
+  await Promise.all(queue.map((socket) => once(socket, "connect")));
+  return endpoint;
+}
+
+it("the first endpoint that listens is found, behind hosts that refuse or stay silent", async () => {
+  const [refusing, dead, alive] = await Promise.all([listening(true), silent(), listening()]);
+  expect(await firstListening([refusing, dead, { ...dead }, alive], TIMEOUT_MS)).toBe(alive);
+  expect(await firstListening([dead, refusing], 10)).toMatchObject([{ endpoint: dead.text }, { endpoint: refusing.text }]);
+});
