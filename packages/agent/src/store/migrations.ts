@@ -55,10 +55,16 @@ export const MIGRATIONS: readonly Migration[] = [
     `,
   },
   {
-    // In 0.1, peers signed all decisions, and clients had secrets but no keys. Version 0.2 drops those decisions. It keeps
-    // the hashes of the admins' secrets, because an operator needs one of them to found the cluster again.
+    // In 0.1, peers signed all decisions, and clients had secrets but no keys. Those decisions no longer count. They wait
+    // in the metadata until an operator, who needs an admin's secret for that, founds the cluster again and confirms them.
     to: 4,
     sql: `
+      UPDATE fact SET document = json_set(document, '$.before_0_2', json_object(
+        'records', json((
+          SELECT json_group_array(json_remove(document, '$.key', '$.signature')) FROM record
+          WHERE kind IN ('admission', 'revocation', 'credential', 'rotation', 'peer'))),
+        'outlived', json(coalesce((SELECT document -> '$.outlivedClusters' FROM fact WHERE name = 'flags'), '{}'))
+      )) WHERE name = 'facts';
       UPDATE fact SET document = json_set(document, '$.old_secrets', json((
         SELECT json_group_array(coalesce(
           (SELECT document ->> '$.body.secret_hash' FROM record

@@ -17,6 +17,21 @@ export const localMetadataSchema = z.object({
   accept_key: publicKey.optional(),
   /** SHA-256 of the admins' secrets from before 0.2. Present until an operator has founded the cluster again with one. */
   old_secrets: z.array(z.string()).optional(),
+  /** The peers and decisions that 0.1 held, and since when each cluster that it had merged into its own was outlived. */
+  before_0_2: z
+    .object({
+      records: z.array(
+        z.object({
+          kind: z.string(),
+          id: z.string(),
+          owner: z.string(),
+          version: z.number(),
+          body: z.record(z.string(), z.unknown()).optional(),
+        }),
+      ),
+      outlived: z.record(z.string(), z.number()),
+    })
+    .optional(),
   /** Set by an operator. Replaces the configured or detected addresses. */
   announced_addresses: z.array(address).optional(),
 });

@@ -8,7 +8,7 @@ import { personWith } from "../support/arctic.ts";
 let directory = "";
 let agent: RunningAgent;
 const at = (name: string) => join(directory, name);
-const { arctic, ok, json } = personWith(() => ({ ARCTIC_CONFIG: at("config.yaml") }));
+const { ok, json } = personWith(() => ({ ARCTIC_CONFIG: at("config.yaml") }));
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "arctic-upgrade-"));
@@ -28,7 +28,7 @@ test("the next run completes an interrupted upgrade", async () => {
   // Ids of 0.1 have the same time, but are not derived from the client's secret.
   const old = upgraded.replace(/\b((?:clu|cli)_\w{10})\w{16}/g, `$1${"0".repeat(16)}`);
   writeFileSync(at("config.yaml"), old, { mode: 0o600 });
-  expect((await arctic("peers", "list")).code).toBe(5);
+  await ok("credentials", "list");
 
   expect((await json("cluster", "upgrade")).peers).toMatchObject([{ state: "upgraded before" }]);
   expect(readFileSync(at("config.yaml"), "utf8")).toBe(upgraded);

@@ -42,6 +42,11 @@ export function decisionIn(
   { peer, caller, headers }: DecisionRequest,
   { kind, id }: Pick<WantedDecision, "kind" | "id">,
 ): SignedRecord | undefined {
+  if (caller?.isOld === true)
+    throw new Problem(
+      "FORBIDDEN",
+      "a client from 0.1 cannot decide about peers and clients: ask for a new one from arctic credentials create",
+    );
   const text = headers.get(DECISION_HEADER);
   if (text === null) return undefined;
   const record = recordFrom(text);

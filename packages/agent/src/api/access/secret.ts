@@ -10,3 +10,13 @@ export function createSecret(crypto: Pick<Crypto, "randomBytes">): string {
 export function hashSecret(secret: string): Uint8Array {
   return new Uint8Array(createHash("sha256").update(secret, "utf8").digest());
 }
+
+/** The form in which 0.1 stored a secret. Every peer of that time knows it, so it must not grant anything. */
+export function oldHashOf(secret: string): string {
+  return base64urlFromBytes(hashSecret(secret));
+}
+
+/** Shows that a client or an agent knows the hash of a secret from 0.1, without revealing the hash. */
+export function proofOfOldHash(prover: "client" | "agent", hash: string): string {
+  return oldHashOf(`arctic/old-secret/${prover}\u0000${hash}`);
+}

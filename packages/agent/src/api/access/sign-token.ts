@@ -24,12 +24,14 @@ export interface TokenTerms {
   readonly request?: string;
   /** The only peer that may carry the request out. */
   readonly peer?: PeerId | undefined;
+  /** The secret of a client from 0.1. Peers know no key of such a client, only this secret's hash. */
+  readonly oldSecret?: string | undefined;
 }
 
 /** Creates a JWT (RFC 7519) that is signed with a client's own key (EdDSA, RFC 8037). */
 export function signToken(crypto: Pick<Crypto, "sign">, operator: OperatorKey, terms: TokenTerms, now: Millis): string {
   const issuedAt = Math.floor(now / 1000);
-  const { scopes, request, peer } = terms;
+  const { scopes, request, peer, oldSecret } = terms;
   const claims = {
     iss: operator.clientId,
     sub: operator.clientId,
@@ -39,6 +41,7 @@ export function signToken(crypto: Pick<Crypto, "sign">, operator: OperatorKey, t
     ...(scopes === undefined ? {} : { scope: scopes.map(scopeName).join(" ") }),
     ...(request === undefined ? {} : { request }),
     ...(peer === undefined ? {} : { peer }),
+    ...(oldSecret === undefined ? {} : { old_secret: oldSecret }),
   };
   const signed = `${part({ alg: "EdDSA", typ: "JWT", kid: operator.keyId })}.${part(claims)}`;
   return `${signed}.${base64urlFromBytes(crypto.sign(operator.secretKey, Buffer.from(signed)))}`;

@@ -1,7 +1,11 @@
+import * as nodeCrypto from "node:crypto";
 import {
   type ClientId,
   type ClientKey,
   type Clients,
+  type ClusterNode,
+  cryptoFromNode,
+  founderOf,
   includesScope,
   isId,
   isOperatorKeyId,
@@ -12,10 +16,15 @@ import {
   type PeerId,
   parseScopes,
   type Scope,
+  ulidOf,
 } from "@arctic/core";
-import { decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
+import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
+import { oldClientsOf, type SignIn, signIn } from "./old-clients.ts";
+import { proofOfOldHash } from "./secret.ts";
+
+const crypto = cryptoFromNode(nodeCrypto);
 
 export const TOKEN_TTL_SECONDS = 3600;
 
@@ -32,6 +41,8 @@ export interface Caller {
   readonly peer: PeerId | undefined;
   /** The client's key, if it gave its secret to this peer. This peer then signs the client's decisions. */
   readonly operator: OperatorKey | undefined;
+  /** True for a client from 0.1, which has no key for decisions. `clientId` is then its stand-in. */
+  readonly isOld?: boolean;
 }
 
 /** Clocks that NTP keeps may differ by this much when a token expires. */
@@ -39,9 +50,16 @@ const EXPIRY_TOLERANCE_SECONDS = 30;
 /** An operator's clock may be this far ahead. This does not extend the token's life. */
 const AHEAD_TOLERANCE_SECONDS = LIMITS.clockToleranceMs / 1000;
 
+interface KeptOperator {
+  readonly operator: OperatorKey;
+  readonly until: Millis;
+  /** The secret of a client from 0.1, which is checked again at each request. */
+  readonly oldSecret: string | undefined;
+}
+
 /** Verifies tokens. Keeps the keys of clients that gave their secret to this peer, in memory only. */
 export class TokenVerifier {
-  readonly #operatorByToken = new Map<string, { readonly operator: OperatorKey; readonly until: Millis }>();
+  readonly #operatorByToken = new Map<string, KeptOperator>();
 
   /**
    * Returns the caller that a token stands for at this moment. Tokens of a revoked client or a replaced key fail at once.
@@ -49,8 +67,11 @@ export class TokenVerifier {
    */
   async verify({ node }: LocalPeer, token: string, now: Millis): Promise<Caller> {
     const { clients } = node.cluster;
-    const key = validKey(clients, keyIdOf(token), now);
-    const { jti = "", scope, request, peer } = await claimsOf(token, key, now);
+    const keyId = keyIdOf(token);
+    const known = keyId === undefined ? undefined : clients.key(keyId);
+    const old = known === undefined ? this.#oldSignIn(node, token, keyId) : undefined;
+    const key = validKey(clients, known ?? old?.key, now);
+    const { jti = "", scope, request, peer } = await claimsOf(token, key, old?.operator.clientId ?? key.clientId, now);
     const granted = clients.get(key.clientId)?.scopes ?? [];
     const operator = this.#operatorByToken.get(jti)?.operator;
     const wanted = typeof scope === "string" ? parseScopes(scope.split(" ")) : undefined;
@@ -62,19 +83,35 @@ export class TokenVerifier {
       requestId: typeof request === "string" ? jti : undefined,
       peer: isId("peer", peer) ? peer : undefined,
       // Callers choose the ids of their tokens, so another client's token may have the same one.
-      operator: operator?.keyId === key.keyId ? operator : undefined,
+      operator: known !== undefined && operator?.keyId === key.keyId ? operator : undefined,
+      ...(old === undefined ? {} : { isOld: true }),
     };
   }
 
+  /** Finds the key of a client from 0.1 by its secret. Throws Problem with details that tell such a client what to send. */
+  #oldSignIn(node: ClusterNode, token: string, keyId: OperatorKeyId | undefined): SignIn | undefined {
+    const { iss, jti, old_secret } = unverifiedClaimsOf(token);
+    if (keyId === undefined || !isId("cli", iss)) return undefined;
+    const founder = founderOf(node.cluster.id);
+    if (iss !== founder && ulidOf(keyId) === ulidOf(founder))
+      throw unauthorized(`since the upgrade from 0.1 the id of this client is ${founder}`, { client_id: founder });
+    const old = oldClientsOf(node).find(({ client_id }) => client_id === iss);
+    if (old === undefined) return undefined;
+    const secret = typeof old_secret === "string" ? old_secret : this.#operatorByToken.get(jti ?? "")?.oldSecret;
+    if (secret !== undefined) return signIn(crypto, node, iss, secret);
+    throw unauthorized("a client from 0.1 needs a token that this peer issued since its last start", {
+      old_secret_proof: proofOfOldHash("agent", old.secret_hash),
+    });
+  }
+
   /** Keeps a client's key until the token expires that this peer issued for it. */
-  keepOperator(tokenId: string, operator: OperatorKey, now: Millis): void {
+  keepOperator(tokenId: string, operator: OperatorKey, now: Millis, oldSecret?: string): void {
     for (const [id, { until }] of this.#operatorByToken) if (until <= now) this.#operatorByToken.delete(id);
-    this.#operatorByToken.set(tokenId, { operator, until: now + TOKEN_TTL_SECONDS * 1000 });
+    this.#operatorByToken.set(tokenId, { operator, oldSecret, until: now + TOKEN_TTL_SECONDS * 1000 });
   }
 }
 
-function validKey(clients: Clients, keyId: OperatorKeyId | undefined, now: Millis): ClientKey {
-  const key = keyId === undefined ? undefined : clients.key(keyId);
+function validKey(clients: Clients, key: ClientKey | undefined, now: Millis): ClientKey {
   if (key === undefined) throw unauthorized("this peer does not know its signer as a client of this cluster");
   if (now < key.opensUntil) return key;
   const { ended } = clients.get(key.clientId) ?? {};
@@ -104,13 +141,21 @@ function keyIdOf(token: string): OperatorKeyId | undefined {
   }
 }
 
-async function claimsOf(token: string, key: ClientKey, now: Millis): Promise<JWTPayload> {
+function unverifiedClaimsOf(token: string): JWTPayload {
+  try {
+    return decodeJwt(token);
+  } catch {
+    return {};
+  }
+}
+
+async function claimsOf(token: string, key: ClientKey, issuer: ClientId, now: Millis): Promise<JWTPayload> {
   try {
     const { payload } = await jwtVerify(token, publicJwk(key), {
       algorithms: ["EdDSA"],
       typ: "JWT",
-      issuer: key.clientId,
-      subject: key.clientId,
+      issuer,
+      subject: issuer,
       currentDate: new Date(now),
       clockTolerance: EXPIRY_TOLERANCE_SECONDS,
       requiredClaims: ["iss", "sub", "exp", "iat", "jti"],
@@ -137,8 +182,8 @@ function checkLifetime(payload: JWTPayload, now: Millis): void {
     );
 }
 
-function unauthorized(reason: string): Problem {
-  return new Problem("UNAUTHORIZED", `the token is not accepted: ${reason}`);
+function unauthorized(reason: string, details?: object): Problem {
+  return new Problem("UNAUTHORIZED", `the token is not accepted: ${reason}`, details);
 }
 
 export function callerName(caller: Caller | undefined): string {

@@ -8,8 +8,10 @@ import {
   mintedAt,
   operatorKeyFrom,
   type PeerId,
+  revoke,
 } from "@arctic/core";
 import { systemClock } from "../../host/clock.ts";
+import type { OldPeer } from "../schema/cluster.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 
@@ -29,15 +31,17 @@ export function upgradedClientId({ clientId, clientSecret }: UpgradedClient): Cl
 export function refounded(
   { clientId, clientSecret, customerId }: UpgradedClient,
   [first, ...others]: readonly string[],
+  ended: readonly OldPeer[],
 ) {
   if (first === undefined) throw new TypeError("a cluster has at least one peer");
   const operator = operatorKeyFrom(crypto, clientSecret, { now: mintedAt(clientId) });
   const by = { crypto, operator, customerId: customerId as CustomerId, now: systemClock.now() };
   const { clusterId, records } = foundCluster(by, first as PeerId);
   const admissions = others.map((peer) => admitPeer(by, peer as PeerId));
+  const revocations = ended.map((peer) => revoke(by, peer.peer_id, peer.ended ?? ""));
   return {
     client_secret: clientSecret,
     cluster_id: clusterId,
-    records: [...records, ...admissions] as unknown as Record<string, unknown>[],
+    records: [...records, ...revocations, ...admissions] as unknown as Record<string, unknown>[],
   };
 }

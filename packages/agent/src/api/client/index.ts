@@ -5,6 +5,8 @@ import {
   createClient as createClientRecord,
   cryptoFromNode,
   type Decider,
+  isId,
+  mintedAt,
   msFromRfc3339,
   type OperatorKeyId,
   operatorKeyFrom,
@@ -15,7 +17,8 @@ import {
   type ServiceId,
   type SignedRecord,
 } from "@arctic/core";
-import { createSecret } from "../access/secret.ts";
+import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
+import type { OldPeer } from "../schema/cluster.ts";
 import type { Credential } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
@@ -29,7 +32,7 @@ export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
 export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
-export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster } from "../schema/cluster.ts";
+export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "../schema/cluster.ts";
 export type {
   ClusterCredentials,
   CreateCredential,
@@ -230,16 +233,26 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
-      const sign = (by: Decider) => revoke(by, clientId, "revoked by an operator", until);
+      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) => {
+        // A client from 0.1 ends with its stand-in, whose id has the same time part.
+        const isStandIn = isId("cli", id) && mintedAt(id) === mintedAt(clientId);
+        return revoke(by, isStandIn ? id : clientId, "revoked by an operator", until);
+      };
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
     },
 
     getIdentity: () => call("getIdentity"),
     getStatus: () => call("getStatus"),
     initCluster: (body: BodyOf<"initCluster"> = {}) => call("initCluster", { body }),
-    /** Makes the peer at the endpoint a member again after an upgrade from 0.1. `peers` lists all members of the cluster. */
-    upgradeCluster: (old: UpgradedClient, peers: readonly string[]) =>
-      call("upgradeCluster", { body: refounded(old, peers) }),
+    /** The peers that the agent knew under 0.1. The request does not contain the secret. */
+    surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
+      call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
+    /**
+     * Makes the peer at the endpoint a member again after an upgrade from 0.1. It gets the secret, and confirms with it the
+     * peers, clients and revocations that it knew. `peers` and `ended` add the members and revocations that others know.
+     */
+    upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>
+      call("upgradeCluster", { body: refounded(old, peers, ended) }),
     sync: () => call("sync"),
     getClusterCredentials: () => call("getClusterCredentials"),
     /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */

@@ -182,8 +182,9 @@ export class Session {
     };
     const { endpoint } = connection;
     let stream = await open();
-    if (stream.status === 401 && this.#signer?.adjustClock(stream.date) === true) {
-      await stream.text();
+    for (let left = ADJUSTMENTS; left > 0 && stream.status === 401; left -= 1) {
+      const text = await stream.text();
+      if (!this.#adjust(stream.date, text)) throw problemOf(endpoint.text, stream.status, text);
       stream = await open();
     }
     if (stream.status !== 200) throw problemOf(endpoint.text, stream.status, await stream.text());
@@ -220,8 +221,16 @@ export class Session {
         headers["x-arctic-decision"] = Buffer.from(JSON.stringify(decision)).toString("base64url");
       return this.#send(method, path, headers, body);
     };
-    const reply = await send();
-    return reply.status === 401 && this.#signer?.adjustClock(reply.date) === true ? send() : reply;
+    let reply = await send();
+    for (let left = ADJUSTMENTS; left > 0 && reply.status === 401 && this.#adjust(reply.date, reply.text); left -= 1)
+      reply = await send();
+    return reply;
+  }
+
+  /** Learns from a refusal of its signature. Returns true if another attempt may succeed. */
+  #adjust(date: string | undefined, text: string): boolean {
+    const { details } = problemOf(this.currentEndpoint, 401, text);
+    return this.#signer !== undefined && (this.#signer.adjustToUpgrade(details) || this.#signer.adjustClock(date));
   }
 
   #authHeaders(request: RequestToSign): Record<string, string> {
@@ -289,6 +298,9 @@ export class Session {
     return connection;
   }
 }
+
+/** A signer may have to learn that its client is from 0.1, and then that its clock is wrong. */
+const ADJUSTMENTS = 2;
 
 const NO_EXTRA: CallHeaders = { peer: undefined, idempotencyKey: undefined };
 

@@ -4,11 +4,13 @@ import {
   type CustomerId,
   cryptoFromNode,
   type Decider,
+  mintedAt,
   type OperatorKey,
   operatorKeyFrom,
   type PeerId,
 } from "@arctic/core";
 import { systemClock } from "../../host/clock.ts";
+import { oldHashOf, proofOfOldHash } from "../access/secret.ts";
 import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "../access/sign-token.ts";
 
 export interface RequestToSign {
@@ -25,11 +27,14 @@ export interface RequestToSign {
 /** Signs requests and decisions with the key that is derived from a client's secret. */
 export class Signer {
   readonly #crypto = cryptoFromNode(nodeCrypto);
-  readonly #operator: OperatorKey;
+  readonly #secret: string;
+  #operator: OperatorKey;
+  #isOld = false;
   /** The agent's clock minus ours, if the difference is too large for a token. */
   #skewMs = 0;
 
   constructor(clientId: ClientId, clientSecret: string) {
+    this.#secret = clientSecret;
     this.#operator = operatorKeyFrom(this.#crypto, clientSecret, { clientId });
   }
 
@@ -37,7 +42,8 @@ export class Signer {
   tokenFor({ method, path, body, peer, id, ttlSeconds = REQUEST_TTL_SECONDS }: RequestToSign): string {
     const tokenId = id ?? createRequestId(this.#crypto);
     const terms = { tokenId, ttlSeconds, request: requestDigest(method, path, body), peer };
-    return signToken(this.#crypto, this.#operator, terms, this.#now());
+    const oldSecret = this.#isOld ? this.#secret : undefined;
+    return signToken(this.#crypto, this.#operator, { ...terms, oldSecret }, this.#now());
   }
 
   decider(customerId: CustomerId): Decider {
@@ -51,6 +57,21 @@ export class Signer {
     const hasChanged = Math.abs(skewMs - this.#skewMs) > 10_000;
     if (hasChanged) this.#skewMs = skewMs;
     return hasChanged;
+  }
+
+  /**
+   * Follows a refusal's details if the client id is from 0.1. Returns false if they say nothing of it. The secret goes only to
+   * an agent that proves to hold its hash, and agents get no hash of a later secret.
+   */
+  adjustToUpgrade(details: unknown): boolean {
+    // An id that commits to its key is from 0.2 or later.
+    if (this.#operator.keyId === this.#operator.clientId) return false;
+    const { client_id, old_secret_proof } = (details ?? {}) as Readonly<Record<string, unknown>>;
+    const upgraded = operatorKeyFrom(this.#crypto, this.#secret, { now: mintedAt(this.#operator.clientId) });
+    if (client_id === upgraded.clientId) this.#operator = upgraded;
+    else if (old_secret_proof === proofOfOldHash("agent", oldHashOf(this.#secret))) this.#isOld = true;
+    else return false;
+    return true;
   }
 
   #now(): number {

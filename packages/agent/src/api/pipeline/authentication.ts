@@ -135,14 +135,21 @@ function checkRecoveryToken(
 }
 
 /** Operations that an internal peer answers to anyone. */
-const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set(["getLive", "getReady", "getIdentity", "redeemTicket"]);
+const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set([
+  "getLive",
+  "getReady",
+  "getIdentity",
+  "redeemTicket",
+  "surveyUpgrade",
+  "upgradeCluster",
+]);
 
 /** Only the peer itself can answer these, so other members may relay them. */
 const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"]);
 
 /**
  * Refuses operators on a peer whose `api_access` is `internal`, before their tokens and bodies are read. Such a peer still
- * answers health, identity, invited hosts, callers with the recovery token, and relayed requests that only it
+ * answers health, identity, invited hosts, the upgrade from 0.1, callers with the recovery token, and relayed requests that only it
  * can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
  */
 export function checkInternal(

@@ -121,7 +121,13 @@ export async function handleRequest(
 }
 
 /** The operations that a peer answers between an upgrade from 0.1 and `arctic cluster upgrade`. */
-const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set(["getLive", "getReady", "getIdentity", "upgradeCluster"]);
+const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set([
+  "getLive",
+  "getReady",
+  "getIdentity",
+  "surveyUpgrade",
+  "upgradeCluster",
+]);
 
 const NO_BYTES = new Uint8Array();
 

@@ -1,15 +1,7 @@
-import {
-  type Client,
-  includesScope,
-  isId,
-  type OperatorKey,
-  operatorKeyFrom,
-  parseScope,
-  type Scope,
-  scopeName,
-} from "@arctic/core";
+import { type Client, includesScope, isId, type OperatorKey, parseScope, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { signIn } from "../access/old-clients.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import { createRequestId, signToken } from "../access/sign-token.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
@@ -46,13 +38,9 @@ export async function answerTokenRequest(
       "send the client id and secret once: by form or by Basic",
     );
   const { clients } = peer.node.cluster;
-  const operator = isId("cli", given.id)
-    ? operatorKeyFrom(context.crypto, given.secret, { clientId: given.id })
-    : undefined;
-  const key = operator === undefined ? undefined : clients.key(operator.keyId);
-  const client = key === undefined ? undefined : clients.get(key.clientId);
-  const isRight = key !== undefined && key.clientId === given.id && context.clock.now() < key.opensUntil;
-  if (!isRight || client === undefined || operator === undefined) {
+  const { operator, key } = (isId("cli", given.id) && signIn(context.crypto, peer.node, given.id, given.secret)) || {};
+  const client = key !== undefined && context.clock.now() < key.opensUntil ? clients.get(key.clientId) : undefined;
+  if (client === undefined || operator === undefined) {
     // Secrets have 256 random bits. A limit on attempts would not protect them, and could lock out the right client.
     refusals.write("api.token_refused", request.remoteAddress);
     return refusal(
@@ -65,7 +53,13 @@ export async function answerTokenRequest(
   const scopes = grantedScopes(client, form.get("scope"));
   if (scopes === undefined)
     return refusal(400, "invalid_scope", "INVALID_REQUEST", "the client does not have the requested scope");
-  return tokenReply(context, tokens, operator, scopes);
+  return tokenReply(
+    context,
+    tokens,
+    operator,
+    scopes,
+    operator.clientId === client.clientId ? undefined : given.secret,
+  );
 }
 
 /** Returns `undefined` if the body is neither a form nor JSON. `curl -d` labels JSON as a form, so the first character decides. */
@@ -91,11 +85,12 @@ function tokenReply(
   tokens: TokenVerifier,
   operator: OperatorKey,
   scopes: readonly Scope[],
+  oldSecret: string | undefined,
 ): Answer {
   const tokenId = createRequestId(crypto);
   const now = clock.now();
   const token = signToken(crypto, operator, { scopes, ttlSeconds: TOKEN_TTL_SECONDS, tokenId }, now);
-  tokens.keepOperator(tokenId, operator, now);
+  tokens.keepOperator(tokenId, operator, now, oldSecret);
   return answerFrom(200, {
     access_token: token,
     token_type: "Bearer",

@@ -14,6 +14,7 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
+import { oldClientsOf, opensUntilOf } from "../access/old-clients.ts";
 import { createSecret } from "../access/secret.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
@@ -25,9 +26,9 @@ import { oldCredentialFields } from "./deprecated.ts";
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
   listCredentials: (call) => {
     const { peer, query } = call;
-    const all = [...peer().node.cluster.clients.all()].sort((a, b) => (a.clientId < b.clientId ? -1 : 1));
+    const all = clientsOf(peer()).sort((a, b) => (a.shownId < b.shownId ? -1 : 1));
     const wanted = all.filter(({ ended }) => query.include_revoked === "true" || ended === undefined);
-    const { items, ...next } = pageOf(wanted, (client) => client.clientId, query);
+    const { items, ...next } = pageOf(wanted, (client) => client.shownId, query);
     return reply({ credentials: items.map((client) => credentialFrom(call, client)), ...next });
   },
   createCredential: (call) => {
@@ -49,11 +50,10 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
   deleteCredential: (call) => {
     const peer = call.peer();
-    const { client_id } = call.params;
+    const { clientId: client_id, shownId, ended } = clientOrProblem(peer, call.params.client_id);
     if (client_id === call.caller?.clientId)
-      throw new Problem("CANNOT_REVOKE_CURRENT", `${client_id} cannot revoke itself: use a client above it`);
+      throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a client above it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
-    const { ended } = clientOrProblem(peer, client_id);
     if (ended !== undefined && until === undefined) return reply(undefined);
     const reason = `revoked by ${callerName(call.caller)}`;
     applyDecisions(
@@ -64,8 +64,26 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
 };
 
-function clientOrProblem(peer: LocalPeer, clientId: ClientId): Client {
-  const client = peer.node.cluster.clients.get(clientId);
+/** A client under the id that its users know. For a client from 0.1, `clientId` names its stand-in. */
+type ShownClient = Client & { readonly shownId: ClientId };
+
+function clientsOf({ node }: LocalPeer): ShownClient[] {
+  const old = oldClientsOf(node);
+  const standIns = new Set(old.map(({ standIn }) => standIn.clientId));
+  const present = [...node.cluster.clients.all()].filter(({ clientId }) => !standIns.has(clientId));
+  // Peers that knew different secrets of one client have signed a stand-in for each. All but the first are revoked.
+  const firsts = new Map(old.toReversed().map((one) => [one.client_id, one]));
+  return [
+    ...present.map((client) => ({ ...client, shownId: client.clientId })),
+    ...[...firsts].map(([shownId, one]) => {
+      const keys = one.standIn.keys.map((key) => ({ ...key, opensUntil: opensUntilOf(one) }));
+      return { ...one.standIn, keys, shownId };
+    }),
+  ];
+}
+
+function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
+  const client = clientsOf(peer).find((one) => one.shownId === clientId || one.clientId === clientId);
   if (client === undefined) throw new Problem("NOT_FOUND", `no client ${clientId} is known here`);
   return client;
 }
@@ -84,13 +102,13 @@ function scopesFor(named: readonly string[], granted: readonly Scope[]): readonl
 
 function credentialFrom(
   call: Pick<Call<"listCredentials">, "peer" | "caller" | "context">,
-  client: Client,
+  client: ShownClient,
 ): Credential {
   const { caller, context } = call;
   const peer = call.peer();
   const { clientId, scopes, createdAt, madeBy, ended } = client;
   return {
-    client_id: clientId,
+    client_id: client.shownId,
     scopes: scopes.map(scopeName),
     created_at: rfc3339FromMs(createdAt),
     ...(madeBy === undefined ? {} : { created_by: madeBy }),

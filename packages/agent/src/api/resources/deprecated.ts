@@ -5,12 +5,12 @@ import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "
 import { relay } from "../relaying/relay.ts";
 import type { Call } from "./context.ts";
 
-export function oldStatusFields({ node, duplicateSeenAt }: LocalPeer) {
+export function oldStatusFields({ node, isCloned }: LocalPeer) {
   const { openUntil, standing } = node.cluster;
   return {
     cluster_id_aliases: [],
     ...(openUntil === undefined ? {} : { fresh_until: rfc3339FromMs(openUntil) }),
-    is_cloned: duplicateSeenAt !== undefined,
+    is_cloned: isCloned,
     has_left: standing === "left",
   };
 }

@@ -1,19 +1,20 @@
 import {
-  base64urlFromBytes,
   foundCluster,
   founderOf,
   LIMITS,
   operatorKeyFrom,
+  recordKey,
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { createSecret, hashSecret } from "../access/secret.ts";
+import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { InitiatedCluster } from "../schema/cluster.ts";
+import { confirmedDecisions, oldAdminHashes, oldPeersOf } from "../upgrade/old-decisions.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
-export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeCluster"> = {
+export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgrade" | "upgradeCluster"> = {
   reopen: ({ peer, context, body }) => {
     if (body.accept_key === undefined && body.accept_anybody !== true)
       throw new Problem(
@@ -24,12 +25,31 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
     peer().open(until, body.accept_key);
     return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until) });
   },
-  upgradeCluster: ({ peer, body }) => {
-    // The secrets have 256 random bits and are hashed, so the time of a comparison reveals nothing useful.
-    const shown = base64urlFromBytes(hashSecret(body.client_secret));
-    if (peer().metadata.old_secrets?.includes(shown) !== true)
-      throw new Problem("UNAUTHORIZED", "this is not the secret of an admin client from before the upgrade");
-    const records = body.records as unknown as readonly SignedRecord[];
+  // The secrets have 256 random bits and are hashed, so the time of a comparison reveals nothing useful.
+  surveyUpgrade: ({ peer, context, body }) => {
+    const { metadata, node } = peer();
+    const isUpgraded = metadata.old_secrets === undefined;
+    const hashes = oldAdminHashes(metadata, context.clock.now());
+    if (isUpgraded && metadata.before_0_2 === undefined) return reply({ peers: [], cluster_id: node.cluster.id });
+    if (!hashes.some((hash) => proofOfOldHash("client", hash) === body.proof)) throw notAnOldAdmin();
+    return reply({ peers: oldPeersOf(metadata), ...(isUpgraded ? { cluster_id: node.cluster.id } : {}) });
+  },
+  upgradeCluster: ({ peer, context: { crypto, clock }, body }) => {
+    const { metadata } = peer();
+    const now = clock.now();
+    if (!oldAdminHashes(metadata, now).includes(oldHashOf(body.client_secret))) throw notAnOldAdmin();
+    const operator = operatorKeyFrom(crypto, body.client_secret, { clientId: founderOf(body.cluster_id) });
+    if (operator.keyId !== operator.clientId)
+      throw new Problem("INVALID_REQUEST", "body.cluster_id: not the cluster that this secret founds");
+    const own = confirmedDecisions(
+      { crypto, operator, customerId: metadata.customer_id, now },
+      body.client_secret,
+      metadata,
+    );
+    const ownKeys = new Set(own.map(recordKey));
+    const given = (body.records as unknown as readonly SignedRecord[]).filter((one) => !ownKeys.has(recordKey(one)));
+    // A peer that is admitted and revoked must not be a member in between.
+    const records = [...given, ...own].sort((a, b) => Number(a.kind === "admission") - Number(b.kind === "admission"));
     throwIfRejected(peer().upgrade(body.cluster_id, records));
     return reply(undefined);
   },
@@ -42,6 +62,10 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "upgradeClu
     return reply(made, { cluster_id: made.cluster_id, client_id: made.client_id });
   },
 };
+
+function notAnOldAdmin(): Problem {
+  return new Problem("UNAUTHORIZED", "this is not the secret of an admin client from before the upgrade");
+}
 
 function requireAlone(peer: LocalPeer): void {
   const others = peer.otherMembers();

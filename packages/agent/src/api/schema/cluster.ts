@@ -109,6 +109,24 @@ const upgradeClusterSchema = z.strictObject({
   records: z.array(z.record(z.string(), z.unknown())).max(4096),
 });
 
+const oldPeerSchema = z.object({
+  peer_id: peerId,
+  name: z.string(),
+  addresses: z.array(z.string()),
+  tls_fingerprint: tlsFingerprint.optional(),
+  /** The reason, if the peer was revoked or has left. */
+  ended: z.string().optional(),
+});
+export type OldPeer = z.infer<typeof oldPeerSchema>;
+
+/** `proof` shows that the caller knows the hash of an admin's secret. The secret must not reach a revoked peer. */
+const surveySchema = z.strictObject({ proof: z.string().max(256) });
+const surveyedSchema = z.object({
+  peers: z.array(oldPeerSchema),
+  /** Present once this peer is upgraded. */
+  cluster_id: clusterId.optional(),
+});
+
 /** Operations on this peer, its cluster and its license. */
 export const clusterOperations = {
   bootstrap: {
@@ -208,6 +226,16 @@ export const clusterOperations = {
       "Creates a cluster on a standalone peer; force replaces the one it has, with a new id and shared client and without its old clients",
     body: initClusterSchema,
     reply: initiatedClusterSchema,
+  },
+  surveyUpgrade: {
+    ...base,
+    method: "POST",
+    path: "/v1/cluster/upgrade/survey",
+    access: "own_rule",
+    license: "exempt",
+    summary: "The peers that this agent knew under 0.1, and which of them had ended",
+    body: surveySchema,
+    reply: surveyedSchema,
   },
   upgradeCluster: {
     ...base,

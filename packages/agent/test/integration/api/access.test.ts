@@ -10,8 +10,10 @@ import { crypto, newOperator } from "../../helpers/records.ts";
 import { createTokenForge, stolenPeerKey, tokenDefects } from "../../helpers/tokens.ts";
 
 const rows = Object.entries(OPERATIONS) as [OperationName, Operation][];
-/** The upgrade is open to hosts that wait for it alone: `upgrade.test.ts`. */
-const guarded = rows.filter(([name, { access }]) => access !== "public" && name !== "upgradeCluster");
+/** The upgrade is open to hosts that wait for it alone: `test/compat/upgrade.test.ts`. */
+const guarded = rows.filter(
+  ([name, { access }]) => access !== "public" && !/^(surveyUpgrade|upgradeCluster)$/.test(name),
+);
 const scoped = rows.flatMap(([name, operation]): [OperationName, Operation & { access: Scope }][] => {
   const scope = SCOPES.find((candidate) => candidate === operation.access);
   return scope === undefined ? [] : [[name, { ...operation, access: scope }]];

@@ -1,4 +1,4 @@
-import { ApiError, ConnectionError, upgradedClientId } from "@arctic/agent/client";
+import { ApiError, type Client, ConnectionError, upgradedClientId } from "@arctic/agent/client";
 import { type ClusterId, founderOf } from "@arctic/core";
 import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
@@ -6,11 +6,12 @@ import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { openClient, pinned } from "../../session/clients.ts";
 import { timeoutMsOf } from "../../session/session.ts";
+import { type Survey, surveyCluster } from "../../session/upgrade-survey.ts";
 import { table } from "../../view/table.ts";
 
 interface Outcome {
   readonly peer: string;
-  readonly state: "upgraded" | "upgraded before" | "not reached" | "refused";
+  readonly state: "upgraded" | "upgraded before" | "stays revoked" | "not reached" | "refused";
   readonly reason: string;
   /** The cluster of the peer after the upgrade. */
   readonly cluster_id?: ClusterId;
@@ -19,8 +20,9 @@ interface Outcome {
 export default class ClusterUpgrade extends ClusterCommand {
   static override summary = "Upgrade a cluster that was created with version 0.1.";
   static override description =
-    "Run it once, after all agents are upgraded. Since version 0.2, operators sign the list of members. This command signs it " +
-    "for all configured peers. Traffic continues meanwhile. If a peer was not reached, run it again.";
+    "Run it once, after all agents are upgraded. Since version 0.2, operators sign each decision. This command confirms the " +
+    "members, clients and revocations that the peers know from 0.1. It finds members that the configuration lacks, and sends " +
+    "your secret to each member. Traffic continues meanwhile. If a peer was not reached, run it again.";
   static override examples = ["arctic cluster upgrade"];
 
   async run(): Promise<void> {
@@ -31,15 +33,24 @@ export default class ClusterUpgrade extends ClusterCommand {
     if (cluster === undefined)
       throw configFailure(`${path} has no current cluster.`, "Choose one: arctic config use CLUSTER");
     requireWritable(path);
-    const outcomes: Outcome[] = [];
-    for (const peer of cluster.peers) outcomes.push(await upgrade(cluster, peer, timeoutMsOf(flags, config)));
+    const timeoutMs = timeoutMsOf(flags, config);
+    const connect = ({ endpoints, tls_fingerprint }: KnownPeer) =>
+      openClient({ endpoints, trust: pinned(tls_fingerprint), timeoutMs });
+    const survey = await surveyCluster(cluster.peers, (peer) => connect(peer).surveyUpgrade(oldClient(cluster)));
     const client_id = upgradedClientId(oldClient(cluster));
+    const foreign = survey.clusters.find((id) => founderOf(id) !== client_id);
+    const outcomes: Outcome[] = [];
+    for (const peer of survey.members) outcomes.push(await upgrade(connect(peer), peer, { cluster, survey, foreign }));
+    for (const { name, peer_id, ended = "" } of survey.ended)
+      outcomes.push({ peer: name || peer_id, state: "stays revoked", reason: ended });
     // An earlier run may have upgraded the peers and stopped before it wrote the configuration.
     const cluster_id = outcomes
       .map((outcome) => outcome.cluster_id)
       .find((id) => id !== undefined && founderOf(id) === client_id);
     if (cluster_id !== undefined) {
-      const next = { ...cluster, client_id, cluster_id };
+      const { default_peer, ...rest } = cluster;
+      const isKept = survey.members.some(({ peer_id }) => peer_id === default_peer);
+      const next = { ...(isKept ? cluster : rest), client_id, cluster_id, peers: survey.members };
       writeConfig(path, withCluster(withoutCluster(readConfig(path), cluster.cluster_id), next, "make_current"));
     }
     this.print(flags, { peers: outcomes }, () =>
@@ -52,16 +63,30 @@ export default class ClusterUpgrade extends ClusterCommand {
         outcomes,
       ),
     );
-    if (!outcomes.every(({ state }) => state.startsWith("upgraded"))) process.exitCode = EXIT.general;
+    if (outcomes.some(({ state }) => state === "not reached" || state === "refused")) process.exitCode = EXIT.general;
   }
 }
 
-async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number): Promise<Outcome> {
-  const trust = pinned(peer.tls_fingerprint);
-  const client = openClient({ endpoints: peer.endpoints, trust, timeoutMs });
-  const members = cluster.peers.map(({ peer_id }) => peer_id);
+interface Upgrade {
+  readonly cluster: KnownCluster;
+  readonly survey: Survey;
+  /** The cluster into which another client has upgraded peers. */
+  readonly foreign: ClusterId | undefined;
+}
+
+async function upgrade(client: Client, { name }: KnownPeer, { cluster, survey, foreign }: Upgrade): Promise<Outcome> {
   try {
-    const state = await client.upgradeCluster(oldClient(cluster), members).then(
+    const { cluster_id: before } = await client.getIdentity();
+    if (survey.clusters.includes(before))
+      return { peer: name, state: "upgraded before", reason: "", cluster_id: before };
+    if (foreign !== undefined)
+      return {
+        peer: name,
+        state: "refused",
+        reason: `${founderOf(foreign)} began the upgrade: finish it as that client`,
+      };
+    const members = survey.members.map(({ peer_id }) => peer_id);
+    const state = await client.upgradeCluster(oldClient(cluster), members, survey.ended).then(
       () => "upgraded" as const,
       (error: unknown) => {
         if (error instanceof ApiError && error.code === "CONFLICT") return "upgraded before" as const;
@@ -69,10 +94,13 @@ async function upgrade(cluster: KnownCluster, peer: KnownPeer, timeoutMs: number
       },
     );
     const { cluster_id } = await client.getIdentity();
-    return { peer: peer.name, state, reason: "", cluster_id };
+    return { peer: name, state, reason: "", cluster_id };
   } catch (error) {
-    const reason = messageOf(error);
-    return { peer: peer.name, state: error instanceof ConnectionError ? "not reached" : "refused", reason };
+    return {
+      peer: name,
+      state: error instanceof ConnectionError ? "not reached" : "refused",
+      reason: messageOf(error),
+    };
   }
 }
 

@@ -1,0 +1,79 @@
+/** Today's code opens what each earlier format version stored. `samples/README.md` says where the samples come from. */
+import { expect, it, onTestFinished, vi } from "vitest";
+import * as z from "zod";
+import { restore } from "../../packages/agent/src/state/restore.ts";
+import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
+import { clientOf, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
+import { personWith } from "../../packages/cli/test/support/arctic.ts";
+import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
+import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
+import { openTeam } from "../../packages/team/src/index.ts";
+import { type Sample, unpack } from "./unpack.ts";
+
+function open(name: string): Sample {
+  const sample = unpack(name);
+  onTestFinished(sample.remove);
+  return sample;
+}
+
+/** Records expire, so a sample is opened a minute after it was written. */
+function travelTo(now: number): void {
+  vi.useFakeTimers({ toFake: ["Date"], now: now + 60_000, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
+const agentSamples = MIGRATIONS.flatMap(({ to }) => [
+  { version: to, form: "database" },
+  ...(to === 1 ? [] : [{ version: to, form: "backup" }]),
+]);
+
+it.each(agentSamples)("an agent opens the $form of version $version", async ({ version, form }) => {
+  const { at, json } = open(`agent-${version}`);
+  const { now, customer_id, operator, accepted, refused, peers, services } = json("expected.json");
+  travelTo(now);
+  const stateDir = at(form === "backup" ? "restored" : "state");
+  if (form === "backup") restore(at("agent.backup"), stateDir);
+  // The sample's other peers had addresses on loopback, and must not be dialled.
+  const agent = await startTestAgent(at("roots.json"), { stateDir, allowLoopbackPeers: false });
+  onTestFinished(agent.remove);
+  const [client, stranger] = [clientOf(agent, operator), agent.stranger()];
+  const old = { clientId: operator.client_id, clientSecret: operator.client_secret, customerId: customer_id };
+  if (version < 4) await stranger.upgradeCluster(old, [peers[0].id]);
+
+  expect(await client.allPeers()).toMatchObject(peers);
+  expect(await client.allServices()).toMatchObject(services);
+  for (const credential of accepted) expect(await clientOf(agent, credential).allPeers()).toHaveLength(peers.length);
+  for (const credential of refused)
+    await expect(clientOf(agent, credential).getToken()).rejects.toMatchObject({ code: "UNAUTHORIZED" });
+});
+
+it.each([1, 2])("a team opens a store of version %i", async (version) => {
+  const { at, json } = open(`team-${version}`);
+  const { now, items, members } = json("expected.json");
+  travelTo(now);
+  const team = await openTeam({ store: at("anna.db"), collections: { items: z.json() } });
+  onTestFinished(() => team.close());
+  expect(team.items.list()).toMatchObject(items);
+  expect(
+    team
+      .members()
+      .map(({ name }) => name)
+      .sort(),
+  ).toEqual(members);
+});
+
+it("the data plane reads a plan of version 1", async () => {
+  const { at, json } = open("plan-1");
+  expect(await readPlan(await openStateDir(at(".")))).toMatchObject(json("plan.json"));
+});
+
+it("the command reads the configuration, compose file, license and key of 0.1", async () => {
+  const { at, json: file } = open("cluster-0.1");
+  const { ok, json } = personWith(() => ({ ARCTIC_CONFIG: at("config.yaml") }));
+  expect(await ok("config", "view")).toContain("127.29.0.2:18080");
+  expect(await json("compose", "validate", "--file", at("cluster.yaml"))).toMatchObject({ peers: 2, services: 1 });
+  const renewal = ["--key", at("root.key"), "--license", at("license.json"), "--expires", "37000d"];
+  await ok("license", "renew", ...renewal, "--out", at("next.json"));
+  await ok("license", "verify", at("next.json"), "--roots", at("roots.json"));
+  expect(file("next.json").customer_id).toBe(file("license.json").customer_id);
+});
