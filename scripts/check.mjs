@@ -30,6 +30,7 @@ function checks() {
       message: "imports between folders (dependency-cruiser)",
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
     },
+    { message: "exports, commands, flags and routes of each release", find: program("scripts/released/main.mjs") },
     { message: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },
     ...packageNames.flatMap((name) => [
       {
@@ -45,10 +46,10 @@ function checks() {
           ]
         : []),
     ]),
-    {
-      message: "core's reference from its comments (typedoc)",
-      find: tool("typedoc/bin/typedoc", "--emit", "none", "--logLevel", "Warn"),
-    },
+    ...["core", "team"].map((name) => ({
+      message: `${name}'s reference from its comments (typedoc)`,
+      find: tool("typedoc/bin/typedoc", "--options", `packages/${name}/typedoc.json`, "--emit", "none"),
+    })),
     { message: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
     { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
     { message: "no address in the lock file", find: resolvedAddresses },
@@ -59,8 +60,12 @@ function checks() {
 }
 
 function tool(path, ...args) {
+  return program(join("node_modules", path), ...args);
+}
+
+function program(path, ...args) {
   return async () => {
-    const { code, output } = await capture(pinnedNode(), [join(root, "node_modules", path), ...args], {
+    const { code, output } = await capture(pinnedNode(), [join(root, path), ...args], {
       env: { NO_COLOR: "1", PATH: pathOfPinnedNode() },
     });
     return code === 0 ? undefined : output || `exit ${code}`;

@@ -1,5 +1,5 @@
 import * as nodeCrypto from "node:crypto";
-import { cryptoFromNode, type Notice } from "@arctic/core";
+import { type Crypto, cryptoFromNode, type Notice } from "@arctic/core";
 import { RecentLines } from "@arctic/dataplane";
 import { type AgentConfig, settingsForNextStart } from "./config/settings.ts";
 import { type Clock, systemClock } from "./host/clock.ts";
@@ -7,11 +7,11 @@ import { createLog } from "./host/log.ts";
 import { type AgentStatus, type RunningAgent, startRunning } from "./running-agent.ts";
 
 /** All agents of a process share it. */
-const crypto = cryptoFromNode(nodeCrypto);
-
 /** An agent's dependencies. The defaults are those of the host. */
 export interface AgentParts {
   readonly clock?: Clock;
+  /** Node's own by default. */
+  readonly crypto?: Crypto;
   /** Gets all notices from core, such as changed records. */
   readonly onNotice?: (notice: Notice) => void;
   /** Writes a log line. Standard error by default. */
@@ -33,6 +33,7 @@ export interface Agent {
 /** The composition root: it passes the clock, the cryptography and the log to all other parts. */
 export function createAgent(config: AgentConfig, parts: AgentParts = {}): Agent {
   const clock = parts.clock ?? systemClock;
+  const crypto = parts.crypto ?? cryptoFromNode(nodeCrypto);
   const write = parts.writeLog ?? ((line: string) => void process.stderr.write(line));
   const recent = new RecentLines();
   const remember = (line: string) => {

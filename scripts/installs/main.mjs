@@ -3,11 +3,11 @@ import { chmod, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { trafficPackages } from "./support/debian.mjs";
-import { pinnedNode, root } from "./support/pinned-node.mjs";
-import { Failure, main, step } from "./support/progress.mjs";
-import { runOrFail } from "./support/run.mjs";
-import { setup } from "./support/setup.mjs";
+import { trafficPackages } from "../support/debian.mjs";
+import { pinnedNode, root } from "../support/pinned-node.mjs";
+import { Failure, main, step } from "../support/progress.mjs";
+import { runOrFail } from "../support/run.mjs";
+import { setup } from "../support/setup.mjs";
 
 const { bin } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
