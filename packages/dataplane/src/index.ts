@@ -1,3 +1,4 @@
+export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
 export type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 export {
@@ -12,7 +13,11 @@ export {
   type PlanService,
   type ServiceObservation,
 } from "./contract/plan.ts";
-export { connectDataplane, type DataplaneClient } from "./control/control-client.ts";
+export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
-export { RecentLines } from "./linux/log.ts";
+export { connectDataplane, type ObservedChange } from "./deprecated.ts";
+export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";
 export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
+
+/** Loads sd_notify(3) on demand, because it needs a native module. */
+export const loadSdNotify = (): Promise<typeof import("./linux/sd-notify.ts")> => import("./linux/sd-notify.ts");

@@ -3,11 +3,12 @@ import { ApiError, type Client, ConnectionError, type Peer, type Service } from 
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost } from "../session/bootstrap.ts";
+import { failureFromClient } from "../session/client-failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
 import { say, showProgress } from "../view/output.ts";
-import { composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
+import { closesApi, composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
 
@@ -28,9 +29,20 @@ export interface Applied {
 
 const CONVERGE_TIMEOUT_MS = 60_000;
 
-/** Carries out the plan. If it is interrupted, the next run continues from there. */
-export function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
-  return new PlanRunner(prepared, options).run();
+/** Carries out the plan. If it is interrupted, the next run continues from there. A Failure says which steps were made. */
+export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
+  const runner = new PlanRunner(prepared, options);
+  try {
+    return await runner.run();
+  } catch (error) {
+    const failure = failureFromClient(error);
+    if (!(failure instanceof Failure)) throw failure;
+    const done = runner.done.map(stepText);
+    const made = `${done.length} of ${prepared.plan.steps.length} steps were made${done.length === 0 ? "" : ", those marked ✓"}.`;
+    // "Nothing was changed" is true of the last request only.
+    const next = [failure.next?.replace(/ ?Nothing was changed\. ?/, ""), made].filter(Boolean).join(" ");
+    throw new Failure(failure.exitCode, failure.code, failure.message, { next, details: { ...(failure.details as object), done } });
+  }
 }
 
 class PlanRunner {
@@ -39,7 +51,7 @@ class PlanRunner {
   readonly #idByName = new Map<string, Peer["id"]>();
   readonly #keyByName = new Map<string, string>();
   readonly #clientByName = new Map<string, Client>();
-  readonly #done: Step[] = [];
+  readonly done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
   #hub: Hub | undefined;
 
@@ -59,7 +71,7 @@ class PlanRunner {
     const { steps, unreachable } = this.#prepared.plan;
     for (const { peer, reason } of unreachable) this.#failed.push({ text: `peer ${peer}`, reason });
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
-    const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add");
+    const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add" && !closesApi(step));
     const { store } = this.#options.access;
     // If this run is interrupted, the next one finds the cluster here.
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
@@ -69,7 +81,10 @@ class PlanRunner {
     for (const step of rest) await this.#attempt(step);
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#savePeers();
-    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.#done, failed: this.#failed };
+    // An internal peer answers no further request, and the hub relays those for the others.
+    const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
+    for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b))) await this.#attempt(step);
+    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed };
   }
 
   async #attempt(step: Step): Promise<void> {
@@ -87,7 +102,7 @@ class PlanRunner {
       say(`  ✗  ${text}: ${error.message}`);
       return;
     }
-    this.#done.push(step);
+    this.done.push(step);
     say(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
   }
 
@@ -104,12 +119,12 @@ class PlanRunner {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
         const client = await this.#ownerClient(service.source_peer);
-        await client.createService(serviceBody(service, ids));
+        await client.ifNew().createService(serviceBody(service, ids));
         return;
       }
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
-        await client.updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
+        await client.ifMatch(step.etag).updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service":
@@ -208,6 +223,8 @@ class PlanRunner {
   async #askAll(members: readonly Peer[], ask: (client: Client) => Promise<string[]>): Promise<string[]> {
     const missing = [...this.#idByName].map(async ([name, id]) => {
       const peer = members.find((candidate) => candidate.id === id);
+      // An internal peer takes relayed changes, but answers no questions.
+      if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
       if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
       try {
         return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);

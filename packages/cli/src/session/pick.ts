@@ -1,5 +1,6 @@
 import type { Credential, Peer, Route, Service } from "@arctic/agent/client";
 import { EXIT, Failure } from "../host/failure.ts";
+import { say } from "../view/output.ts";
 
 /** Whether the peer has left the cluster or was revoked. Both are permanent. */
 export function isEnded({ state }: Pick<Peer, "state">): boolean {
@@ -9,7 +10,7 @@ export function isEnded({ state }: Pick<Peer, "state">): boolean {
 /** The peer with that id or name. A name belongs to live peers only; an id may belong to an ended peer. */
 export function pickPeer(peers: readonly Peer[], text: string): Peer {
   const live = peers.filter((peer) => !isEnded(peer));
-  const named = live.filter((peer) => peer.name === text);
+  const named = withName(live, text);
   const found = [peers.find((peer) => peer.id === text) ?? [], named].flat();
   return onlyOne("peer", text, found, live);
 }
@@ -17,8 +18,28 @@ export function pickPeer(peers: readonly Peer[], text: string): Peer {
 /** The service with that id or name. */
 export function pickService(services: readonly Service[], text: string): Service {
   const byId = services.filter((service) => service.id === text);
-  const found = byId.length > 0 ? byId : services.filter((service) => service.name === text);
+  const found = byId.length > 0 ? byId : withName(services, text);
   return onlyOne("service", text, found, services);
+}
+
+/** The items with exactly that name. If there are none, those whose name differs in letter case or spaces only. */
+export function withName<T extends { readonly name: string }>(items: readonly T[], name: string): T[] {
+  const folded = (text: string) => text.normalize("NFC").replace(/\s+/g, " ").trim().toLowerCase();
+  const exact = items.filter((item) => item.name === name);
+  return exact.length > 0 ? exact : items.filter((item) => folded(item.name) === folded(name));
+}
+
+/** Warns if another one of `all` has the item's name. */
+export function warnOfNamesakes(what: "peer" | "service", item: Named, all: readonly Named[]): void {
+  const others = all.filter(({ id, name }) => name === item.name && id !== item.id).map(({ id }) => id);
+  if (others.length === 0) return;
+  const rename = `arctic ${what}s update ${item.id} --name NAME`;
+  say(`Warning: ${others.join(", ")} is also named "${item.name}", so commands need the id. To rename the new one: ${rename}`);
+}
+
+interface Named {
+  readonly id: string;
+  readonly name: string;
 }
 
 /** The client with that id. Clients have no names. */

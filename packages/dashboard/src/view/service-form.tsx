@@ -26,9 +26,11 @@ interface Draft {
   readonly limit: string;
 }
 
-/** Creates or changes a service. The agent checks the values, and its answer appears beside the field that is wrong. */
+/** Creates or changes a service. The agent reads the values as they were typed, and its answer appears beside the field that is wrong. */
 export function ServiceForm({ state, service }: { readonly state: State; readonly service?: Service }) {
   const [draft, setDraft] = useState(() => draftFrom(service, state.peers));
+  // Of the service that the draft was made from. Events replace `service` when a colleague changes it.
+  const [etag = "*"] = useState(service?.etag);
   const [refusal, setRefusal] = useState<RequestError>();
   const [isSaving, setSaving] = useState(false);
   const change = (next: Partial<Draft>) => setDraft({ ...draft, ...next });
@@ -46,8 +48,9 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         service === undefined
           ? await request<Service>("POST", "/v1/services", {
               body: { ...bodyFrom(draft), source_peer_id: draft.source },
+headers: { "if-none-match": "*" },
             })
-          : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service) });
+          : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service), headers: { "if-match": etag } });
       setService(saved.id, saved);
       location.hash = `#/services/${saved.id}`;
     } catch (error) {
@@ -108,7 +111,6 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
               </Field>
               <Field label="Priority" problem={problemOf(`routes.${index}.priority`)}>
                 <input
-                  type="number"
                   value={priority}
                   onInput={(event) => changeRoute(key, { priority: event.currentTarget.value })}
                 />
@@ -161,8 +163,6 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         )}
         <Field label="Limit for each direction, in Mbit/s" problem={problemOf("bandwidth_limit_mbps")}>
           <input
-            type="number"
-            min={0}
             placeholder="no limit"
             value={draft.limit}
             onInput={(event) => change({ limit: event.currentTarget.value })}
@@ -172,6 +172,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
       {refusal !== undefined && (
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
+          {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit its present state."}
         </p>
       )}
       <div class="actions">
@@ -228,14 +229,14 @@ function bodyFrom(draft: Draft, service?: Service) {
     name: draft.name.trim(),
     target_peer_id: draft.target,
     routes: draft.routes.map(({ from, to, priority, weight }) => ({
-      priority: Number(priority),
+      priority: priority.trim() || 0,
       weight,
       ...given("source_cidr", from.trim()),
       ...given("dest_cidr", to.trim()),
     })),
     requires_interface: draft.hasInterface,
     fully_transparent: draft.isTransparent,
-    bandwidth_limit_mbps: Number(draft.limit),
+    bandwidth_limit_mbps: draft.limit.trim() || 0,
     ...given("desired_ipv4_cidr", ipv4, service?.desired_ipv4_cidr),
     ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),
   };

@@ -5,6 +5,8 @@ import {
   createClient as createClientRecord,
   cryptoFromNode,
   type Decider,
+  isId,
+  mintedAt,
   msFromRfc3339,
   type OperatorKeyId,
   operatorKeyFrom,
@@ -15,7 +17,8 @@ import {
   type ServiceId,
   type SignedRecord,
 } from "@arctic/core";
-import { createSecret } from "../access/secret.ts";
+import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
+import type { OldPeer } from "../schema/cluster.ts";
 import type { Credential } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
@@ -29,7 +32,7 @@ export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
 export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
-export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster } from "../schema/cluster.ts";
+export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "../schema/cluster.ts";
 export type {
   ClusterCredentials,
   CreateCredential,
@@ -39,6 +42,7 @@ export type {
   Token,
 } from "../schema/credential.ts";
 export type { ClusterEvent } from "../schema/event.ts";
+export { readBy } from "../schema/fields.ts";
 export type { Readiness } from "../schema/health.ts";
 export type { LicenseReply } from "../schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
@@ -56,10 +60,12 @@ export {
   updateServiceSchema,
 } from "../schema/service.ts";
 export type { Redeemed } from "../schema/ticket.ts";
+export { sizeProblemOfNew } from "../service-body.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
+export type { DeletedPeer, KeptToken, TokenStore } from "./deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./endpoint.ts";
 export { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
-export { fetchCertificate, fetchTlsFingerprint, type Trust } from "./opening.ts";
+export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./opening.ts";
 export type { ClientAuth, ClientOptions } from "./session.ts";
 
 /**
@@ -93,7 +99,8 @@ function clientOver(session: Session, extra: CallHeaders) {
       if (!isAsked || !session.canSign) throw error;
       const details = (error.details ?? {}) as Readonly<Record<string, unknown>>;
       await check?.(details);
-      return call(name, { ...parts, decision: await session.decision((by) => sign(by, details), extra) });
+      const after = msFromRfc3339(String(details.after));
+      return call(name, { ...parts, decision: await session.decision((by) => sign({ ...by, after }, details), extra) });
     }
   };
 
@@ -157,7 +164,7 @@ function clientOver(session: Session, extra: CallHeaders) {
      * @param check gets the found peer before it is admitted, and throws if it is not the right one
      */
     addPeer: async (
-      { name, ...body }: BodyOf<"addPeer"> & { readonly name?: string | undefined },
+      { name, ...body }: BodyOf<"addPeer">,
       check?: (found: FoundPeer) => Promise<void>,
     ): Promise<Peer> => {
       const peer = await decided(
@@ -175,9 +182,11 @@ function clientOver(session: Session, extra: CallHeaders) {
     redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
-    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. */
-    deletePeer: (peerId: PeerId, reason = "deleted by an operator") =>
-      decided("deletePeer", { params: { peer_id: peerId } }, (by) => revoke(by, peerId, reason)),
+    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. The query of 0.1 in its place has no effect. */
+    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
+      decided("deletePeer", { params: { peer_id: peerId } }, (by) =>
+        revoke(by, peerId, typeof reason === "string" ? reason : "deleted by an operator"),
+      ),
     removeSelf: () => call("removeSelf"),
 
     listServices: (query: QueryOf<"listServices"> = {}) => call("listServices", { query }),
@@ -224,16 +233,26 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
-      const sign = (by: Decider) => revoke(by, clientId, "revoked by an operator", until);
+      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) => {
+        // A client from 0.1 ends with its stand-in, whose id has the same time part.
+        const isStandIn = isId("cli", id) && mintedAt(id) === mintedAt(clientId);
+        return revoke(by, isStandIn ? id : clientId, "revoked by an operator", until);
+      };
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
     },
 
     getIdentity: () => call("getIdentity"),
     getStatus: () => call("getStatus"),
     initCluster: (body: BodyOf<"initCluster"> = {}) => call("initCluster", { body }),
-    /** Makes the peer at the endpoint a member again after an upgrade from 0.1. `peers` lists all members of the cluster. */
-    upgradeCluster: (old: UpgradedClient, peers: readonly string[]) =>
-      call("upgradeCluster", { body: refounded(old, peers) }),
+    /** The peers that the agent knew under 0.1. The request does not contain the secret. */
+    surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
+      call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
+    /**
+     * Makes the peer at the endpoint a member again after an upgrade from 0.1. It gets the secret, and confirms with it the
+     * peers, clients and revocations that it knew. `peers` and `ended` add the members and revocations that others know.
+     */
+    upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>
+      call("upgradeCluster", { body: refounded(old, peers, ended) }),
     sync: () => call("sync"),
     getClusterCredentials: () => call("getClusterCredentials"),
     /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
@@ -256,6 +275,10 @@ function clientOver(session: Session, extra: CallHeaders) {
     viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),
     /** A client for a single write that is carried out at most once under this key. 16 to 64 letters, digits, _ and -. */
     withIdempotencyKey: (key: string) => clientOver(session, { ...extra, idempotencyKey: key }),
+    /** A client that changes a service only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
+    ifMatch: (etag: string | undefined) => clientOver(session, { ...extra, ifMatch: etag }),
+    /** A client that creates a service only if its source peer has none of that name. */
+    ifNew: () => clientOver(session, { ...extra, ifNoneMatch: "*" }),
     /** The endpoint that answered last. */
     currentEndpoint: () => session.currentEndpoint,
     close: () => session.close(),

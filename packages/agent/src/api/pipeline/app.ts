@@ -5,13 +5,14 @@ import { RefusalLog } from "../access/refusal-log.ts";
 import { createRequestId } from "../access/sign-token.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
+import { withEtagHeader } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { TOKEN_PATH } from "../schema/operations.ts";
+import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
@@ -42,13 +43,16 @@ export function createApi(context: ApiContext): Api {
   const pages = extraPages(state);
 
   const reply = async (incoming: IncomingRequest): Promise<Answer | undefined> => {
-    const { path } = incoming;
+    const path = incoming.path === OAUTH_METADATA_PATH ? OPERATIONS.getDiscovery.path : incoming.path;
     const method = incoming.method === "HEAD" ? "GET" : incoming.method;
     const route = routeOf(method, path);
     try {
       if (route !== undefined && WITHOUT_TOKEN.has(route.name))
         return await handleRequest(state, route, withShortBody(incoming));
-      if (route !== undefined) return await handleRequest(state, route, await signedForBrowser(state, incoming, route));
+      if (route !== undefined) {
+        const answer = await handleRequest(state, route, await signedForBrowser(state, incoming, route));
+        return answer !== undefined && WITH_ETAG.has(route.name) ? withEtagHeader(answer) : answer;
+      }
       const page = pages.get(`${method} ${path}`);
       if (page !== undefined) return await page(incoming);
       throw new Problem("NOT_FOUND", `there is no ${method} ${path}`);
@@ -73,6 +77,9 @@ export function createApi(context: ApiContext): Api {
   };
 }
 
+/** RFC 8414 has this path for the discovery document, and OpenID Connect another one. */
+const OAUTH_METADATA_PATH = "/.well-known/oauth-authorization-server";
+
 /** Turns an error into what the caller may see. The log gets the details of a bug. */
 function problemOf(context: ApiContext, error: unknown, method: string, route: Route | undefined): Problem {
   const problem = problemFromError(error);
@@ -80,6 +87,9 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
   context.log.error("api.failed", { method, path: route?.operation.path, reason: String(error) });
   return new Problem("INTERNAL", "the request failed because of a bug in the agent; its log says more");
 }
+
+/** Operations that answer with one service. */
+const WITH_ETAG: ReadonlySet<string> = new Set(["getService", "createService", "updateService"]);
 
 /** Operations with a body that need no token. */
 const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);
@@ -135,17 +145,17 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
   checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
   if (origin.type === "relay") throw new Problem("FORBIDDEN", "tokens are not issued over a relay");
-  const form = Buffer.from(await withShortBody(incoming).readBody()).toString("utf8");
+  const body = await withShortBody(incoming).readBody();
   return answerTokenRequest(
     context,
     requirePeer(context),
-    { headers, form, remoteAddress: origin.remoteAddress },
+    { headers, body, remoteAddress: origin.remoteAddress },
     refusals,
     tokens,
   );
 }
 
-/** Callers on this host need no token. All others need `peers.read`. */
+/** Callers on this host need no token, unless they are proxies. All others need `peers.read`. */
 async function answerMetrics({ context, ...authState }: ApiState, incoming: IncomingRequest): Promise<Answer> {
   const { headers, origin, path, search } = incoming;
   const isHere = origin.type === "http" && origin.isLoopback;

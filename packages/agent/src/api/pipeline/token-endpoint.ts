@@ -1,29 +1,30 @@
-import {
-  type Client,
-  includesScope,
-  isId,
-  type OperatorKey,
-  operatorKeyFrom,
-  parseScope,
-  type Scope,
-  scopeName,
-} from "@arctic/core";
+import { type Client, includesScope, isId, type OperatorKey, parseScope, type Scope, scopeName } from "@arctic/core";
+import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { signIn } from "../access/old-clients.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import { createRequestId, signToken } from "../access/sign-token.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import type { ApiContext } from "../resources/context.ts";
+import { jsonFrom } from "./incoming-request.ts";
 
-/** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. */
+/** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. JSON may stand for the form. */
 export async function answerTokenRequest(
   context: ApiContext,
   peer: LocalPeer,
-  request: { readonly headers: RequestHeaders; readonly form: string; readonly remoteAddress: string },
+  request: { readonly headers: RequestHeaders; readonly body: Uint8Array; readonly remoteAddress: string },
   refusals: RefusalLog,
   tokens: TokenVerifier,
 ): Promise<Answer> {
-  const form = new URLSearchParams(request.form);
+  const form = parametersIn(request.headers, request.body);
+  if (form === undefined)
+    return refusal(
+      400,
+      "invalid_request",
+      "INVALID_REQUEST",
+      "the body has to be application/x-www-form-urlencoded, or a JSON object of texts",
+    );
   if (hasRepeats(form)) return refusal(400, "invalid_request", "INVALID_REQUEST", "a parameter is given twice");
   if (form.get("grant_type") !== "client_credentials") {
     return refusal(400, "unsupported_grant_type", "INVALID_REQUEST", "grant_type has to be client_credentials");
@@ -37,13 +38,9 @@ export async function answerTokenRequest(
       "send the client id and secret once: by form or by Basic",
     );
   const { clients } = peer.node.cluster;
-  const operator = isId("cli", given.id)
-    ? operatorKeyFrom(context.crypto, given.secret, { clientId: given.id })
-    : undefined;
-  const key = operator === undefined ? undefined : clients.key(operator.keyId);
-  const client = key === undefined ? undefined : clients.get(key.clientId);
-  const isRight = key !== undefined && key.clientId === given.id && context.clock.now() < key.opensUntil;
-  if (!isRight || client === undefined || operator === undefined) {
+  const { operator, key } = (isId("cli", given.id) && signIn(context.crypto, peer.node, given.id, given.secret)) || {};
+  const client = key !== undefined && context.clock.now() < key.opensUntil ? clients.get(key.clientId) : undefined;
+  if (client === undefined || operator === undefined) {
     // Secrets have 256 random bits. A limit on attempts would not protect them, and could lock out the right client.
     refusals.write("api.token_refused", request.remoteAddress);
     return refusal(
@@ -56,8 +53,31 @@ export async function answerTokenRequest(
   const scopes = grantedScopes(client, form.get("scope"));
   if (scopes === undefined)
     return refusal(400, "invalid_scope", "INVALID_REQUEST", "the client does not have the requested scope");
-  return tokenReply(context, tokens, operator, scopes);
+  return tokenReply(
+    context,
+    tokens,
+    operator,
+    scopes,
+    operator.clientId === client.clientId ? undefined : given.secret,
+  );
 }
+
+/** Returns `undefined` if the body is neither a form nor JSON. `curl -d` labels JSON as a form, so the first character decides. */
+function parametersIn(headers: RequestHeaders, body: Uint8Array): URLSearchParams | undefined {
+  if (/^multipart\//i.test(headers.get("content-type") ?? "")) return undefined;
+  const text = new TextDecoder().decode(body).trim();
+  if (!/^[{[]/.test(text)) return new URLSearchParams(text);
+  try {
+    const entries = Object.entries(jsonParameters.parse(jsonFrom(body)));
+    return new URLSearchParams(
+      entries.flatMap(([name, value]) => (value === null ? [] : [[name, [value].flat().join(" ")]])),
+    );
+  } catch {
+    return undefined;
+  }
+}
+
+const jsonParameters = z.record(z.string(), z.union([z.string(), z.array(z.string()), z.null()]));
 
 /** Issues a token. This peer has the client's secret, so it signs the client's decisions until the token expires. */
 function tokenReply(
@@ -65,11 +85,12 @@ function tokenReply(
   tokens: TokenVerifier,
   operator: OperatorKey,
   scopes: readonly Scope[],
+  oldSecret: string | undefined,
 ): Answer {
   const tokenId = createRequestId(crypto);
   const now = clock.now();
   const token = signToken(crypto, operator, { scopes, ttlSeconds: TOKEN_TTL_SECONDS, tokenId }, now);
-  tokens.keepOperator(tokenId, operator, now);
+  tokens.keepOperator(tokenId, operator, now, oldSecret);
   return answerFrom(200, {
     access_token: token,
     token_type: "Bearer",
@@ -91,10 +112,10 @@ function clientCredentials(headers: RequestHeaders, form: URLSearchParams) {
   const basic = /^Basic ([A-Za-z0-9+/=]{1,1024})$/i.exec(headers.get("authorization") ?? "")?.[1];
   const id = form.get("client_id");
   const secret = form.get("client_secret");
-  if (basic === undefined) return id === null || secret === null ? undefined : { id, secret };
+  if (basic === undefined) return id === null || secret === null ? undefined : { id: id.trim(), secret: secret.trim() };
   if (secret !== null) return undefined;
   const [user, password] = splitOnce(Buffer.from(basic, "base64").toString("utf8"));
-  return password === undefined ? undefined : { id: decoded(user), secret: decoded(password) };
+  return password === undefined ? undefined : { id: decoded(user).trim(), secret: decoded(password).trim() };
 }
 
 function splitOnce(text: string): readonly [string, string | undefined] {

@@ -1,4 +1,4 @@
-import { founderOf, LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
@@ -6,6 +6,7 @@ import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
 import { TOKEN_PATH } from "../schema/operations.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
+import { oldStatusFields } from "./deprecated.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<
@@ -39,11 +40,12 @@ export const clusterHandlers: Pick<
     const keys = [...peer().node.cluster.clients.all()].flatMap((client) => client.keys);
     return reply({ keys: keys.filter(({ opensUntil }) => now < opensUntil).map(publicJwk) });
   },
-  getDiscovery: ({ peer, baseUrl }) =>
+  getDiscovery: ({ baseUrl }) =>
     reply({
-      issuer: founderOf(peer().node.cluster.id),
+      issuer: baseUrl,
       token_endpoint: `${baseUrl}${TOKEN_PATH}`,
       jwks_uri: `${baseUrl}/.well-known/jwks.json`,
+      response_types_supported: [],
       grant_types_supported: ["client_credentials"],
       token_endpoint_auth_methods_supported: ["client_secret_basic", "client_secret_post"],
       scopes_supported: SCOPES.map(scopeName),
@@ -95,6 +97,7 @@ function statusOf(peer: LocalPeer): ClusterStatus {
     ...(ending === undefined ? {} : { revoked_by: ending.by, reason: ending.reason }),
     ...(peer.duplicateSeenAt === undefined ? {} : { duplicate_identity_at: rfc3339FromMs(peer.duplicateSeenAt) }),
     dataplane: dataplaneOf(peer),
+    ...oldStatusFields(peer),
   };
 }
 

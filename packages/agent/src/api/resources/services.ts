@@ -1,19 +1,13 @@
-import {
-  createId,
-  isTombstone,
-  LIMITS,
-  type PeerId,
-  rfc3339FromMs,
-  type ServiceBody,
-  type ServiceId,
-} from "@arctic/core";
+import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { CreateService, Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
+import type { Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
+import { compact, newBody, sizeProblemOf } from "../service-body.ts";
 import { type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { bodyOf, liveServices, liveState, type ServiceRecord, serviceRecord } from "./service-records.ts";
+import { bodyOf, liveServices, liveState, type ServiceRecord, serviceEtag, serviceRecord } from "./service-records.ts";
 
 export const serviceHandlers: Pick<
   Handlers,
@@ -96,10 +90,15 @@ function onOwner<N extends "updateService" | "deleteService" | "addRoutes" | "up
 ) {
   const peer = call.peer();
   const record = serviceRecord(peer, (call.params as { service_id: ServiceId }).service_id);
-  return record.owner === peer.identity.peerId ? reply(act(peer, bodyOf(record))) : relayTo<R>(record.owner);
+  if (record.owner !== peer.identity.peerId) return relayTo<R>(record.owner);
+  checkConditions(call.conditions, serviceEtag(record), `the service ${bodyOf(record).name}`);
+  return reply(act(peer, bodyOf(record)));
 }
 
 function createService(call: Call<"createService">, peer: LocalPeer): Service {
+  const { name } = call.body;
+  const namesake = liveServices(peer).find((record) => record.owner === peer.identity.peerId && bodyOf(record).name === name);
+  checkConditions(call.conditions, namesake && serviceEtag(namesake), `the service ${name}`);
   const { max_services } = peer.node.cluster.license;
   const count = liveServices(peer).length;
   if (count >= max_services) {
@@ -112,21 +111,6 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   const now = call.context.clock.now();
   const id = createId("svc", call.context.crypto, now);
   return serviceFrom(peer, writeService(peer, id, newBody(call.body, id, rfc3339FromMs(now))));
-}
-
-function newBody(body: CreateService, id: ServiceId, createdAt: string): ServiceBody {
-  return {
-    name: body.name ?? id,
-    target_peer_id: body.target_peer_id,
-    transport_type: body.transport_type ?? "tcp",
-    requires_interface: body.requires_interface ?? false,
-    ...(body.desired_ipv4_cidr === undefined ? {} : { desired_ipv4_cidr: body.desired_ipv4_cidr }),
-    ...(body.desired_ipv6_cidr === undefined ? {} : { desired_ipv6_cidr: body.desired_ipv6_cidr }),
-    fully_transparent: body.fully_transparent ?? false,
-    bandwidth_limit_mbps: body.bandwidth_limit_mbps ?? 0,
-    routes: (body.routes ?? []).map((route, index) => ({ route_id: index + 1, ...compact(route) })),
-    created_at: createdAt,
-  };
 }
 
 /** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address. */
@@ -197,21 +181,13 @@ function writeService(peer: LocalPeer, id: ServiceId, body: ServiceBody): Servic
       "body.fully_transparent: a transparent service needs requires_interface: true",
     );
   }
-  const document = jsonFromBody(body);
-  if (Buffer.byteLength(JSON.stringify(document)) > LIMITS.recordBytes - RECORD_HEAD_BYTES) {
-    throw new Problem(
-      "INVALID_REQUEST",
-      `the service ${body.name} is larger than a record may be (8 KiB): give it fewer routes`,
-    );
-  }
-  const { record, rejection } = peer.write("service", id, document);
+  const problem = sizeProblemOf(body);
+  if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the service ${body.name} ${problem}`);
+  const { record, rejection } = peer.write("service", id, jsonFromBody(body));
   throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");
   return { ...record, owner: peer.identity.peerId };
 }
-
-/** The space that a record needs besides its body. */
-const RECORD_HEAD_BYTES = 512;
 
 type Filter = Call<"listServices">["query"];
 
@@ -238,19 +214,11 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,
+    etag: serviceEtag(record),
     ...liveState(peer, record),
   };
 }
 
 function routeFrom(route: ServiceBody["routes"][number]): Route {
   return { route_id: route.route_id, ...compact(route) };
-}
-
-function compact({ priority, weight, source_cidr, dest_cidr }: RouteInput) {
-  return {
-    priority,
-    ...(weight === undefined ? {} : { weight }),
-    ...(source_cidr === undefined ? {} : { source_cidr }),
-    ...(dest_cidr === undefined ? {} : { dest_cidr }),
-  };
 }

@@ -1,7 +1,9 @@
 import * as z from "zod";
+import { OLD_FIELDS } from "../deprecated/fields.ts";
 import {
   address,
   apiAccess,
+  choice,
   description,
   instant,
   name,
@@ -11,6 +13,7 @@ import {
   publicKey,
   queryFlag,
   tlsFingerprint,
+  yesOrNo,
 } from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
 import { createTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
@@ -54,6 +57,7 @@ const peerSchema = z.object({
   dashboard: z.boolean().optional(),
   /** Whether its data plane has announced the keys that traffic needs. */
   has_dataplane: z.boolean(),
+  ...OLD_FIELDS.peer,
 });
 export type Peer = z.infer<typeof peerSchema>;
 
@@ -64,6 +68,7 @@ export const addPeerSchema = z.strictObject({
   address,
   /** The key that the peer at the address must have. */
   expect_key: publicKey.optional(),
+  ...OLD_FIELDS.addPeer,
 });
 export type AddPeer = z.infer<typeof addPeerSchema>;
 
@@ -74,9 +79,9 @@ export const updatePeerSchema = z.strictObject({
   /** Announced instead of the configured or detected addresses. An empty list goes back to those. */
   addresses: z.array(address).max(16).optional(),
   api_access: apiAccess.optional(),
-  entry: z.strictObject({ role: z.enum(["server", "fallback", "none"]) }).optional(),
-  dashboard: z.boolean().optional(),
-  is_relay: z.boolean().optional(),
+  entry: z.strictObject({ role: choice(["server", "fallback", "none"]) }).optional(),
+  dashboard: yesOrNo.optional(),
+  is_relay: yesOrNo.optional(),
 });
 export type UpdatePeer = z.infer<typeof updatePeerSchema>;
 
@@ -167,6 +172,7 @@ export const peerOperations = {
     license: "exempt",
     summary: "Revokes a peer everywhere",
     params: onePeer,
-    reply: peerSchema,
+    query: z.strictObject(OLD_FIELDS.deletePeerQuery),
+    reply: peerSchema.extend(OLD_FIELDS.deletedPeer),
   },
 } as const satisfies Record<string, Operation>;

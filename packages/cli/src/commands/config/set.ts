@@ -31,10 +31,9 @@ export default class ConfigSet extends BaseCommand {
 }
 
 function withPreference(config: Config, key: string, value: string): Config {
-  const change = { [key]: /^\d+$/.test(value) ? Number(value) : value };
-  const checked = preferencesSchema.safeParse(change);
+  const checked = preferencesSchema.safeParse({ [key]: value });
   if (!checked.success) throw usageFailure(`${key}: "${value}" ${checked.error.issues[0]?.message}.`);
-  return { ...config, preferences: { ...config.preferences, ...change } };
+  return { ...config, preferences: { ...config.preferences, ...checked.data } };
 }
 
 function withClusterField(config: Config, key: string, value: string): Config {
@@ -52,7 +51,9 @@ function withClusterField(config: Config, key: string, value: string): Config {
 }
 
 function peerIdIn(cluster: KnownCluster, text: string): string {
-  const found = cluster.peers.find((peer) => peer.peer_id === text || peer.name === text);
+  const [found, another] = cluster.peers.filter((peer) => peer.peer_id === text || peer.name === text);
+  if (found !== undefined && another !== undefined)
+    throw usageFailure(`several configured peers are named "${text}".`, `Use an id: ${found.peer_id}, ${another.peer_id}`);
   if (found !== undefined) return found.peer_id;
   throw usageFailure(
     `the cluster ${cluster.cluster_id} has no configured peer "${text}".`,

@@ -1,10 +1,12 @@
-import { addPeerSchema, type FoundPeer } from "@arctic/agent/client";
+import type { FoundPeer } from "@arctic/agent/client";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { clusterAt } from "../../config/config.ts";
-import { usageFailure } from "../../host/failure.ts";
+import { valueFrom } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { isEnded, warnOfNamesakes } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { peerFields } from "../../view/peers.ts";
@@ -29,18 +31,16 @@ export default class PeersAdd extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersAdd);
-    if (!addPeerSchema.shape.address.safeParse(args.address).success)
-      throw usageFailure(
-        `"${args.address}" is not an address.`,
-        "Use HOST:PORT, such as 10.0.0.2:8080 or [fd00::2]:8080.",
-      );
+    const address = valueFrom("the address", args.address, hostPortReader(8080));
     const session = await this.connect(flags);
-    const expected = flags["expect-key"] ?? clusterAt(session.config, args.address)?.peer.public_key;
-    const wanted = { address: args.address, name: flags.name, expect_key: expected };
+    const expected = flags["expect-key"] ?? clusterAt(session.config, address)?.peer.public_key;
+    const wanted = { address, name: flags.name, expect_key: expected };
     const peer = await session.client.addPeer(wanted, async (found) => {
-      if (expected === undefined) await confirmKey(found, args.address, flags);
+      if (expected === undefined) await confirmKey(found, address, flags);
     });
-    savePeers(session, await session.client.allPeers());
+    const peers = await session.client.allPeers();
+    savePeers(session, peers);
+    warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

@@ -1,9 +1,11 @@
 import type { UpdatePeer } from "@arctic/agent/client";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer } from "../../session/pick.ts";
+import { flagReadBy } from "../../oclif/read-flags.ts";
+import { isEnded, pickPeer, warnOfNamesakes } from "../../session/pick.ts";
 import { peerFields } from "../../view/peers.ts";
 
 export default class PeersUpdate extends ClusterCommand {
@@ -19,7 +21,7 @@ export default class PeersUpdate extends ClusterCommand {
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "New name." }),
     description: Flags.string({ helpValue: "TEXT", summary: "New description." }),
-    address: Flags.string({
+    address: flagReadBy(hostPortReader(8080))({
       multiple: true,
       multipleNonGreedy: true,
       helpValue: "HOST:PORT",
@@ -60,8 +62,10 @@ export default class PeersUpdate extends ClusterCommand {
         "Add a flag, such as --name. arctic peers update --help lists them.",
       );
     const { client } = await this.connect(flags);
-    const { id } = pickPeer(await client.allPeers(), args.peer);
+    const peers = await client.allPeers();
+    const { id } = pickPeer(peers, args.peer);
     const peer = await client.updatePeer(id, change);
+    if (flags.name !== undefined) warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }
