@@ -9,9 +9,10 @@ services:
     # It configures the host's own network.
     network_mode: host
     cap_drop: [ALL]
-    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID, SETPCAP, CHOWN, KILL]
-    # It enables forwarding for single interfaces in /proc/sys/net.
-    security_opt: [systempaths=unconfined]
+    # SYS_ADMIN is for its own network namespace.
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID, SETPCAP, CHOWN, KILL, SYS_ADMIN]
+    # It enables forwarding for single interfaces in /proc/sys/net, which Docker's AppArmor profile and SELinux forbid.
+    security_opt: [systempaths=unconfined, apparmor=unconfined, label=disable]
     devices: [/dev/net/tun]
     environment: { ARCTIC_DATAPLANE_GROUP: arctic }
     volumes: ["run:/run/arctic", "dataplane:/var/lib/arctic/dataplane"]

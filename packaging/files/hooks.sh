@@ -72,6 +72,13 @@ start_again() {
     fi
     systemctl "$verb" "$service" || echo "arctic: a service did not start. See: journalctl -u $service" >&2
   done
+  report_conflicts
+}
+
+# Services pass this host's firewall. Names the rules that it lacks.
+report_conflicts() {
+  said=$(with_settings_of arctic-dataplane arctic-dataplane check 2>/dev/null | grep firewall) || return 0
+  printf 'arctic: %s\n' "$said" >&2
 }
 
 # Stops the services and removes the kernel rules that block their traffic. Nothing else would remove these rules.

@@ -9,7 +9,7 @@ fi
 
 case "${1:-install}" in
   install)
-    for program in ip nft setpriv useradd wg; do
+    for program in ip tc nft nsenter setpriv useradd wg; do
       command -v "$program" >/dev/null || missing="${missing:-} $program"
     done
     if [ -n "${missing:-}" ]; then
@@ -24,7 +24,8 @@ case "${1:-install}" in
       step=start_again
     fi
     rm -rf /usr/lib/arctic
-    cp -a --no-preserve=ownership --remove-destination "$files/usr/." /usr/
+    # Folders that exist keep their modes.
+    tar -C "$files" -cf - usr | tar -C / -xpf - --no-same-owner --no-overwrite-dir --keep-directory-symlink
     mkdir -p /etc/arctic
     [ -e /etc/arctic/agent.yaml ] || cp "$files/etc/arctic/agent.yaml" /etc/arctic/
     make_user

@@ -13,10 +13,11 @@ export const trafficPackages = [
   "util-linux",
 ];
 
-/** More programs for tests: Python for the second implementation, a browser, shells for completion, and VRRP. */
+/** More programs for tests: Python for the second implementation, a browser, shells for completion, VRRP, and what gateways run. */
 export const testPackages = [
   ...trafficPackages,
   ...["python3", "python3-cryptography", "chromium", "zsh", "fish", "keepalived"],
+  ...["iptables", "ufw", "dnsmasq-base", "traceroute"],
 ];
 
 /** The rivals that benchmarks run beside Arctic, and the programs that load both. */
