@@ -177,8 +177,9 @@ function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>
         ...[`tcp ${address} 9002`, `udp ${address} 9002`, `whole ${address} 9000`, `fragmented ${address} 9000`],
         `traceroute ${address}`,
       ]),
-      ...["http", "dns", "tftp"].map((client) => `${client} ${SERVER[4]}`),
-      // Without ports, the second service of a hub sees the hub's address.
+      ...["http", "dns"].map((client) => `${client} ${SERVER[4]}`),
+      // docs/firewalls.md lists these two differences at a hub.
+      ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),
       ...(layout === "hub" && routes !== "destination" ? [] : [`gre ${SERVER[4]}`]),
       ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
     ],
@@ -217,10 +218,11 @@ async function wrongTraces(join: ArcticJoin, outcomes: Outcomes, scenario: Scena
     return [{ probe, request, expected: isFailing ? (isBarredAtEntry ? "entry" : "exit") : undefined }];
   });
   const wrong = traced.map(async ({ probe, request, expected }) => {
-    const failing = (await join.trace(request)).find(({ status }) => status === "failing");
+    const hops = await join.trace(request);
+    const failing = hops.find(({ status }) => status === "failing");
     return failing?.name === expected
       ? []
-      : [`${probe}: trace should name ${expected ?? "no hop"}, but says ${JSON.stringify(failing)}`];
+      : [`${probe}: trace should name ${expected ?? "no hop"}, but says ${JSON.stringify(hops)}`];
   });
   return (await Promise.all(wrong)).flat();
 }

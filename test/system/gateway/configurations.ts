@@ -60,11 +60,11 @@ const FIREWALLD = `export DBUS_SYSTEM_BUS_ADDRESS=unix:path=$DIR/bus; mkdir -p "
 dbus-daemon --config-file /usr/share/dbus-1/session.conf --address "$DBUS_SYSTEM_BUS_ADDRESS" --fork
 mkdir "$DIR/etc/zones" "$DIR/etc/policies"; cp /etc/firewalld/firewalld.conf "$DIR/etc"
 zone() { echo "<zone><interface name='$2'/>$3</zone>" >"$DIR/etc/zones/$1.xml"; }
-policy() { echo "<policy target='ACCEPT'><ingress-zone name='$1'/><egress-zone name='$2'/>$3</policy>" >"$DIR/etc/policies/$1.xml"; }
+policy() { echo "<policy target='ACCEPT'><ingress-zone name='$1'/><egress-zone name='$2'/>$3</policy>" >"$DIR/etc/policies/from-$1.xml"; }
 zone uplink wan0 "<port port='61000' protocol='tcp'/><port port='51840' protocol='udp'/>"; zone lan lan0; zone guests guest0; zone arctic arx-0
 policy lan ANY; policy arctic lan "$(for p in tcp udp; do echo "<rule><port port='9002' protocol='$p'/><reject/></rule>"; done)"
 firewalld --nofork --nopid --log-target console --system-config "$DIR/etc" &
-until nft list chain inet firewalld filter_FWD_policy_lan && firewall-cmd --state; do sleep 0.3; done >/dev/null 2>&1; echo ready; wait`;
+until nft list chain inet firewalld filter_FWD_policy_from-lan && firewall-cmd --state; do sleep 0.3; done >/dev/null 2>&1; echo ready; wait`;
 
 /** The guests stand for containers. */
 const DOCKER = `iptables -F; iptables -t nat -F; iptables -N DOCKER-USER || true; iptables -P FORWARD DROP

@@ -8,9 +8,11 @@ import { chainsFromSave } from "./iptables-ruleset.ts";
 
 /** Reads other programs' firewall rules. Never throws: unreadable rules count as absent. */
 export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {
-  const tables = nftObjects(await listing(runner, ["list", "tables"]), "table", tableSchema).filter(
-    ({ family, name }) => family !== "inet" || (name !== NFT_TABLE && name !== WAY_BACK_TABLE),
-  );
+  // As text, because the JSON of Debian 12's nft is damaged if a table has a flag.
+  const { stdout } = await runner.run(["nft", "list", "tables"]);
+  const tables = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
+    .map(([, family = "", name = ""]) => ({ family, name }))
+    .filter(({ family, name }) => family !== "inet" || (name !== NFT_TABLE && name !== WAY_BACK_TABLE));
   const ofNft = tables.map(async ({ family, name }) => {
     // nft does not show the matches of iptables in its JSON.
     const saved = name === "filter" ? await savedChains(runner, "iptables-nft", family) : [];
@@ -23,9 +25,15 @@ export async function readForeignChains(runner: Runner): Promise<ForeignChain[]>
   return (await Promise.all([...ofNft, ...ofLegacy])).flat();
 }
 
-const tableSchema = z.object({ family: z.string(), name: z.string() });
 const text = lenient(z.string());
-const chainSchema = tableSchema.extend({ table: z.string(), type: text, hook: text, policy: text });
+const chainSchema = z.object({
+  family: z.string(),
+  name: z.string(),
+  table: z.string(),
+  type: text,
+  hook: text,
+  policy: text,
+});
 const ruleSchema = z.object({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) });
 const vmapSchema = z.object({
   key: z.unknown(),

@@ -57,16 +57,15 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
   const captures = capturesFrom(plan, hostInfo, config);
+  const hasExits = shared.needsWayBack;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
-    hostRouting({ captures, interfaces, openedLinks, hostInfo, config, families }),
+    hostRouting({ captures, interfaces, openedLinks, hasExits, hostInfo, config, families }),
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
   );
-  const hasExits = shared.needsWayBack;
-  const { routes } = hostInfo;
   const table = joined(
-    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, routes, config }),
+    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, hostInfo, config }),
     stun,
   );
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);

@@ -26,3 +26,6 @@ export const LABEL = {
   /** The connection came from a service's destination by another link, so its replies take the ordinary routes. */
   outside: 123,
 } as const;
+
+/** The conntrack zone of connections that come out of the veth. */
+export const VETH_ZONE = 0x6161;

@@ -19,6 +19,7 @@ export interface RoutingInput {
   readonly captures: Captures;
   readonly interfaces: readonly ServiceInterface[];
   readonly openedLinks: OpenedLinks;
+  readonly hasExits: boolean;
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
   /** The families that services use. */
@@ -30,6 +31,8 @@ const STEPS = ["hairpin", "marked", "exempt", "interfaces", "networks", "own", "
 type Step = (typeof STEPS)[number];
 
 const USUAL_PRIORITY = 900;
+/** After the kernel's own last rule. */
+const LAST_PRIORITY = 32_768;
 const FIRST_SOURCE_TABLE = 1_000_000;
 const SOURCE_TABLES = 9_000_000;
 const owner = "host";
@@ -70,7 +73,7 @@ function firstPriority(family: 4 | 6, { foreignRulePriorities }: HostInfo): numb
   return Math.max(1, Math.min(USUAL_PRIORITY, ...foreign.map((priority) => priority - STEPS.length)));
 }
 
-function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, config }: RoutingInput): Parts {
+function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, hasExits, config }: RoutingInput): Parts {
   const marked = (mark: number): Match => ({ mark, mask: HOST_MARK_MASK });
   const hasNetworks = captures.routes.some(({ destination }) => destination.family === family);
   const own = { inLink: "lo" };
@@ -95,6 +98,8 @@ function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, conf
       ...(hasNetworks ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
       ...openedLinks[family].map((inLink) => rule("closed", { inLink }, "blackhole")),
+      // The kernel sends an ICMP error only if it has a route to the client, which an exit without a default route lacks.
+      ...(hasExits ? [{ ...rule("end", { ...own, isIcmp: true }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
     ],
   };
 }

@@ -3,7 +3,8 @@ import type { TableParts } from "../nftables/nft.ts";
 import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
 import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
-import type { HostConfig, HostRoute } from "../planning/host-info.ts";
+import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
+import { connectedNetworksOf } from "../planning/host-links.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
@@ -20,7 +21,7 @@ export interface HostRuleset {
   readonly hasExits: boolean;
   /** The host's networks that exits lead into. */
   readonly exitNetworks: readonly Cidr[];
-  readonly routes: readonly HostRoute[];
+  readonly hostInfo: Pick<HostInfo, "routes" | "links">;
   readonly config: HostConfig;
 }
 
@@ -113,6 +114,15 @@ function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): string {
   return `${ip} ${side} { ${[...new Set(networks.map(formatCidr))].join(", ")} }`;
 }
 
+/** One match for each family of these networks. */
+function addressInAny(side: "saddr" | "daddr", networks: readonly Cidr[]): string[] {
+  const prefixes = new Prefixes(networks);
+  const widest = networks.filter(
+    (one) => one.prefix === 0 || prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
+  );
+  return [...Map.groupBy(widest, ({ family }) => family).values()].map((own) => addressIn(side, own));
+}
+
 /** The safeguard beside the routes: it sees a captured packet that does not go into the veth. */
 function leakChains(lookups: readonly Lookup[], { captures, config }: HostRuleset): Chain[] {
   const winners = returnBy(
@@ -162,14 +172,10 @@ function leakChains(lookups: readonly Lookup[], { captures, config }: HostRulese
 
 /** A connection that reaches the host by another link is answered by that link, as a port forward needs it. */
 function outsideChains({ routes }: Captures): Chain[] {
-  const fromDestinations = FAMILIES.flatMap((family) => {
-    const own = routes.map(({ destination }) => destination).filter((one) => one.family === family);
-    const prefixes = new Prefixes(own);
-    const widest = own.filter(
-      (one) => one.prefix === 0 || prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
-    );
-    return widest.length === 0 ? [] : [addressIn("saddr", widest)];
-  });
+  const fromDestinations = addressInAny(
+    "saddr",
+    routes.map(({ destination }) => destination),
+  );
   const answer = `ct direction reply ct label ${LABEL.outside} meta mark 0 ${setMark(HOST_MARK.ordinary)}`;
   return [
     {
@@ -205,9 +211,9 @@ function keepSourceChain(lookups: readonly Lookup[], { serviceLinks }: HostRules
 
 const names = (links: readonly string[]): string => `{ ${links.map((link) => `"${link}"`).join(", ")} }`;
 
-function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes }: HostRuleset): Chain[] {
+function forwardChains({ serviceLinks, openedLinks, exitNetworks, hostInfo }: HostRuleset): Chain[] {
   const remembered = new Prefixes(exitNetworks);
-  const inside = routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
+  const inside = hostInfo.routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
   const refusals = [...byLength.values()].map((networks) => ({
     rank: networks[0]?.prefix ?? 0,
@@ -218,7 +224,16 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes }: Host
     const links = isAll ? `!= ${OUR_LINKS}` : names(openedLinks[family]);
     return isAll || openedLinks[family].length > 0 ? [`meta nfproto ${FAMILY[family].nf} iifname ${links} drop`] : [];
   });
+  const lans = connectedNetworksOf(hostInfo.links).map(({ network }) => network);
   return [
+    {
+      // A packet of the host's own LAN that returns from a service and would enter one again runs in a circle.
+      name: "circle",
+      rules: addressInAny("saddr", lans).flatMap((match) => [
+        `${match} meta l4proto tcp reject with tcp reset`,
+        `${match} reject with icmpx type host-unreachable`,
+      ]),
+    },
     {
       name: "to_exit_networks",
       rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
@@ -227,6 +242,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes }: Host
       name: "forwarded",
       rules: [
         hook("filter", "forward", FIRST + 1),
+        `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto circle`,
         `oifname ${OUR_LINKS} return`,
         `iifname ${OUR_LINKS} goto to_exit_networks`,
         ...(serviceLinks.length === 0 ? [] : [`iifname ${names(serviceLinks)} drop`]),

@@ -1,7 +1,7 @@
 import { type Chain, FAMILIES, FAMILY } from "../nftables/nft-objects.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
-import { HOST_MARK, HOST_MARK_MASK, LABEL } from "./host-marks.ts";
+import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
 
 /**
  * The host's chains that return the replies of a connection into the veth, if the connection came from there. So an exit needs no
@@ -29,13 +29,18 @@ export const hook = (type: string, name: string, priority: number): string =>
 export const WAY_BACK: readonly Chain[] = [
   {
     name: "veth_arrived",
-    rules: [hook("filter", "prerouting", FIRST), `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`],
+    rules: [
+      hook("filter", "prerouting", FIRST),
+      // In a zone of their own, a peer's packets cannot take over a connection of the host's that has the same addresses.
+      `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)} ct original zone set ${VETH_ZONE}`,
+    ],
   },
   {
     name: "veth_return",
     rules: [
       hook("filter", "prerouting", LAST),
       `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
+      `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} drop`,
       `iifname ${VETH_NAME} ct state new ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
       ...RETURNING.flatMap((packets) => [
         `${packets} iifname ${VETH_NAME} ${setMark(HOST_MARK.hairpin)} accept`,

@@ -23,6 +23,16 @@ const stocks: Readonly<Record<4 | 6, Stock>> = {
   6: { spare: [], waiting: [], ordered: 0 },
 };
 
+/** Starts the pool's threads in this thread's namespace. It keeps no socket, because one of root's could not share a port. */
+export function startPool(): Promise<void> {
+  return new Promise((resolve) =>
+    libc().socket.async(DOMAIN[4], TYPE, 0, (_error: unknown, fd: number) => {
+      libc().close(fd);
+      resolve();
+    }),
+  );
+}
+
 /** Calls `take` once with a new non-blocking socket or the error, at once if a spare one exists. */
 export function takeInnerSocket(family: 4 | 6, take: Take): void {
   const stock = stocks[family];

@@ -146,6 +146,7 @@ export interface DesiredRule {
   readonly mask?: number | undefined;
   readonly sport?: number | undefined;
   readonly dport?: number | undefined;
+  readonly isIcmp?: boolean | undefined;
   readonly owner: string;
 }
 

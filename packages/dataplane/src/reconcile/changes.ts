@@ -247,6 +247,7 @@ function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
   const fields = { from: rule.source, to: rule.destination, iif: rule.inLink, sport: rule.sport, dport: rule.dport };
   const match = [
     ...Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [`${name} ${value}`])),
+    ...(rule.isIcmp === true ? [`ipproto ${family === 4 ? 1 : 58}`] : []),
     ...(mark === undefined || mask === undefined ? [] : [markMatch(mark, mask)]),
   ];
   return [`-${family} rule ${verb}`, ...match, `${action} priority ${priority} protocol ${ROUTE_PROTOCOL}`].join(" ");

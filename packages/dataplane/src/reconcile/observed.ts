@@ -223,7 +223,7 @@ const routeSchema = z.object({
 const ruleSchema = z.object({
   priority: z.int(),
   ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
-  ...{ sport: number, dport: number, table: text, goto: number, action: text, protocol: text },
+  ...{ sport: number, dport: number, ipproto: text, table: text, goto: number, action: text, protocol: text },
 });
 
 interface Routing {
@@ -277,6 +277,8 @@ function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule
   const jump = rule.goto === undefined ? undefined : `goto ${rule.goto}`;
   return {
     ...{ family, priority, sport, dport, inLink: rule.iif },
+    // `ip` names the protocol as /etc/protocols does, and our rules match no other.
+    ...(rule.ipproto === undefined ? {} : { isIcmp: true }),
     action: rule.table === undefined ? (jump ?? rule.action ?? "nop") : `lookup ${rule.table}`,
     source: network(rule.src, rule.srclen),
     destination: network(rule.dst, rule.dstlen),

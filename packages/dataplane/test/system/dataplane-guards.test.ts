@@ -44,7 +44,7 @@ describeUnlessMissing(missing, "a data plane protects its host", () => {
     const { world } = pair;
     const device = vxlanName(PEER_B);
     const received = async (): Promise<number> =>
-      Number(await world.inside("a", "cat", `/sys/class/net/${device}/statistics/rx_packets`));
+      JSON.parse(await world.behindVeth("a", "ip", "-j", "-s", "link", "show", device))[0].stats64.rx.packets;
     const inner = ["169.254.99.2", overlayMac(PEER_A)] as const;
     await world.inside(
       "client",
@@ -89,7 +89,7 @@ describeUnlessMissing(missing, "a data plane protects its host", () => {
     expect(mbps).toBeGreaterThan(1);
     expect(mbps).toBeLessThan(11);
     await pair.apply([routed("entry")], [routed("exit")]);
-    expect(await world.inside("a", "tc", "qdisc", "show", "dev", vxlanName(PEER_B))).not.toContain("htb");
+    expect(await world.behindVeth("a", "tc", "qdisc", "show", "dev", vxlanName(PEER_B))).not.toContain("htb");
   });
 
   test("does not change foreign links, rules and tables", async () => {

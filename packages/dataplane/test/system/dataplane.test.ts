@@ -225,9 +225,9 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     const client = pair.client("a");
     for (let round = 0; round < 4; round += 1) {
       await client.apply(planOf(PEER_A, [b, c], [routed("entry"), onLan("entry"), toC]));
-      expect(await pair.world.inside("a", "ip", "-o", "link")).toContain(vxlanName(PEER_C));
+      expect(await pair.world.behindVeth("a", "ip", "-o", "link")).toContain(vxlanName(PEER_C));
       await client.apply(planOf(PEER_A, [b], [routed("entry")]));
-      expect(await pair.world.inside("a", "ip", "-o", "link")).not.toContain(vxlanName(PEER_C));
+      expect(await pair.world.behindVeth("a", "ip", "-o", "link")).not.toContain(vxlanName(PEER_C));
     }
     expect(isRead).toBe(false);
     expect(await echoes).toContain("200 received");
@@ -250,7 +250,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       ],
     );
     expect(await pair.ping("10.71.3.2")).toContain("100% packet loss");
-    expect(await pair.ask("udp", "10.71.3.2", 1)).toMatchObject({ outcome: "TIMEOUT" });
+    expect(await pair.ask("udp", "10.71.3.2", 1)).toMatchObject({ outcome: "EHOSTUNREACH" });
     expect(await pair.ask("tcp", "10.71.3.2", 1)).not.toMatchObject({ outcome: "answered" });
     // Exits never connect to the host's own addresses.
     await pair.apply(

@@ -4,7 +4,6 @@ import type { PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { overlayMac } from "../../src/addresses/overlay.ts";
-import { PEER_MASK } from "../../src/planning/mark.ts";
 import { vxlanName } from "../../src/planning/names.ts";
 import type { Forgery } from "./support/forger.ts";
 import { type Pair, startPair } from "./support/pair.ts";
@@ -165,7 +164,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       text,
       String(sourcePort),
     ];
-    await pair.world.inside("a", "python3", ...argv);
+    await pair.world.behindVeth("a", "python3", ...argv);
   };
   const arrives = async (text: string): Promise<boolean> => {
     for (let waited = 0; waited < 3_000; waited += 20) {
@@ -227,8 +226,8 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
 
   test("a request does not divert the server's datagrams for another host", async () => {
     const nft = (text: string) => pair.world.inside("b", "nft", text);
-    const untouched = `ip daddr 192.0.2.9 meta mark & ${PEER_MASK} == 0 counter`;
-    await nft(`table ip third { chain seen { type filter hook prerouting priority 0; ${untouched}; }; }`);
+    const untouched = `ip daddr 192.0.2.9 meta mark == 0 counter`;
+    await nft(`table ip third { chain seen { type filter hook prerouting priority 500; ${untouched}; }; }`);
     await sendAfterRequest("192.0.2.9", 7200);
     await expect.poll(() => nft("list table ip third")).toContain("packets 1 ");
   });
@@ -240,6 +239,22 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     await expect.poll(receiver.output).toContain("udp private");
   });
 
+  test("a forged datagram does not take over a flow that the exit's host forwards with the same addresses", async () => {
+    const { world } = pair;
+    const flow = ["10.71.2.1", "10.71.3.2"] as const;
+    await world.inside("b", "sysctl", "-qw", "net.ipv4.ip_forward=1");
+    await world.inside("a", "ip", "route", "add", `${flow[1]}/32`, "via", "10.71.2.2");
+    // The server answers each datagram with the address that it sees.
+    const ask = `import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("${flow[0]}", 7300)); s.settimeout(1); s.sendto(b"x", ("${flow[1]}", 9001)); print(s.recv(99).decode())`;
+    const asked = () => world.inside("a", "python3", "-c", ask).catch(() => "no answer");
+    await expect.poll(asked).toBe(`${flow[0]} x\n`);
+    await datagram(...flow, 9001, "forged", 7300);
+    await datagram("10.71.1.2", "10.71.3.2", PORT, "after-the-takeover");
+    expect(await arrives("after-the-takeover")).toBe(true);
+    expect(await asked()).toBe(`${flow[0]} x\n`);
+    await world.inside("a", "ip", "route", "delete", `${flow[1]}/32`);
+  });
+
   test("in turn, a compromised exit can answer only the client that asked", async () => {
     const { world } = pair;
     const onEntry = world.start("a", process.execPath, LISTENERS, "7100");
@@ -248,7 +263,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     await world.inside("client", "ip", "addr", "add", "10.71.1.77/24", "dev", "c0");
     await world.inside("a", "ping", "-c", "1", "10.71.1.77");
     const answer = (to: string, text: string) =>
-      world.inside(
+      world.behindVeth(
         "b",
         "python3",
         FORGE_DATAGRAM,
@@ -271,7 +286,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
   const answers = async (): Promise<{ inside: number; outside: number }> => {
     const counted = async (name: string) =>
       Number(
-        /packets (\d+)/.exec(await pair.world.inside("b", "nft", "list", "counter", "inet", "answers", name))?.[1],
+        /packets (\d+)/.exec(await pair.world.behindVeth("b", "nft", "list", "counter", "inet", "answers", name))?.[1],
       );
     return { inside: await counted("inside"), outside: await counted("outside") };
   };
@@ -287,7 +302,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       "answers.nft",
       `table inet answers {\n counter inside { }\n counter outside { }\n chain seen {\n type filter hook postrouting priority 300;\n ${rules.join("\n ")}\n }\n}\n`,
     );
-    await world.inside("b", "nft", "-f", seen);
+    await world.behindVeth("b", "nft", "-f", seen);
     // A way to everybody, as most hosts have one: by it the answers would leave in the clear.
     await world.inside("b", "ip", "route", "add", "default", "via", "10.71.3.2");
     await world.inside("b", "ip", "-6", "route", "add", "default", "via", "fd71:3::2");
@@ -306,7 +321,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     const { inside, outside } = await answers();
     expect(outside).toBe(0);
     expect(inside).toBeLessThan(100);
-    await world.inside("b", "nft", "delete", "table", "inet", "answers");
+    await world.behindVeth("b", "nft", "delete", "table", "inet", "answers");
     await world.inside("b", "ip", "route", "delete", "default");
     await world.inside("b", "ip", "-6", "route", "delete", "default");
     // Packets change this map, so its contents do not count as a change of the table.

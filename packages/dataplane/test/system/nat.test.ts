@@ -33,6 +33,7 @@ describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
     await world.connect(from, to);
     const [tcpMs, udpMs] = await Promise.all([world.answered("tcp", from, to), world.answered("udp", from, to)]);
     const client = world.steadyClient(from, to);
+    await client.waitFor(/sending/);
     const [relayId, overLinks] = [isRelayed(from, to) ? world.relayId : undefined, !isUdpDirect(from, to)];
     await expect
       .poll(async () => {

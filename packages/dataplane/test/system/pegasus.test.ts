@@ -207,9 +207,13 @@ for (const workers of [1, 2])
         for (const pid of pids) {
           const status = readFileSync(`/proc/${pid}/status`, "utf8");
           expect(status).toMatch(/^Uid:\t60961\t60961\t60961\t60961$/m);
-          for (const set of ["Inh", "Prm", "Eff", "Bnd", "Amb"])
-            expect(status).toMatch(new RegExp(`^Cap${set}:\t0{12}2000$`, "m"));
-          expect(status).toMatch(/^NoNewPrivs:\t1$/m);
+          expect(status).toMatch(/^CapInh:\t0{16}\n(Cap(Prm|Eff|Bnd):\t0{12}2000\n){3}CapAmb:\t0{16}$/m);
+          for (const thread of readdirSync(`/proc/${pid}/task`)) {
+            const own = readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8");
+            expect(own).toMatch(/^Uid:\t60961\t60961\t60961\t60961$/m);
+            expect(own).toMatch(/^CapPrm:\t0{12}[02]000$/m);
+            expect(own).toMatch(/^NoNewPrivs:\t1$/m);
+          }
         }
       });
 

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
-import { innerSocket } from "../../linux/inner-sockets.ts";
+import { startPool } from "../../linux/inner-sockets.ts";
 import { libc } from "../../linux/libc.ts";
 import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
@@ -57,7 +57,7 @@ void sayHello();
 async function sayHello(): Promise<void> {
   try {
     openRawSockets();
-    libc().close(await innerSocket(4));
+    await startPool();
     if (IS_INSIDE) enterNamespace(HOST_NAMESPACE.fd);
     libc().close(HOST_NAMESPACE.fd);
     const keepsRights = dropRights();

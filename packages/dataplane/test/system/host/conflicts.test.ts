@@ -26,7 +26,7 @@ const DOCKER = `table ip filter {
 `;
 
 /** As firewalld leaves it: what no service of its zone names is rejected. */
-const FIREWALLD = `table inet firewalld {
+const FIREWALLD = `table inet site {
   chain filter_INPUT {
     type filter hook input priority filter + 10; policy accept;
     ct state { established, related } accept
@@ -70,7 +70,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
   /** The commands that a finding names. */
   const commandsIn = (lines: readonly string[]): string[] =>
     lines.flatMap((line) =>
-      line.split("; ").flatMap((part) => /nft insert rule .*|(?<=run: ).*/.exec(part)?.[0] ?? []),
+      line.split("; ").flatMap((part) => /(nft insert rule|iptables-nft -I) .*/.exec(part)?.[0] ?? []),
     );
   const obey = async (host: "a" | "b", lines: readonly string[]): Promise<void> => {
     for (const command of commandsIn(lines)) await pair.world.inside(host, "sh", "-c", command.replaceAll('"', "'\"'"));
@@ -87,12 +87,10 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     expect(await pair.ping("10.71.3.2")).toContain("100% packet loss");
     const { lines, code } = await check("a");
     expect(code).toBe(1);
-    expect(lines).toEqual([expect.stringContaining("chain FORWARD of table ip filter drops by its policy")]);
+    expect(lines).toEqual([expect.stringMatching(/chain FORWARD of table ip filter.* drops the packets .* from lan0/)]);
     expect(await stateOn("a")).toMatchObject({
       state: "degraded",
-      reason: expect.stringContaining(
-        "traffic other than TCP is not carried: the firewall's chain FORWARD of table ip filter",
-      ),
+      reason: expect.stringContaining("the firewall's chain FORWARD of table ip filter"),
     });
     await obey("a", lines);
     expect((await check("a")).code).toBe(0);
@@ -106,33 +104,28 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     expect(await pair.ask("tcp", "10.71.3.2", 10)).not.toMatchObject({ outcome: "answered" });
     expect(await pair.ping("fd71:3::2")).not.toContain("3 received");
     const { lines } = await check("a");
-    expect(lines.map((line) => /captured TCP|UDP port 51840|from WireGuard|tunnels/.exec(line)?.[0])).toEqual([
-      "captured TCP",
+    expect(lines.map((line) => /from lan0 to \S+|UDP port 51840/.exec(line)?.[0])).toEqual([
+      "from lan0 to 10.71.3.0/24;",
+      "from lan0 to fd71:3::/64;",
       "UDP port 51840",
-      "from WireGuard",
-      "tunnels",
     ]);
     expect(await stateOn("a")).toMatchObject({
       state: "inactive",
-      reason: expect.stringContaining("TCP is not carried"),
+      reason: expect.stringContaining("chain filter_FORWARD of table inet site"),
     });
     await obey("a", lines);
     expect((await check("a")).lines).toEqual(["nothing on this host stands in the way of its services"]);
     expect(await pair.ask("tcp", "10.71.3.2", 10)).toMatchObject({ outcome: "answered" });
-    expect(await pair.ping("fd71:3::2")).toContain("3 received");
-    await pair.world.inside("a", "nft", "delete", "table", "inet", "firewalld");
+    await expect.poll(() => pair.ping("fd71:3::2")).toContain("3 received");
+    await pair.world.inside("a", "nft", "delete", "table", "inet", "site");
     await pair.active("a");
   });
 
-  test("strict reverse-path filtering at an exit without a route back is reported, and 0 helps", async () => {
-    const setting = "/proc/sys/net/ipv4/conf/all/rp_filter";
-    await pair.world.inside("b", "sh", "-c", `echo 1 > ${setting}`);
-    expect(await pair.ping("10.71.3.2")).toContain("100% packet loss");
-    const { lines, code } = await check("b");
-    expect([code, lines]).toEqual([1, [expect.stringMatching(/^net\.ipv4\.conf\.all\.rp_filter is 1 .* sysctl -w/)]]);
-    await obey("b", lines);
-    expect((await pair.world.inside("b", "cat", setting)).trim()).toBe("0");
-    await expect.poll(() => pair.ping("10.71.3.2"), { timeout: 15_000 }).toContain("3 received");
+  test("strict reverse-path filtering at an exit without a route back stops nothing", async () => {
+    await pair.world.inside("b", "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter");
+    expect(await pair.ping("10.71.3.2")).toContain("3 received");
+    expect(await pair.ask("tcp", "10.71.3.2", 10)).toMatchObject({ outcome: "answered" });
+    expect((await check("b")).code).toBe(0);
   });
 
   test("services work with ip_forward=0, and with strict reverse-path filtering and a default route", async () => {

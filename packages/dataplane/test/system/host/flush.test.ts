@@ -10,8 +10,7 @@ const missing = await missingForWorld();
 /** As `systemctl reload nftables` does on Debian. */
 const FLUSH = "nft flush ruleset";
 /** As networkd does with rules and routes that it does not know. */
-const FORGET_RULES =
-  "for f in -4 -6; do for p in 1 2 3; do while ip $f rule del priority $p 2>/dev/null; do :; done; done; ip $f route flush table all proto 97; done";
+const FORGET_RULES = "for f in -4 -6; do ip $f rule flush protocol 97; ip $f route flush table all proto 97; done";
 
 describeUnlessMissing(missing, "kernel state that another program removes", () => {
   let pair: Pair;
@@ -36,7 +35,8 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     ["our table", "nft delete table inet arctic"],
     ["the rules of our table", "nft flush table inet arctic"],
     ["the routing rules and routes", FORGET_RULES],
-    ["the blocks", "ip xfrm policy flush"],
+    ["the veth", "ip link delete arx-0"],
+    ["the veth's carrier", "ip link set arx-0 down"],
   ])("is restored at once and leaks no traffic: %s", async (_, command) => {
     const [leaked, tried] = [await probe.leaked(), await probe.tried()];
     const told = pair.process("a").output().length;

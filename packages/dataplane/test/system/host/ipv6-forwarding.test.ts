@@ -7,15 +7,15 @@ const source = (path: string): string => JSON.stringify(new URL(`../../../${path
 /** Applies the IPv6 settings that a plan needs on a kernel without `force_forwarding`, prints the routes, and restores them. */
 const SETTINGS = `
   const { applySysctls, procSysctls } = await import(${source("src/linux/sysctl.ts")});
-  const { readBaseSysctls } = await import(${source("src/reconcile/observed.ts")});
-  const { desiredFromPlan } = await import(${source("src/planning/desired-from-plan.ts")});
+  const { readBaseSysctls } = await import(${source("src/reconcile/host-reading.ts")});
+  const { desiredState } = await import(${source("src/gateway/desired-state.ts")});
   const { CONFIG, hostInfoFor, LINKS, plan, routed } = await import(${source("test/unit/support/example.ts")});
   const { execFileSync } = await import("node:child_process");
   const sysctls = procSysctls();
   const base = await readBaseSysctls(sysctls, {}, LINKS);
   const baseSysctl = (path) => (path.includes("force_forwarding") ? undefined : base(path));
   const of = plan([routed("entry")]);
-  const wanted = desiredFromPlan(of, hostInfoFor(of, { baseSysctl }), CONFIG).sysctls.filter(({ path }) => path.includes("ipv6"));
+  const wanted = desiredState(of, hostInfoFor(of, { baseSysctl }), CONFIG).host.sysctls.filter(({ path, isForeign }) => isForeign && path.includes("ipv6"));
   const state = async () => ({
     forwarding: await sysctls.read("net/ipv6/conf/all/forwarding"),
     acceptRa: await sysctls.read("net/ipv6/conf/wan0/accept_ra"),

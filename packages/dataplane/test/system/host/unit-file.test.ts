@@ -19,7 +19,7 @@ manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 manager.bind(sys.argv[1])
 print("listening", flush=True)
 told = manager.recv(100).decode()
-held = subprocess.run(["sh", "-c", "nft list table inet arctic; ip xfrm policy; ip rule"], capture_output=True, text=True)
+held = subprocess.run(["sh", "-c", "nft list table inet arctic; ip route show table all; ip rule"], capture_output=True, text=True)
 print(told, held.stdout.replace("\\n", " "), flush=True)
 `;
 
@@ -63,14 +63,19 @@ describeUnlessMissing(missing, "a data plane with the rights of its unit file", 
 
   test("notifies the service manager that it is ready once the last plan's rules are in the kernel", async () => {
     await child.end("SIGKILL");
-    await world.inside("a", "sh", "-c", "nft flush ruleset; ip xfrm policy flush; ip rule flush table 61001");
+    await world.inside(
+      "a",
+      "sh",
+      "-c",
+      "nft flush ruleset; ip route flush table all proto 97; ip rule flush protocol 97",
+    );
     const manager = world.start("a", "python3", "-c", MANAGER, `${world.folder}/notify`);
     await manager.waitFor(/listening/);
     child = start(`NOTIFY_SOCKET=${world.folder}/notify`);
     const told = await manager.waitFor(/READY=1 .*\n/);
-    expect(told).toContain("entry4_s24_d24");
-    expect(told).toContain("action block");
-    expect(told).toContain("lookup 61001");
+    expect(told).toContain("captured4_s24_d24");
+    expect(told).toContain("unreachable 10.71.3.0/24");
+    expect(told).toContain("from 10.71.1.0/24 lookup");
     await child.waitFor(/dataplane_started/);
   });
 
@@ -86,10 +91,21 @@ describeUnlessMissing(missing, "a data plane with the rights of its unit file", 
   test("finds its last table in the kernel, which was loaded before Linux forwards anything", async () => {
     const unit = await readFile(BOOT_TABLE_UNIT, "utf8");
     expect(unit).toMatch(/^Before=systemd-sysctl.service /m);
-    const line = /^ExecStart=(.*)$/m.exec(unit)?.[1]?.replace("/var/lib/arctic/dataplane", `${world.folder}/a`);
-    await world.inside("a", "nft", "delete", "table", "inet", "arctic");
-    await world.inside("a", "sh", "-c", line ?? "");
-    expect(await world.inside("a", "nft", "list", "table", "inet", "arctic")).toContain("entry4_s24_d24");
+    const lines = [...unit.matchAll(/^ExecStart=-?(.*)$/gm)].map(([, line]) => line);
+    const script = lines.join("\n").replaceAll("/var/lib/arctic/dataplane", `${world.folder}/a`);
+    await child.end("SIGKILL");
+    await world.inside(
+      "a",
+      "sh",
+      "-c",
+      "nft flush ruleset; ip route flush table all proto 97; ip rule flush protocol 97",
+    );
+    await world.inside("a", "sh", "-c", script);
+    expect(await world.inside("a", "nft", "list", "table", "inet", "arctic")).toContain("captured4_s24_d24");
+    expect(await world.inside("a", "ip", "route", "show", "table", "all")).toContain("unreachable 10.71.3.0/24");
+    expect(await world.inside("a", "ip", "rule")).toContain("from 10.71.1.0/24 lookup");
+    child = start();
+    await child.waitFor(/dataplane_started/);
   });
 
   test("ends within the time that the unit gives it, and leaves nothing", async () => {

@@ -63,6 +63,7 @@ function askSteadily(): void {
       sent += 1;
       socket.send(String(sent), () => {});
     }, 20);
+    process.stdout.write("sending\n");
     process.once("SIGTERM", () => {
       clearInterval(timer);
       setTimeout(() => finish({ outcome: "ended", sent, lost: sent - answers }), 1_000);

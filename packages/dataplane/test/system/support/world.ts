@@ -14,6 +14,8 @@ export interface World<H extends string = Host> {
   name(host: H): string;
   /** Runs a program in a host's namespace. Throws with its output if it fails. */
   inside(host: H, ...argv: string[]): Promise<string>;
+  /** Runs a program in the inner namespace of a host's data plane, whose state folder has the host's name. */
+  behindVeth(host: H, ...argv: string[]): Promise<string>;
   /** Starts in a host's namespace, with a mount namespace of its own for WireGuard's sockets. */
   start(host: H, ...argv: string[]): Child;
   /** Writes a file into the folder; its path. */
@@ -93,6 +95,10 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
     folder,
     name,
     inside,
+    behindVeth: (host, ...argv) => {
+      const withSysfs = ["unshare", "-m", "sh", "-c", 'mount -t sysfs sysfs /sys; exec "$@"', "sh"];
+      return inside(host, "nsenter", `--net=${folder}/${host}/namespace`, ...withSysfs, ...argv);
+    },
     start: (host, ...argv) => {
       const mount = 'mkdir -p /run/wireguard; mount -t tmpfs tmpfs /run/wireguard; exec "$@"';
       const child = startChild("ip", ["netns", "exec", name(host), "unshare", "-m", "sh", "-c", mount, "sh", ...argv]);

@@ -61,13 +61,13 @@ describeUnlessMissing(await missingForWorld(), "UDP GRO behind the tunnel", () =
 
   test("assigns each flow to one processor", async () => {
     for (const host of ["a", "b"] as const) {
-      const mask = await pair.world.inside(host, "cat", "/sys/class/net/tempest0/queues/rx-0/rps_cpus");
+      const mask = await pair.world.behindVeth(host, "cat", "/sys/class/net/tempest0/queues/rx-0/rps_cpus");
       expect(mask.trim()).toMatch(/[1-9a-f]/);
     }
   });
 
   test("merges datagrams if the kernel supports it, so that the exit counts fewer", async () => {
-    const waitsNs = Number(await pair.world.inside("b", "sh", "-c", "cat /sys/class/net/arx-*/gro_flush_timeout"));
+    const waitsNs = Number(await pair.world.behindVeth("b", "sh", "-c", "cat /sys/class/net/arx-*/gro_flush_timeout"));
     const entered = (await pair.service("a", SERVICE_ROUTED)).tempest.packets_in;
     const left = (await pair.service("b", SERVICE_ROUTED)).tempest.packets_in;
     expect(entered).toBeGreaterThan(COUNT * 0.3);

@@ -159,7 +159,12 @@ test("the kernel's WireGuard gets the same as a file for wg syncconf", () => {
 test("the output of wg show is parsed by key", () => {
   const dump = `private\tpublic\t51840\toff\n${Buffer.from(KEY_HEX, "hex").toString("base64")}\t(none)\t10.71.2.2:51840\tfd61::b/128\t1700000000\t20\t10\t25\n`;
   expect(statusFromDump(dump)).toEqual(
-    new Map([[KEY, { endpoint: "10.71.2.2:51840", handshakeAt: 1_700_000_000_000, precisionMs: 1000, bytesIn: 20, bytesOut: 10 }]]),
+    new Map([
+      [
+        KEY,
+        { endpoint: "10.71.2.2:51840", handshakeAt: 1_700_000_000_000, precisionMs: 1000, bytesIn: 20, bytesOut: 10 },
+      ],
+    ]),
   );
 });
 
