@@ -87,7 +87,11 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await press("Save");
     await page.getByRole("heading", { name: "office", level: 1 }).waitFor();
     const [made] = await cluster.at(1).client.allServices();
-    expect(made).toMatchObject({ name: "office", bandwidth_limit_mbps: 1000, source_peer_id: cluster.at(1).made.peer_id });
+    expect(made).toMatchObject({
+      name: "office",
+      bandwidth_limit_mbps: 1000,
+      source_peer_id: cluster.at(1).made.peer_id,
+    });
     expect(made?.routes).toMatchObject([{ dest_cidr: "192.168.2.0/24" }]);
   });
 

@@ -42,7 +42,9 @@ export default class Health extends ClusterCommand {
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
     const agents = agentsToAsk(config, flags, flags["all-contexts"]);
-    const answers = await Promise.all(agents.map((agent) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config))));
+    const answers = await Promise.all(
+      agents.map((agent) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config))),
+    );
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
   }

@@ -41,7 +41,10 @@ export async function applyPlan(prepared: Prepared, options: ApplyOptions): Prom
     const made = `${done.length} of ${prepared.plan.steps.length} steps were made${done.length === 0 ? "" : ", those marked ✓"}.`;
     // "Nothing was changed" is true of the last request only.
     const next = [failure.next?.replace(/ ?Nothing was changed\. ?/, ""), made].filter(Boolean).join(" ");
-    throw new Failure(failure.exitCode, failure.code, failure.message, { next, details: { ...(failure.details as object), done } });
+    throw new Failure(failure.exitCode, failure.code, failure.message, {
+      next,
+      details: { ...(failure.details as object), done },
+    });
   }
 }
 
@@ -124,7 +127,9 @@ class PlanRunner {
       }
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
-        await client.ifMatch(step.etag).updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
+        await client
+          .ifMatch(step.etag)
+          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service":

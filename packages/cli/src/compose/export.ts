@@ -38,7 +38,9 @@ export function composeFrom(
       address: addressOf(peer),
       ...(peer.api_access === "full" ? {} : { api_access: peer.api_access }),
       ...(peer.dashboard === false && !isDashboardOff ? { dashboard: false } : {}),
-      ...(peer.is_relay === (features.stun === true && (peer === server || peer === fallback)) ? {} : { relay: peer.is_relay }),
+      ...(peer.is_relay === (features.stun === true && (peer === server || peer === fallback))
+        ? {}
+        : { relay: peer.is_relay }),
     })),
     services: [...services].sort(byName).flatMap((service) => {
       const source = names.get(service.source_peer_id);

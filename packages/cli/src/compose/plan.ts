@@ -165,7 +165,8 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
     ...(change.dashboard === undefined ? [] : [`dashboard: ${currentWebui} → ${webui}`]),
   ];
   if (change.is_relay !== undefined) differs.push(`relay: ${!change.is_relay} → ${change.is_relay}`);
-  if (change.addresses !== undefined) differs.push(`address: ${announced.join(" ") || "none"} → ${addresses.join(" ")}`);
+  if (change.addresses !== undefined)
+    differs.push(`address: ${announced.join(" ") || "none"} → ${addresses.join(" ")}`);
   if (change.description !== undefined) differs.push(`description: "${current?.description ?? ""}" → "${description}"`);
   return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs }];
 }

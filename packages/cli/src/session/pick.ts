@@ -34,7 +34,9 @@ export function warnOfNamesakes(what: "peer" | "service", item: Named, all: read
   const others = all.filter(({ id, name }) => name === item.name && id !== item.id).map(({ id }) => id);
   if (others.length === 0) return;
   const rename = `arctic ${what}s update ${item.id} --name NAME`;
-  say(`Warning: ${others.join(", ")} is also named "${item.name}", so commands need the id. To rename the new one: ${rename}`);
+  say(
+    `Warning: ${others.join(", ")} is also named "${item.name}", so commands need the id. To rename the new one: ${rename}`,
+  );
 }
 
 interface Named {

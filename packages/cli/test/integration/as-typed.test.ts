@@ -55,7 +55,9 @@ test("a file with an internal peer and kcp applies, and so does the largest serv
   expect((await json("service", "get", "BACK")).routes).toHaveLength(fitting);
 
   await ok("compose", "export", "--file", at("export.yaml"));
-  expect(readFileSync(at("export.yaml"), "utf8")).toMatch(/api_access: internal.*description: rack 4.*dashboard: false\s+relay: true/s);
+  expect(readFileSync(at("export.yaml"), "utf8")).toMatch(
+    /api_access: internal.*description: rack 4.*dashboard: false\s+relay: true/s,
+  );
   await ok("compose", "diff", at("export.yaml"));
 });
 
@@ -72,6 +74,9 @@ test("flags take values as files do", async () => {
 
 test("a second service of a name gets a warning, and the name then picks neither", async () => {
   const create = ["service", "create", "--target-peer", "london", "--dest-cidr", "10.9.1.0/24", "--name", "to-london"];
-  expect(await runArctic(create, environment())).toMatchObject({ code: 0, stderr: expect.stringContaining("also named") });
+  expect(await runArctic(create, environment())).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("also named"),
+  });
   expect((await runArctic(["service", "get", "to-london"], environment())).stderr).toContain("2 services are named");
 });

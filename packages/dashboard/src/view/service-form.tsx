@@ -48,9 +48,12 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         service === undefined
           ? await request<Service>("POST", "/v1/services", {
               body: { ...bodyFrom(draft), source_peer_id: draft.source },
-headers: { "if-none-match": "*" },
+              headers: { "if-none-match": "*" },
             })
-          : await request<Service>("PUT", `/v1/services/${service.id}`, { body: bodyFrom(draft, service), headers: { "if-match": etag } });
+          : await request<Service>("PUT", `/v1/services/${service.id}`, {
+              body: bodyFrom(draft, service),
+              headers: { "if-match": etag },
+            });
       setService(saved.id, saved);
       location.hash = `#/services/${saved.id}`;
     } catch (error) {

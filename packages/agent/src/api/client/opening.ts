@@ -50,7 +50,10 @@ const HEAD_START_MS = 750;
  * to the next. If one stays silent for 750 ms, all others are tried at once. Sends nothing.
  * @returns the endpoint, or else the error of each
  */
-export function firstListening(endpoints: readonly Endpoint[], timeoutMs: number): Promise<Endpoint | ConnectionError[]> {
+export function firstListening(
+  endpoints: readonly Endpoint[],
+  timeoutMs: number,
+): Promise<Endpoint | ConnectionError[]> {
   return new Promise((resolve) => {
     const waiting = [...endpoints];
     const sockets: Socket[] = [];

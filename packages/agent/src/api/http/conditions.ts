@@ -27,7 +27,8 @@ export function etagOf(canonicalBody: string): string {
 export function checkConditions({ if_match, if_none_match }: Conditions, etag: string | undefined, what: string): void {
   // A shell removes the quotes, and a proxy that compresses adds `W/`.
   const matches = (header: string) =>
-    etag !== undefined && header.split(",").some((tag) => ["*", etag.slice(1, -1)].includes(tag.trim().replace(/^W\/|"/g, "")));
+    etag !== undefined &&
+    header.split(",").some((tag) => ["*", etag.slice(1, -1)].includes(tag.trim().replace(/^W\/|"/g, "")));
   if (if_match !== undefined && !matches(if_match))
     throw new Problem("PRECONDITION_FAILED", `${what} has changed since it was read, so this change was not made`);
   if (if_none_match !== undefined && matches(if_none_match))

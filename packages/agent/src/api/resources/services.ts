@@ -97,7 +97,9 @@ function onOwner<N extends "updateService" | "deleteService" | "addRoutes" | "up
 
 function createService(call: Call<"createService">, peer: LocalPeer): Service {
   const { name } = call.body;
-  const namesake = liveServices(peer).find((record) => record.owner === peer.identity.peerId && bodyOf(record).name === name);
+  const namesake = liveServices(peer).find(
+    (record) => record.owner === peer.identity.peerId && bodyOf(record).name === name,
+  );
   checkConditions(call.conditions, namesake && serviceEtag(namesake), `the service ${name}`);
   const { max_services } = peer.node.cluster.license;
   const count = liveServices(peer).length;

@@ -39,7 +39,13 @@ export function sendRaw(
         const text = Buffer.concat(chunks).toString("utf8");
         const parsed = text.startsWith("{") ? JSON.parse(text) : {};
         const setCookie = incoming.headers["set-cookie"]?.[0] ?? "";
-        resolve({ status: incoming.statusCode ?? 0, code: parsed.code, body: parsed, setCookie, etag: incoming.headers.etag });
+        resolve({
+          status: incoming.statusCode ?? 0,
+          code: parsed.code,
+          body: parsed,
+          setCookie,
+          etag: incoming.headers.etag,
+        });
       });
     });
     outgoing.on("error", reject);

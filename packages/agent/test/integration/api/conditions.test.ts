@@ -26,8 +26,13 @@ describe("conditional writes through a peer that relays them to the owner", () =
   });
 
   it("create one service if several callers create it at once", async () => {
-    const outcomes = await Promise.allSettled([1, 2, 3].map(() => client.ifNew().createService({ ...ends, name: "once" })));
-    expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject([{ reason: refused }, { reason: refused }]);
+    const outcomes = await Promise.allSettled(
+      [1, 2, 3].map(() => client.ifNew().createService({ ...ends, name: "once" })),
+    );
+    expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject([
+      { reason: refused },
+      { reason: refused },
+    ]);
     expect(await client.viaPeer(ends.source_peer_id).allServices()).toHaveLength(1);
   });
 
@@ -47,7 +52,11 @@ describe("conditional writes through a peer that relays them to the owner", () =
     ])
       await expect(change()).rejects.toMatchObject(refused);
 
-    const body = JSON.stringify({ grant_type: "client_credentials", client_id: made.client_id, client_secret: made.client_secret });
+    const body = JSON.stringify({
+      grant_type: "client_credentials",
+      client_id: made.client_id,
+      client_secret: made.client_secret,
+    });
     const token = String((await sendRaw(far, { method: "POST", path: "/v1/oauth/token", body })).body.access_token);
     const present = await sendRaw(far, { method: "GET", path: `/v1/services/${id}`, token });
     expect(present.body).toMatchObject({ etag: present.etag, routes: [route] });

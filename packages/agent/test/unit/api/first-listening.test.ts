@@ -37,5 +37,8 @@ async function silent(): Promise<Endpoint> {
 it("the first endpoint that listens is found, behind hosts that refuse or stay silent", async () => {
   const [refusing, dead, alive] = await Promise.all([listening(true), silent(), listening()]);
   expect(await firstListening([refusing, dead, { ...dead }, alive], TIMEOUT_MS)).toBe(alive);
-  expect(await firstListening([dead, refusing], 10)).toMatchObject([{ endpoint: dead.text }, { endpoint: refusing.text }]);
+  expect(await firstListening([dead, refusing], 10)).toMatchObject([
+    { endpoint: dead.text },
+    { endpoint: refusing.text },
+  ]);
 });

@@ -53,7 +53,10 @@ function withClusterField(config: Config, key: string, value: string): Config {
 function peerIdIn(cluster: KnownCluster, text: string): string {
   const [found, another] = cluster.peers.filter((peer) => peer.peer_id === text || peer.name === text);
   if (found !== undefined && another !== undefined)
-    throw usageFailure(`several configured peers are named "${text}".`, `Use an id: ${found.peer_id}, ${another.peer_id}`);
+    throw usageFailure(
+      `several configured peers are named "${text}".`,
+      `Use an id: ${found.peer_id}, ${another.peer_id}`,
+    );
   if (found !== undefined) return found.peer_id;
   throw usageFailure(
     `the cluster ${cluster.cluster_id} has no configured peer "${text}".`,

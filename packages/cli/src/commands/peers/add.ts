@@ -40,7 +40,11 @@ export default class PeersAdd extends ClusterCommand {
     });
     const peers = await session.client.allPeers();
     savePeers(session, peers);
-    warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
+    warnOfNamesakes(
+      "peer",
+      peer,
+      peers.filter((other) => !isEnded(other)),
+    );
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

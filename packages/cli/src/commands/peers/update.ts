@@ -65,7 +65,12 @@ export default class PeersUpdate extends ClusterCommand {
     const peers = await client.allPeers();
     const { id } = pickPeer(peers, args.peer);
     const peer = await client.updatePeer(id, change);
-    if (flags.name !== undefined) warnOfNamesakes("peer", peer, peers.filter((other) => !isEnded(other)));
+    if (flags.name !== undefined)
+      warnOfNamesakes(
+        "peer",
+        peer,
+        peers.filter((other) => !isEnded(other)),
+      );
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }
