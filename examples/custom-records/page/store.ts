@@ -38,6 +38,8 @@ export class Store {
 
   /** Opens the database of one person in this browser, and creates it if necessary. */
   static async open(name: string): Promise<Store> {
+    // Without this the browser may evict the database, and the keys with it.
+    void navigator.storage.persist().catch(() => undefined);
     const opening = indexedDB.open(name, 1);
     opening.onupgradeneeded = () => {
       for (const table of TABLES) opening.result.createObjectStore(table);

@@ -259,6 +259,8 @@ class History {
     for (const host of this.#hosts) await this.#setOnline(host, true);
     const { process, team } = this.#keeper;
     const newcomer = await this.#add("emil", 1, false, await this.#world.call(process, () => team.invite()));
+    for (const { process, team, name } of this.#staying())
+      await this.#world.call(process, () => team.presence?.put(name, { text: "works again", extra: "" }));
     let complaints: string[] = [];
     // The state has to be right twice in a row: a late message could still spoil it.
     for (let [waitedMs, times] = [0, 0]; times < 2 && waitedMs < CONVERGES_WITHIN_MS; waitedMs += 10_000) {
@@ -271,7 +273,7 @@ class History {
 
   #compareWith(newcomer: Host): string[] {
     const removed = new Set(this.#isSureByRemoved.keys());
-    const staying = this.#hosts.filter(({ team }) => !removed.has(team.device));
+    const staying = this.#staying();
     const complaints = ITEMS.flatMap((item) => {
       const [name = "", id = ""] = item.split(" ");
       const value = newcomer.team[name]?.get(id);
@@ -287,11 +289,16 @@ class History {
       ].flat();
     });
     for (const host of staying) {
+      if (newcomer.team.presence?.get(host.name) === undefined) complaints.push(`lost: the last write of ${host.name}`);
       const listed = host.team.members().flatMap(({ devices }) => devices.map(({ id }) => id));
       if (listed.some((id) => this.#isSureByRemoved.get(id))) complaints.push(`readmitted: ${host.name} lists it`);
       if (staying.some(({ team }) => !listed.includes(team.device))) complaints.push(`member lost: at ${host.name}`);
     }
     return complaints;
+  }
+
+  #staying(): Host[] {
+    return this.#hosts.filter(({ team }) => !this.#isSureByRemoved.has(team.device));
   }
 
   #pick<T>(items: readonly T[]): T {

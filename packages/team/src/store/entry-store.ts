@@ -16,6 +16,7 @@ export class EntryStore implements Store {
   /** The changes of the next write. Later flushes add to them until it begins (group commit). */
   #queued: Map<string, unknown> | undefined;
   #writing: Promise<void> = Promise.resolve();
+  #hasFailed = false;
 
   private constructor(backend: Backend, name: string, saved: Map<string, unknown>) {
     this.name = name;
@@ -65,10 +66,16 @@ export class EntryStore implements Store {
     };
   }
 
+  /** The saved state. After a failure it drops the changes that were not saved, and the store accepts new ones. */
   load(): StoredState {
-    this.#pending.clear();
-    this.#queued = undefined;
-    this.#writing = this.#writing.catch(() => undefined);
+    if (this.#hasFailed) {
+      this.#hasFailed = false;
+      this.#pending.clear();
+      this.#queued = undefined;
+      this.#writing = Promise.resolve();
+    }
+    // The driver writes removals again after a failure, and then loads. Its next flush tells it the result.
+    this.flush().catch(() => undefined);
     const under = (prefix: string) =>
       [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
     return {
@@ -116,6 +123,7 @@ export class EntryStore implements Store {
     try {
       await this.#backend.write(new Map(texts) as Map<string, string | undefined>);
     } catch (error) {
+      this.#hasFailed = true;
       const reason = reasonOf(error);
       throw new StoreError(/quota|full|space/i.test(reason) ? "full" : "failed", reason);
     }

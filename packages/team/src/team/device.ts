@@ -13,7 +13,15 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
-import { type Clock, createClusterNode, Driver, type Log, StoreError, type Transport } from "@arctic/core/host";
+import {
+  type Clock,
+  createClusterNode,
+  Driver,
+  isRestriction,
+  type Log,
+  StoreError,
+  type Transport,
+} from "@arctic/core/host";
 import { errorFrom, removedError, TeamError, unsavedError } from "../base/team-error.ts";
 import { RELAY_LIMITS } from "../collections/item-record.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -149,7 +157,11 @@ export class Device {
   async stop(): Promise<void> {
     this.#isClosed = true;
     this.#cancelRetry?.();
-    await this.#options.store.flush().catch(() => undefined);
+    const { store } = this.#options;
+    // A removal that could not be saved gets a last try.
+    if (this.#driver.storageError !== undefined)
+      store.write({ records: [...this.node.registry.all()].filter(isRestriction) });
+    await store.flush().catch(() => undefined);
     this.#driver.stop();
   }
 

@@ -47,6 +47,8 @@ export interface TeamDependencies {
 const REFUSAL_MS = 2_000;
 /** How long to wait for a removal to reach the removed device. */
 const REMOVAL_DELIVERY_MS = 2_000;
+/** After a sleep, or after a clock was put right, the clocks seem to differ until the others have answered. */
+const CLOCK_SETTLES_MS = 3_000;
 /** The shortest time between two warnings with one code. */
 const WARNED_EVERY_MS = 600_000;
 
@@ -59,6 +61,7 @@ export class RunningTeam {
   readonly #open: readonly ReturnType<typeof openCollection>[];
   readonly #memberListeners = new Set<() => void>();
   readonly #warnedAtByCode = new Map<string, number>();
+  #cancelClockCheck: (() => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
   constructor(deps: TeamDependencies) {
@@ -170,12 +173,13 @@ export class RunningTeam {
     this.#stopWatching?.();
     for (const { close } of this.#open) close();
     await this.#device.stop();
+    this.#cancelClockCheck?.();
   }
 
   #notice(notice: Notice): void {
-    if (notice.type === "clock_skew" && notice.skewMs !== undefined) {
-      const how = `${Math.round(Math.abs(notice.skewMs) / 60_000)} minutes ${notice.skewMs > 0 ? "behind" : "ahead"}`;
-      this.#warn("clock_differs", `this device's clock seems ${how}: check it, and those of the connected devices`);
+    if (notice.type === "clock_skew") {
+      this.#cancelClockCheck?.();
+      this.#cancelClockCheck = clock.after(CLOCK_SETTLES_MS, () => this.#checkClock());
     }
     if (notice.type === "duplicate_identity")
       this.#warn(
@@ -194,6 +198,13 @@ export class RunningTeam {
 
   #reload(): void {
     for (const { reload } of this.#open) reload();
+  }
+
+  #checkClock(): void {
+    const skewMs = this.#device.node.cluster.clockSkewMs;
+    if (skewMs === undefined) return;
+    const how = `${Math.round(Math.abs(skewMs) / 60_000)} minutes ${skewMs > 0 ? "behind" : "ahead"}`;
+    this.#warn("clock_differs", `this device's clock seems ${how}: check it, and those of the connected devices`);
   }
 
   #warn(code: TeamWarning["code"], message: string): void {

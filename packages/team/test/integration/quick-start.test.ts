@@ -124,6 +124,17 @@ describeInBrowser("in a page", () => {
     expect(await Promise.all(said.splice(0))).toEqual(["400000 offline"]);
   });
 
+  it("asks the browser to keep its store", async () => {
+    const program = `
+      import { openTeam } from "@arctic/team";
+      navigator.storage.persist = async () => console.log("asked");
+      await openTeam({ store: "kept", collections: {} });`;
+    script = await bundle(program, project.folder);
+    await page.goto("http://localhost/");
+    await expect.poll(lines).toEqual(["asked"]);
+    said.splice(0);
+  });
+
   it("a store in IndexedDB keeps the contract of stores", async () => {
     const names = [...Object.keys(backendContract), "is open only once"];
     script = await bundle(storeChecks, fileURLToPath(new URL("..", import.meta.url)));

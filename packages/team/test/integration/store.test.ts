@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { promisify } from "node:util";
-import { memoryBackend, type TeamWarning } from "@arctic/team";
+import { type Backend, memoryBackend, type TeamWarning } from "@arctic/team";
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { folderForTest, LOOPBACK, openForTest } from "../support/teams.ts";
@@ -14,7 +14,7 @@ const collections = { notes: z.string() };
 async function filled() {
   const folder = folderForTest();
   const store = join(folder, "a.db");
-  const team = await openForTest({ store, collections });
+  const team = await openForTest({ store, collections, onWarning: () => undefined });
   await Promise.all(Array.from({ length: 40 }, (_, at) => team.notes.put(`note ${at}`, `text ${at}`)));
   return { folder, store, team };
 }
@@ -130,6 +130,31 @@ describe("a damaged store", () => {
     }
     expect(counts).toEqual([40, 39, 39]);
   });
+});
+
+describe("a store on a full disk", () => {
+  it.each(["runs on", "closes"])(
+    "keeps a removal in effect, says so, and saves it once there is room and the team %s",
+    async (then) => {
+      const disk = memoryBackend();
+      let isFull = false;
+      const store: Backend = {
+        ...disk,
+        write: (entries) => (isFull ? Promise.reject(new Error("the disk is full")) : disk.write(entries)),
+      };
+      const warnings: TeamWarning[] = [];
+      const anna = await openForTest({ store, collections, listen: LOOPBACK, onWarning: (one) => warnings.push(one) });
+      const ben = await openForTest({ collections, invite: anna.invite() });
+      await ben.synced();
+      isFull = true;
+      await expect(anna.remove(ben.me)).rejects.toThrow(/the disk is full.* in effect/);
+      expect(anna.members()).toHaveLength(1);
+      isFull = false;
+      if (then === "closes") await anna.close();
+      await expect.poll(async () => [...(await disk.read()).keys()].join()).toContain("record revocation|");
+      expect([anna.members().length, warnings.map(({ code }) => code)]).toEqual([1, ["store_failed"]]);
+    },
+  );
 });
 
 describe("two running copies of a store", () => {
