@@ -4,22 +4,21 @@ import { type Finished, finish } from "./host/command.ts";
 import { type Running, startProcess } from "./host/processes.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 
-const agentProgram = join(checkout, "packages/agent/dist/main.js");
-const dataplaneProgram = join(checkout, "packages/dataplane/dist/main.js");
-const commandProgram = join(checkout, "packages/cli/bin/arctic.js");
-
 export type HostSpec = {
   name: string;
   /** Network namespace. If absent, the agent runs on loopback in the host's own network. */
   namespace?: string;
   /** The API's address for other hosts, as HOST:PORT. */
   address: string;
+  /** The built checkout whose programs run. If absent, this one. */
+  programs?: string;
 };
 
 /** Starts a data plane like an installed one, with its files in the run directory. */
-export function startDataplane(run: Run, { name, namespace }: HostSpec): Running {
+export function startDataplane(run: Run, { name, namespace, programs = checkout }: HostSpec): Running {
+  const dataplaneProgram = join(programs, "packages/dataplane/dist/main.js");
   const directory = hostDirectory(run, name);
-  return start(run, `${name}-dataplane`, namespace, [process.execPath, dataplaneProgram, "--remove-on-stop"], {
+  return start(run, `${name}-dataplane`, namespace, [process.execPath, dataplaneProgram], {
     ARCTIC_DATAPLANE_STATE_DIR: join(directory, "dataplane"),
     ARCTIC_DATAPLANE_SOCKET: socketPath(run, name),
     LOG_FORMAT: "text",
@@ -27,7 +26,8 @@ export function startDataplane(run: Run, { name, namespace }: HostSpec): Running
 }
 
 /** Starts an agent like an installed one, with its files in the run directory. */
-export function startAgent(run: Run, { name, namespace, address }: HostSpec): Running {
+export function startAgent(run: Run, { name, namespace, address, programs = checkout }: HostSpec): Running {
+  const agentProgram = join(programs, "packages/agent/dist/main.js");
   const onLoopback = namespace === undefined;
   return start(run, `${name}-agent`, namespace, [process.execPath, agentProgram], {
     API_PORT: address.slice(address.lastIndexOf(":") + 1),
@@ -78,7 +78,8 @@ export type Arctic = {
 };
 
 /** Runs the `arctic` command in a namespace from which it reaches the cluster. */
-export function arcticIn(run: Run, namespace: string | undefined): Arctic {
+export function arcticIn(run: Run, namespace: string | undefined, programs: string = checkout): Arctic {
+  const commandProgram = join(programs, "packages/cli/bin/arctic.js");
   const configuration = join(run.directory, "config.yaml");
   const argv = within(namespace, [process.execPath, commandProgram]);
   const call = (...args: string[]) =>

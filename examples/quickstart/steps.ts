@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type Arctic, arcticIn, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
+import { type Arctic, arcticIn, type HostSpec, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
 import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
 import { makeLicense } from "./license.ts";
@@ -12,6 +12,7 @@ import {
   downloadTransparently,
   echo,
   exchangeDatagrams,
+  expectGuestBarred,
   expectUnreachable,
   startServer,
   type Transfer,
@@ -45,8 +46,13 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
   try {
     world = await prepare(run, checks);
     arctic = arcticIn(run, world.namespaceByPlace.backbone);
-    await makeCluster(run, checks, world, arctic);
+    await makeCluster(run, checks, specsIn(world), arctic);
     await sendTraffic(run, checks, world, quick ? bulkBytes.quick : bulkBytes.whole);
+    const built = world;
+    await checks.need("the gateway's firewall keeps the guest out", pathLogs, async () => {
+      await expectGuestBarred(run, built);
+      return "no TCP and no echo to the server; the backbone answers";
+    });
     if (!quick) await sendFar(run, checks, world);
     await checkCounters(checks, arctic);
   } catch (error) {
@@ -57,10 +63,10 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
 
 async function prepare(run: Run, checks: Checks): Promise<World> {
   let world: World | undefined;
-  await checks.need("six network namespaces", [], async () => {
+  await checks.need("seven network namespaces", [], async () => {
     world = await buildWorld(run.inventory, run.id);
     await startServer(run, world);
-    return "client - alpha, beta, gamma - server";
+    return "client, guest - alpha, beta, gamma - server; gateways with a firewall and NAT";
   });
   if (world === undefined) throw new Stopped();
   const built = world;
@@ -71,12 +77,10 @@ async function prepare(run: Run, checks: Checks): Promise<World> {
   return built;
 }
 
-async function makeCluster(run: Run, checks: Checks, world: World, arctic: Arctic): Promise<void> {
-  const specs = hosts.map((name) => ({
-    name,
-    namespace: world.namespaceByPlace[name],
-    address: `${addresses[name]}:8080`,
-  }));
+export const specsIn = (world: World): HostSpec[] =>
+  hosts.map((name) => ({ name, namespace: world.namespaceByPlace[name], address: `${addresses[name]}:8080` }));
+
+export async function makeCluster(run: Run, checks: Checks, specs: readonly HostSpec[], arctic: Arctic): Promise<void> {
   await checks.need("a license authority and a license (arctic license keygen, issue)", [], () =>
     makeLicense(run, arctic),
   );
@@ -103,7 +107,7 @@ async function makeCluster(run: Run, checks: Checks, world: World, arctic: Arcti
   });
 }
 
-async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
+export async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
   const { server, serverV6, serverSecond } = addresses;
   const carry = (name: string, claim: Claim, work: () => Promise<Transfer>) =>
     checks.make(name, pathLogs, async () => {

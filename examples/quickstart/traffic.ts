@@ -33,6 +33,19 @@ export async function expectUnreachable(run: Run, world: World): Promise<void> {
   if (download.code === 0 || ping.code === 0) throw new Error("the client reaches the server without the cluster");
 }
 
+/** Throws if the guest reaches the server, or does not reach the backbone. A service's route covers the guest, but the firewall bars it. */
+export async function expectGuestBarred(run: Run, world: World): Promise<void> {
+  const asGuest = (argv: readonly string[]) =>
+    finish(within(world.namespaceByPlace.guest, argv), { timeoutMs: 30_000, signal: run.signal });
+  const [download, ping, outside] = await Promise.all([
+    asGuest(downloadArgv(addresses.serverSecond, "guest", 1, 1)),
+    asGuest(["ping", "-n", "-c", "1", "-W", "1", addresses.serverSecond]),
+    asGuest(["ping", "-n", "-c", "1", "-w", "15", addresses.beta]),
+  ]);
+  if (download.code === 0 || ping.code === 0) throw new Error("the guest reaches the server through the firewall");
+  if (outside.code !== 0) throw new Error("the guest does not reach the backbone, so its network does not work");
+}
+
 /** Downloads `bytes` over TCP. Throws if client and server do not report the same SHA-256. */
 export async function download(
   run: Run,

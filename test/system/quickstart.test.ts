@@ -113,7 +113,7 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     "refuses to start while another quickstart is running, and does not disturb it",
     async () => {
       const running = start([]);
-      await running.waitFor("six network namespaces");
+      await running.waitFor("seven network namespaces");
       const runId = currentRunId();
       const second = start(["--once"]);
       expect(await second.ended).toBe(1);

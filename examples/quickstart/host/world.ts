@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { run } from "./command.ts";
 import type { Inventory } from "./inventory.ts";
 
@@ -5,17 +6,20 @@ import type { Inventory } from "./inventory.ts";
  * The quickstart's network: a client's LAN, three hosts on a backbone, and a server's LAN behind the third.
  *
  *     client ── 10.71.1.0/24 ── alpha ──┐
+ *     guest ─── 10.71.9.0/24 ───┘       │
  *                               beta  ──┼── backbone 10.70.0.0/24, fd70::/64
  *     server ── 10.71.3.0/24 ── gamma ──┘
  *               10.71.4.0/24
  *
- * Alpha and gamma are gateways. They forward all traffic that no service covers.
+ * Alpha and gamma are gateways. Each has NAT, and a firewall that drops by default.
  *
  * Only gamma and the server know the server's networks. Alpha has no route to them, and no default route: a packet from
  * the client gets there through the cluster or not at all.
  */
-export const places = ["backbone", "client", "alpha", "beta", "gamma", "server"] as const;
+export const places = ["backbone", "client", "guest", "alpha", "beta", "gamma", "server"] as const;
 export type Place = (typeof places)[number];
+
+const FIREWALL = fileURLToPath(new URL("../gateway.nft", import.meta.url));
 
 export const hosts = ["alpha", "beta", "gamma"] as const;
 
@@ -38,6 +42,7 @@ const cables: readonly Cable[] = [
   ["beta", "eth0", "backbone", "beta"],
   ["gamma", "eth0", "backbone", "gamma"],
   ["client", "eth0", "alpha", "lan0"],
+  ["guest", "eth0", "alpha", "guest0"],
   ["server", "eth0", "gamma", "lan0"],
 ];
 
@@ -57,9 +62,11 @@ const settings: Record<Place, readonly string[]> = {
     // The address of the service "own-address" in this LAN. See cluster.yaml.
     "route add 10.71.4.0/24 via 10.71.1.50",
   ],
+  guest: [...interfaceUp("eth0", ["10.71.9.10/24"]), "route add default via 10.71.9.1"],
   alpha: [
     ...interfaceUp("eth0", ["10.70.0.11/24", "fd70::11/64"]),
     ...interfaceUp("lan0", ["10.71.1.1/24", "fd71:1::1/64"]),
+    ...interfaceUp("guest0", ["10.71.9.1/24"]),
   ],
   beta: interfaceUp("eth0", ["10.70.0.12/24", "fd70::12/64"]),
   gamma: [
@@ -119,6 +126,7 @@ export async function buildWorld(inventory: Inventory, runId: string): Promise<W
       "net.ipv6.conf.all.forwarding=1",
       "net.ipv4.ip_forward=1",
     ]);
+    await run(["ip", "netns", "exec", named(gateway), "nft", "-f", FIREWALL]);
   }
   const namespaceByPlace = Object.fromEntries(places.map((place) => [place, named(place)])) as Record<Place, string>;
   return { namespaceByPlace };
