@@ -19,6 +19,8 @@ const CLEAR_MARK = `meta mark & ${markText(HOST_MARK_MASK)} { ${OUR_MARKS.join("
 /** The packets that must go into the veth. */
 const RETURNING = [`ct direction reply ct label ${LABEL.fromVeth}`, `ct direction original ct label ${LABEL.toVeth}`];
 
+const OWN_RETURN = `${RETURNING[0]} ${setMark(HOST_MARK.veth)}`;
+
 /** Before all other programs' chains, and after them. */
 export const FIRST = -450;
 export const LAST = 450;
@@ -48,10 +50,9 @@ export const WAY_BACK: readonly Chain[] = [
       ]),
     ],
   },
-  {
-    name: "veth_own_return",
-    rules: [hook("route", "output", LAST), `${RETURNING[0]} ${setMark(HOST_MARK.veth)}`],
-  },
+  // NAT routes the packet anew, and drops it if the host has no route to the client.
+  { name: "veth_own_before_nat", rules: [hook("route", "output", -110), OWN_RETURN] },
+  { name: "veth_own_return", rules: [hook("route", "output", LAST), OWN_RETURN] },
   { name: "veth_delivered", rules: [hook("filter", "input", FIRST), CLEAR_MARK] },
   { name: "veth_forwarded", rules: [hook("filter", "forward", FIRST), CLEAR_MARK] },
   {

@@ -36,7 +36,9 @@ const SLOW_READER = `
   const [address, bytes] = process.argv.slice(1);
   const socket = require("net").connect(9000, address, () => socket.write(bytes + "\\n"));
   const pieces = [];
-  socket.on("data", (piece) => { pieces.push(piece); socket.pause(); setTimeout(() => socket.resume(), 30); });
+  let pauseMs = 500;
+  process.stdin.once("data", () => (pauseMs = 0)).unref();
+  socket.on("data", (piece) => { pieces.push(piece); socket.pause(); setTimeout(() => socket.resume(), pauseMs); });
   socket.on("end", () => {
     const all = Buffer.concat(pieces);
     const body = all.subarray(all.indexOf(10) + 1, -32);
@@ -217,11 +219,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       routes: [{ route_id: 1, priority: 0, dest_cidr: "198.51.100.0/24" }],
     });
     const echoes = pair.world.inside("client", "ping", "-n", "-q", "-c", "200", "-i", "0.02", "10.71.3.2");
-    const read = pair.world.inside("client", process.execPath, "-e", SLOW_READER, "10.71.3.2", String(20 * 2 ** 20));
-    let isRead = false;
-    void read.finally(() => {
-      isRead = true;
-    });
+    const reader = pair.world.start("client", process.execPath, "-e", SLOW_READER, "10.71.3.2", String(20 * 2 ** 20));
     const client = pair.client("a");
     for (let round = 0; round < 4; round += 1) {
       await client.apply(planOf(PEER_A, [b, c], [routed("entry"), onLan("entry"), toC]));
@@ -229,9 +227,10 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       await client.apply(planOf(PEER_A, [b], [routed("entry")]));
       expect(await pair.world.behindVeth("a", "ip", "-o", "link")).not.toContain(vxlanName(PEER_C));
     }
-    expect(isRead).toBe(false);
+    expect(reader.output()).toBe("");
+    reader.process.stdin?.write("hurry\n");
     expect(await echoes).toContain("200 received");
-    expect(JSON.parse(await read)).toEqual({ isWhole: true, bytes: 20 * 2 ** 20 });
+    expect(JSON.parse(await reader.waitFor(/\{.*\}/))).toEqual({ isWhole: true, bytes: 20 * 2 ** 20 });
     await pair.apply([routed("entry"), onLan("entry")], [routed("exit"), onLan("exit")]);
     await pair.active("a");
   });

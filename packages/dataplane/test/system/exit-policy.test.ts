@@ -253,6 +253,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await arrives("after-the-takeover")).toBe(true);
     expect(await asked()).toBe(`${flow[0]} x\n`);
     await world.inside("a", "ip", "route", "delete", `${flow[1]}/32`);
+    await expect.poll(() => pair.ping(flow[1])).toContain("3 received");
   });
 
   test("in turn, a compromised exit can answer only the client that asked", async () => {
@@ -392,7 +393,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     await pair.active("b");
     const dial = (port: number) => pair.world.inside("client", process.execPath, "-e", DIAL, "10.71.3.1", String(port));
     await expect.poll(() => dial(PORT)).toBe("connected");
-    expect(onHost.output()).toContain(`tcp ::ffff:10.71.3.1 ${PORT}`);
+    await expect.poll(onHost.output).toContain(`tcp ::ffff:10.71.3.1 ${PORT}`);
     expect(await dial(AGENT_PORT)).not.toBe("connected");
     expect(onHost.output()).not.toContain(`${AGENT_PORT}\n`);
   });

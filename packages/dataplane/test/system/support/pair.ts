@@ -33,11 +33,16 @@ export interface Pair {
   destroy(): Promise<void>;
 }
 
-/** Both data planes get `flags`. `main` is the program to run instead of the tested one. */
-export async function startPair(flags: readonly string[] = [], main?: string): Promise<Pair> {
+/** Both data planes get `flags`. `main` is the program to run instead of the tested one. `wrapper` starts Node. */
+export async function startPair(
+  flags: readonly string[] = [],
+  main?: string,
+  wrapper: readonly string[] = [],
+): Promise<Pair> {
   const world = await makeWorld();
   try {
-    return await pairIn(world, [...(main === undefined ? programArguments("arctic-dataplane") : [main]), ...flags]);
+    const program = main === undefined ? programArguments("arctic-dataplane") : [main];
+    return await pairIn(world, [...wrapper, process.execPath, ...program, ...flags]);
   } catch (error) {
     await world.destroy();
     throw error;
@@ -120,7 +125,6 @@ async function startHost(world: World, host: DataplaneHost, command: readonly st
 function launch(world: World, host: DataplaneHost, command: readonly string[]): Child {
   return world.start(
     host,
-    process.execPath,
     ...command,
     ...["--state-dir", `${world.folder}/${host}`, "--control-socket", `${world.folder}/${host}.sock`],
     ...["--remove-on-stop", "--log-format", "text"],

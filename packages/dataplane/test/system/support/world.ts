@@ -226,7 +226,7 @@ async function address(world: World, host: Host, link: string, net: number, numb
   await world.inside(host, "ip", "addr", "add", `fd71:${net}::${number}/64`, "dev", link, "nodad");
 }
 
-function startChild(command: string, args: string[]): Child {
+export function startChild(command: string, args: string[]): Child {
   const child = spawn(command, args, { stdio: ["pipe", "pipe", "pipe"] });
   let text = "";
   const collect = (chunk: Buffer): void => {

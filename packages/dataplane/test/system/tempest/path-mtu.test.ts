@@ -3,7 +3,11 @@ import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { missingForWorld } from "../support/world.ts";
 
-describeUnlessMissing(await missingForWorld(), "a path that drops large packets without a word", () => {
+/** Drops large packets without an ICMP message, and fragments too, as many paths do. */
+const NARROW = `table inet narrow { chain narrow { type filter hook prerouting priority -500;
+  iifname wan0 meta l4proto udp meta length > 1450 drop; iifname wan0 ip frag-off & 0x3fff != 0 drop; }; }`;
+
+describeUnlessMissing(await missingForWorld(), "the tunnel's MTU", () => {
   let pair: Pair;
 
   beforeAll(async () => {
@@ -11,23 +15,28 @@ describeUnlessMissing(await missingForWorld(), "a path that drops large packets 
   });
   afterAll(() => pair?.destroy());
 
-  /** Gives the links between the hosts this MTU, and drops what is longer than `most`, before fragments are put together. */
-  const narrow = async (mtu: number, most: number): Promise<void> => {
-    const drop = `table inet path { chain in { type filter hook prerouting priority -450; iifname wan0 meta length > ${most} drop; }; }`;
-    for (const host of ["a", "b"] as const) {
-      await pair.world.inside(host, "ip", "link", "set", "wan0", "mtu", String(mtu), "gso_max_segs", "1");
-      await pair.world.inside(host, "sh", "-c", `nft delete table inet path 2>&-; nft '${drop}'`);
-    }
-  };
-  const ping = (bytes: number): Promise<string> =>
-    pair.world.inside("client", "sh", "-c", `ping -n -c 3 -i 0.2 -W 2 -s ${bytes} 10.71.3.2 || true`);
+  const ping = (bytes: number, flags = "-M do") =>
+    pair.world.inside(
+      "client",
+      "sh",
+      "-c",
+      `ip route flush cache; ping -n -c 1 -W 2 ${flags} -s ${bytes - 28} 10.71.3.2; true`,
+    );
+  const mtu = async () => (await pair.client("a").observe()).peers[0]?.tunnel?.mtu ?? 0;
 
-  test.each([
-    [1500, 1280],
-    [9000, 1500],
-  ])("carries everything when hosts with an MTU of %i have a path of %i bytes", async (mtu, most) => {
-    await narrow(mtu, most);
-    await expect.poll(() => pair.ask("tcp", "10.71.3.2", 3_000_000)).toMatchObject({ outcome: "answered" });
-    for (const bytes of [1_252, 4_000]) await expect.poll(() => ping(bytes)).toContain("3 received");
+  test("is 1,350 on a path of 1,500 bytes; a larger packet is answered or fragmented, as by a router", async () => {
+    expect(await ping(1350)).toContain("1 received");
+    expect(await ping(1351)).toContain("Frag needed and DF set (mtu = 1350)");
+    expect(await ping(1500, "-M dont")).toContain("1 received");
+  });
+
+  test("follows a path that silently drops large packets, and its recovery", async () => {
+    await pair.world.inside("b", "nft", NARROW);
+    await expect.poll(mtu, { timeout: 40_000 }).toBeLessThan(1350);
+    const lowered = await mtu();
+    await expect.poll(() => ping(1350)).toContain(`(mtu = ${lowered})`);
+    expect(await ping(lowered)).toContain("1 received");
+    await pair.world.inside("b", "nft", "delete table inet narrow");
+    await expect.poll(() => ping(1350), { timeout: 40_000 }).toContain("1 received");
   });
 });
