@@ -30,3 +30,10 @@ export function programArguments(name: keyof typeof SOURCES): string[] {
   const [, options = ""] = /^#!.*\bnode\b ?(.*)/.exec(readFileSync(file, "utf8")) ?? [];
   return [...options.split(" ").filter((option) => option !== ""), file];
 }
+
+/** The built release that `npm run upgrade` and `npm run bench` have prepared. */
+export function releaseCheckout(): string {
+  const folder = process.env.ARCTIC_RELEASE_CHECKOUT;
+  if (folder === undefined) throw new Error("no release is built: start this by its npm script");
+  return folder;
+}

@@ -1,0 +1,32 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { closeRun, openRun } from "../../examples/quickstart/run.ts";
+import { Checks, Stopped } from "../../examples/quickstart/view/result.ts";
+import { Screen } from "../../examples/quickstart/view/screen.ts";
+import { withCleanup } from "../support/cleanup.ts";
+import { releaseCheckout } from "../support/programs.ts";
+import { upgradeCluster } from "./upgrade.ts";
+
+/** Upgrades the quickstart's cluster twice: the entry first, and the exit first. `--first HOST` runs one of the two. */
+
+const { values } = parseArgs({ options: { first: { type: "string", multiple: true, default: ["alpha", "gamma"] } } });
+const results: boolean[] = [];
+
+for (const first of values.first) {
+  const folder = await mkdtemp(join(tmpdir(), "arctic-upgrade-"));
+  const run = await openRun(join(folder, "run"), new Screen(process.stdout), new AbortController().signal);
+  const checks = new Checks(run.screen, run.signal);
+  const close = (): Promise<void> => closeRun(run).finally(() => rm(folder, { recursive: true, force: true }));
+  await withCleanup(close, () =>
+    upgradeCluster(run, checks, releaseCheckout(), first).catch((error: unknown) => {
+      if (!(error instanceof Stopped)) throw error;
+    }),
+  );
+  results.push(...checks.all.map(({ ok }) => ok));
+}
+
+const failed = results.filter((ok) => !ok).length;
+process.stdout.write(`${results.length - failed} passed, ${failed} failed\n`);
+process.exitCode = failed === 0 ? 0 : 1;
