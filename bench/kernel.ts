@@ -29,13 +29,13 @@ async function rows({ world, client }: Pair) {
     const services = servicesOf(round);
     await apply([]);
     whole.push(await apply(services));
-    await expectInKernel(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
+    await expectInKernel(world.behindVeth("a", "nft", "list", "table", "inet", "arctic"), services);
     for (let change = 0; change < ROUNDS; change += 1) {
       const at = change * 100 + round;
       services[at] = numbered(at, `10.${200 + round}.${change}.0/24`);
       changed.push(await apply(services));
     }
-    await expectInKernel(world.inside("a", "nft", "list", "table", "inet", "arctic"), services);
+    await expectInKernel(world.behindVeth("a", "nft", "list", "table", "inet", "arctic"), services);
     unchanged.push(await apply(services));
     const startedAt = performance.now();
     await world.inside("server", "nft", "-f", `${world.folder}/by-hand.nft`);

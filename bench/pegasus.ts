@@ -1,6 +1,15 @@
 import { parseArgs } from "node:util";
-import { loadNow, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { type Contender, interleave, medianRow, type Round } from "./dataplane/rounds.ts";
+import { residentMb } from "./dataplane/load.ts";
+import { type Contender, interleave } from "./dataplane/rounds.ts";
+import {
+  bulkContender,
+  bulkRow,
+  connectionContender,
+  connectionRow,
+  cpuRow,
+  SERVER,
+  traffic,
+} from "./dataplane/tcp-contenders.ts";
 import {
   arcticTestbed,
   directTestbed,
@@ -18,13 +27,6 @@ import {
 import { limited, median, type Row, report, row } from "./support/report.ts";
 
 /** Compares TCP through Pegasus with HAProxy, in network namespaces of a real kernel. */
-
-const SERVER = "10.71.3.2";
-
-interface Bulk {
-  readonly gbps: number;
-  readonly cpuPerGb: number;
-}
 
 /** `--part NAME` runs one part and can be repeated. `--rounds N` sets the number of undisturbed rounds. */
 const PARTS = { "one-hop": oneHop, bulk, connections, latency, memory } as const;
@@ -101,50 +103,10 @@ const plan = (testbeds: readonly Testbed[]) => ({
   most: 2 * Number(values.rounds),
 });
 
-/** One stream of two seconds. The relay's counters must show at least the bytes that arrived. */
-function bulkContender(testbed: Testbed): Contender<Bulk> {
-  return {
-    name: testbed.name,
-    measure: async () => {
-      const namespaces = new Set(namespacesOf(testbed));
-      const relays = testbed.relays();
-      if (relays.length === 0 && testbed.name !== "direct") throw new Error(`no relay of ${testbed.name} runs`);
-      const carried = await testbed.carried();
-      const before = loadNow(namespaces);
-      const { bytes, gbps } = await iperf(testbed);
-      const cpu = secondsBetween(before, loadNow(namespaces), relays);
-      const now = await testbed.carried();
-      if (carried !== undefined && now !== undefined && now - carried < bytes)
-        throw new Error(`${bytes} bytes arrived, but ${testbed.name} carried ${now - carried}`);
-      return { gbps, cpuPerGb: cpu / (bytes / 1e9) };
-    },
-  };
-}
-
-async function iperf({ world }: Testbed): Promise<{ bytes: number; gbps: number }> {
-  const { end } = JSON.parse(await world.inside("client", "iperf3", "-c", SERVER, "-t", "2", "-J"));
-  return { bytes: end.sum_received.bytes, gbps: end.sum_received.bits_per_second / 1e9 };
-}
-
-function connectionContender(testbed: Testbed): Contender<{ perSecond: number }> {
-  return {
-    name: testbed.name,
-    measure: async () => {
-      const result = JSON.parse(await traffic(testbed, "connections", "2"));
-      if (result.failed > result.perSecond / 100)
-        throw new Error(`${result.failed} connections through ${testbed.name} failed`);
-      return result;
-    },
-  };
-}
-
 const latencyContender = (testbed: Testbed): Contender<{ p50: number; p99: number }> => ({
   name: testbed.name,
   measure: async () => JSON.parse(await traffic(testbed, "latency", "3000")),
 });
-
-const traffic = ({ world }: Testbed, role: string, amount: string): Promise<string> =>
-  world.inside("client", ...NODE, program("traffic"), role, SERVER, String(ECHO_PORT), amount);
 
 /** Memory of an idle worker, and with 10,000 idle flows. Each flow must still answer afterwards. */
 async function memory(open: Open): Promise<Row[]> {
@@ -171,29 +133,5 @@ async function memory(open: Open): Promise<Row[]> {
     row("of 10,000 idle flows answer", "flows", answered, "opened", flows, { atLeast: 1 }),
   ];
 }
-
-type Target = { atLeast: number } | { atMost: number };
-
-const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed, target: Target) =>
-  medianRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
-/** Has no target of its own. The processor time per byte explains the rate. */
-const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed) =>
-  medianRow({
-    ...{ name, unit: "CPU-s/GB", rounds, ours: ours.name, rival: rival.name },
-    of: ({ cpuPerGb }) => cpuPerGb,
-    target: { atLeast: 0 },
-  });
-const connectionRow = (
-  name: string,
-  rounds: readonly Round<{ perSecond: number }>[],
-  ours: Testbed,
-  rival: Testbed,
-  atLeast: number,
-) =>
-  medianRow({
-    ...{ name, unit: "conn/s", rounds, ours: ours.name, rival: rival.name },
-    of: ({ perSecond }) => perSecond,
-    target: { atLeast },
-  });
 
 await main();

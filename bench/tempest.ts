@@ -89,7 +89,7 @@ async function manyPeers(open: <C extends Testbed>(testbed: Promise<C>) => Promi
   );
   const plan = { format: 1, peer_id: PEER_A, peers, services, cluster_endpoints: [], agent_ports: [8080] } as const;
   await pair.client("a").apply({ ...plan, cluster_endpoints: [], agent_ports: [8080] });
-  const links = (await world.inside("a", "ip", "-o", "link")).match(/arx-/g)?.length ?? 0;
+  const links = (await world.behindVeth("a", "ip", "-o", "link")).match(/arx-/g)?.length ?? 0;
   if (links < PEERS) throw new Error(`only ${links} of ${PEERS} peers have a tunnel`);
   await world.inside("client", "ping", "-c", "3", "-i", "0.2", SERVER);
   return [

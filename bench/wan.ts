@@ -1,11 +1,7 @@
-import { execFile } from "node:child_process";
-import { parseArgs, promisify } from "node:util";
-import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
-import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
-import type { World } from "../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../test/support/cleanup.ts";
-import { type LongPath, openLongPath } from "./dataplane/long-path.ts";
-import { BUILT, NODE, program, SERVICE } from "./dataplane/testbeds.ts";
+import { parseArgs } from "node:util";
+import type { PathProperties } from "./dataplane/long-path.ts";
+import { withTestbeds } from "./dataplane/testbeds.ts";
+import { type WanTestbed, type Way, wanTestbed } from "./dataplane/wan-testbed.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -27,31 +23,15 @@ const { values } = parseArgs({
   },
 });
 
-interface Cell {
-  readonly roundTripMs: number;
-  readonly lossPercent: number;
-}
-
-const PORT = 9_600;
-/** The server, by a service and by plain routes. */
-const SERVERS = { arctic: "10.71.3.2", plain: "10.72.3.2" } as const;
-type Way = keyof typeof SERVERS;
-
-const run = promisify(execFile);
+type Cell = Omit<PathProperties, "rateMbit">;
 
 async function main(): Promise<void> {
-  const pair = await startPair([], BUILT);
-  const middle = `${pair.world.name("a")}-b`;
-  const remove = async (): Promise<void> => {
-    await pair.destroy();
-    await run("ip", ["netns", "del", middle]).catch(() => {});
-  };
-  await withCleanup(remove, async () => {
-    const path = await insertLongPath(pair.world, middle);
+  await withTestbeds(async (open) => {
+    const wan = await open(wanTestbed());
     const rows: Row[] = [];
-    process.stderr.write(`The path is made by ${path.madeBy}.\n`);
+    process.stderr.write(`The path is made by ${wan.madeBy}.\n`);
     for (const [index, cell] of cells().entries()) {
-      rows.push(...(await measure(pair, path, cell)));
+      rows.push(...(await measure(wan, cell)));
       if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${index + 1} of ${cells().length} paths measured\n`);
     }
     report(rows);
@@ -71,57 +51,8 @@ function cells(): Cell[] {
   );
 }
 
-/** Puts the emulated path between a and b, and adds plain routes that bypass their services. */
-async function insertLongPath(world: World, middle: string): Promise<LongPath> {
-  await run("ip", ["netns", "add", middle]);
-  await world.inside("a", "ip", "link", "del", "wan0");
-  for (const [host, end, number] of [
-    ["a", "left", 1],
-    ["b", "right", 2],
-  ] as const) {
-    const inner = ["type", "veth", "peer", "name", end, "netns", middle];
-    await run("ip", ["link", "add", "wan0", "netns", world.name(host), ...inner]);
-    await world.inside(host, "ip", "addr", "add", `10.71.2.${number}/24`, "dev", "wan0");
-    await world.inside(host, "ip", "link", "set", "wan0", "up");
-    await run("ip", ["-n", middle, "link", "set", end, "up"]);
-    await world.inside(host, "sysctl", "-qw", "net.ipv4.ip_forward=1");
-  }
-  await world.inside("client", "ip", "addr", "add", "10.72.1.2/24", "dev", "c0");
-  await world.inside("a", "ip", "addr", "add", "10.72.1.1/24", "dev", "lan0");
-  await world.inside("b", "ip", "addr", "add", "10.72.3.1/24", "dev", "lan0");
-  await world.inside("server", "ip", "addr", "add", "10.72.3.2/24", "dev", "s0");
-  await world.inside("a", "ip", "route", "add", "10.72.3.0/24", "via", "10.71.2.2");
-  await world.inside("b", "ip", "route", "add", "10.72.1.0/24", "via", "10.71.2.1");
-  // Client and server use the congestion control of most hosts, whatever this one has.
-  for (const [host, far, near] of [
-    ["client", 3, 1],
-    ["server", 1, 3],
-  ] as const) {
-    for (const net of [71, 72]) {
-      const way = [`10.${net}.${far}.0/24`, "via", `10.${net}.${near}.1`, "src", `10.${net}.${near}.2`];
-      await world.inside(host, "ip", "route", "replace", ...way, "congctl", "cubic");
-    }
-  }
-  for (const host of ["client", "a", "b", "server"] as const) {
-    // TCP metrics that the kernel caches in one cell must not affect the next.
-    await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
-  }
-  await world.start("server", ...NODE, program("transfer"), "serve", String(PORT)).waitFor(/listening/);
-  return openLongPath(world, middle);
-}
-
-async function measure(pair: Pair, path: LongPath, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
-  // Links of the previous cell have adapted to another path.
-  await pair.apply([], []);
-  await path.set({ roundTripMs, lossPercent, rateMbit: Number(values.rate) });
-  const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];
-  await pair.apply([service(SERVICE, "entry", PEER_B, { routes })], [service(SERVICE, "exit", PEER_A, { routes })]);
-  const load = async (way: Way, ...argv: string[]): Promise<number> => {
-    const [role = "", ...rest] = argv;
-    return Number(
-      await pair.world.inside("client", ...NODE, program("transfer"), role, SERVERS[way], String(PORT), ...rest),
-    );
-  };
+async function measure({ load, set }: WanTestbed, { roundTripMs, lossPercent }: Cell): Promise<Row[]> {
+  await set({ roundTripMs, lossPercent, rateMbit: Number(values.rate) });
   const both = async (work: (way: Way) => Promise<number>) => ({
     plain: await work("plain"),
     arctic: await work("arctic"),

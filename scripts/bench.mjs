@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
+import { withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -16,9 +17,10 @@ await main(async () => {
   }
   if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
+  const args = name === "release" ? await withBuiltRelease(flags) : flags;
   const output = [];
   const code = await step(`bench ${name}`, () =>
-    runPinnedNode(["--conditions=arctic-source", "--expose-gc", `bench/${name}.ts`, ...flags], {
+    runPinnedNode(["--conditions=arctic-source", "--expose-gc", `bench/${name}.ts`, ...args], {
       onOutput: (part) => output.push(part),
     }),
   );

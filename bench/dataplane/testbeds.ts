@@ -51,8 +51,8 @@ export async function directTestbed(): Promise<Testbed> {
 }
 
 /** Two complete data planes. */
-export async function arcticTestbed(workers: number): Promise<Testbed & { readonly pair: Pair }> {
-  const pair = await startPair(["--workers", String(workers)], BUILT);
+export async function arcticTestbed(workers: number, main: string = BUILT): Promise<Testbed & { readonly pair: Pair }> {
+  const pair = await startPair(["--workers", String(workers)], main);
   const { world } = pair;
   await serve(world);
   const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];
@@ -226,7 +226,7 @@ async function certificates(world: World): Promise<void> {
   }
 }
 
-function testbedOf(name: string, world: World, relays: readonly RegExp[], carried: Testbed["carried"]): Testbed {
+export function testbedOf(name: string, world: World, relays: readonly RegExp[], carried: Testbed["carried"]): Testbed {
   return {
     name,
     world,
@@ -302,7 +302,7 @@ async function innerNetwork(world: World): Promise<void> {
   for (const host of ["client", "server"] as const) {
     const [local, remote, address] = ends[host];
     const link = `ip link add inner0 type vxlan id 5 local ${local} remote ${remote} dstport 4789 srcport 4789 4790`;
-    // With its 50 bytes of headers it fits the MTU of Tempest, 1280. So neither tunnel has to fragment.
+    // With its 50 bytes of headers it fits the least MTU of Tempest, 1280. So neither tunnel has to fragment.
     await world.inside(
       host,
       "sh",

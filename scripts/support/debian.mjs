@@ -27,6 +27,7 @@ export const benchPackages = {
   dashboard: ["chromium"],
   wan: trafficPackages,
   tempest: [...trafficPackages, "iperf3"],
+  release: [...trafficPackages, "iperf3"],
   kernel: trafficPackages,
   limits: trafficPackages,
   steady: [...trafficPackages, "iperf3"],

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hostDirectory, within } from "../../examples/quickstart/cluster.ts";
+import { hostDirectory } from "../../examples/quickstart/cluster.ts";
 import { missingCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { run } from "../../examples/quickstart/host/command.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
@@ -46,12 +46,13 @@ export async function killAgents({ kills, seed }: ChaosOptions, progress: (text:
 
 /** The services that the kernel has counters for. The upper half of a packet's mark is the service's number. */
 async function servicesInKernel(cluster: RunningCluster, host: "alpha" | "gamma"): Promise<ReadonlySet<string>> {
-  const listing = ["nft", "list", "set", "inet", "arctic", "counted"];
-  const text = await run(within(cluster.world.namespaceByPlace[host], listing));
+  const folder = join(hostDirectory(cluster.run, host), "dataplane");
+  const listing = ["nsenter", `--net=${join(folder, "namespace")}`, "nft", "list", "set", "inet", "arctic", "counted"];
+  const text = await run(listing);
   const numbers = new Set(
     [...text.matchAll(/original \. 0x([0-9a-f]{8})/g)].map(([, mark]) => Number(`0x${mark}`) >>> 16),
   );
-  const file = join(hostDirectory(cluster.run, host), "dataplane", "numbers.json");
+  const file = join(folder, "numbers.json");
   const { services } = JSON.parse(await readFile(file, "utf8")) as { services: { taken: Record<string, number> } };
   const idByNumber = new Map(Object.entries(services.taken).map(([id, number]) => [number, id]));
   return new Set([...numbers].map((number) => idByNumber.get(number) ?? `number ${number}`));

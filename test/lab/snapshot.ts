@@ -7,6 +7,7 @@ getent passwd | grep arctic
 getent group | grep arctic
 systemctl list-unit-files --no-legend 'arctic*'
 ls -l /proc/[0-9]*/exe 2>/dev/null | grep -o '/usr/lib/arctic.*'
+grep -als ARCTIC_KEEPS= /proc/[0-9]*/environ
 nft list ruleset
 ip rule; ip -6 rule
 ip xfrm policy; ip xfrm state

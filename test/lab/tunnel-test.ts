@@ -3,6 +3,8 @@ import { until } from "./command.ts";
 import type { Host } from "./host.ts";
 import { echoed, serverOf } from "./site.ts";
 
+const INSIDE = "nsenter --net=/var/lib/arctic/dataplane/namespace";
+
 /** Tests the tunnel of the service from host a to host b: the kernel's WireGuard if the hosts have it, else wireguard-go. */
 export async function testTunnel(checks: Checks, a: Host, b: Host): Promise<void> {
   await checks.check(
@@ -11,21 +13,21 @@ export async function testTunnel(checks: Checks, a: Host, b: Host): Promise<void
       await echoed("UDP", a, b, 60);
       const before = await bytesCounted(a);
       const ping = (options: string) => `ip netns exec lan ping -c 1 -w ${5 * a.slowness} ${options} ${serverOf(b)}`;
-      await a.run(ping("-M do -s 1252"));
-      await a.waitForOutput(ping("-M do -s 1253"), /mtu ?= ?1280/);
+      await a.waitForOutput(ping("-M do -s 1322"), /1 received/);
+      await a.waitForOutput(ping("-M do -s 1323"), /mtu ?= ?1350/);
       await a.run(ping("-s 8000"));
       await until(
         "the answers are counted",
         30 * a.slowness,
         async () => (await bytesCounted(a)) > before + 9000 || undefined,
       );
-      await a.waitForOutput(`arctic trace ${serverOf(a)} ${serverOf(b)}`, /the last handshake with site-b was at/);
+      await a.waitForOutput(`arctic trace ${serverOf(a)} ${serverOf(b)}`, /a probe came back from site-b/);
     },
   );
   await checks.check("TCP and UDP follow a host to a new address, and back", () => move(a, b));
   if (!a.hasOwnKernel) return;
   await checks.check("both hosts use the kernel's WireGuard, which carries UDP after a key rotation", async () => {
-    for (const host of [a, b]) await host.waitForOutput("ip -details link show tempest0", /wireguard/);
+    for (const host of [a, b]) await host.waitForOutput(`${INSIDE} ip -details link show tempest0`, /wireguard/);
     await changeTunnelKey(a, b);
   });
 }
@@ -46,7 +48,7 @@ async function move(a: Host, b: Host): Promise<void> {
     await a.waitForOutput(`ping -c 1 -w 2 ${address}`, /1 received/);
     await echoed("TCP", a, b, 60);
     await echoed("UDP", a, b, 60);
-    await a.waitForOutput("wg show tempest0 endpoints", new RegExp(`${address}:51840`));
+    await a.waitForOutput(`${INSIDE} wg show tempest0 endpoints`, new RegExp(`${address}:51840`));
   };
   await expectTrafficAt(elsewhere);
   await a.run(`socat -u /dev/null TCP:${elsewhere}:7001`);
@@ -57,7 +59,7 @@ async function changeTunnelKey(a: Host, b: Host): Promise<void> {
   await a.run("echo ARCTIC_TUNNEL_KEY_OVERLAP_SECONDS=20 >/etc/default/arctic-dataplane");
   await a.run("systemctl restart arctic-dataplane");
   await echoed("UDP", a, b, 60);
-  const key = () => a.run("wg show tempest0 public-key");
+  const key = () => a.run(`${INSIDE} wg show tempest0 public-key`);
   const before = await key();
   // systemd reports the service as started when the kernel has its rules, a little before it answers.
   await until("the data plane takes the command", 60 * a.slowness, async () => {

@@ -1,0 +1,76 @@
+import { loadNow, secondsBetween } from "./load.ts";
+import { type Contender, medianRow, type Round } from "./rounds.ts";
+import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
+
+/** TCP from a testbed's client to its server, and the rows that compare two testbeds. */
+
+export const SERVER = "10.71.3.2";
+
+interface Bulk {
+  readonly gbps: number;
+  readonly cpuPerGb: number;
+}
+
+/** One stream of two seconds. The relay's counters must show at least the bytes that arrived. */
+export function bulkContender(testbed: Testbed): Contender<Bulk> {
+  return {
+    name: testbed.name,
+    measure: async () => {
+      const namespaces = new Set(namespacesOf(testbed));
+      const relays = testbed.relays();
+      if (relays.length === 0 && testbed.name !== "direct") throw new Error(`no relay of ${testbed.name} runs`);
+      const carried = await testbed.carried();
+      const before = loadNow(namespaces);
+      const { bytes, gbps } = await iperf(testbed);
+      const cpu = secondsBetween(before, loadNow(namespaces), relays);
+      const now = await testbed.carried();
+      if (carried !== undefined && now !== undefined && now - carried < bytes)
+        throw new Error(`${bytes} bytes arrived, but ${testbed.name} carried ${now - carried}`);
+      return { gbps, cpuPerGb: cpu / (bytes / 1e9) };
+    },
+  };
+}
+
+async function iperf({ world }: Testbed): Promise<{ bytes: number; gbps: number }> {
+  const { end } = JSON.parse(await world.inside("client", "iperf3", "-c", SERVER, "-t", "2", "-J"));
+  return { bytes: end.sum_received.bytes, gbps: end.sum_received.bits_per_second / 1e9 };
+}
+
+export function connectionContender(testbed: Testbed): Contender<{ perSecond: number }> {
+  return {
+    name: testbed.name,
+    measure: async () => {
+      const result = JSON.parse(await traffic(testbed, "connections", "2"));
+      if (result.failed > result.perSecond / 100)
+        throw new Error(`${result.failed} connections through ${testbed.name} failed`);
+      return result;
+    },
+  };
+}
+
+export const traffic = ({ world }: Testbed, role: string, amount: string): Promise<string> =>
+  world.inside("client", ...NODE, program("traffic"), role, SERVER, String(ECHO_PORT), amount);
+
+type Target = { atLeast: number } | { atMost: number };
+
+export const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed, target: Target) =>
+  medianRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
+/** Has no target of its own. The processor time per byte explains the rate. */
+export const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed) =>
+  medianRow({
+    ...{ name, unit: "CPU-s/GB", rounds, ours: ours.name, rival: rival.name },
+    of: ({ cpuPerGb }) => cpuPerGb,
+    target: { atLeast: 0 },
+  });
+export const connectionRow = (
+  name: string,
+  rounds: readonly Round<{ perSecond: number }>[],
+  ours: Testbed,
+  rival: Testbed,
+  atLeast: number,
+) =>
+  medianRow({
+    ...{ name, unit: "conn/s", rounds, ours: ours.name, rival: rival.name },
+    of: ({ perSecond }) => perSecond,
+    target: { atLeast },
+  });
