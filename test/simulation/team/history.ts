@@ -285,7 +285,7 @@ class History {
         ...differing.map(
           (host) => `differs: ${host.name} has ${host.team[name]?.get(id)?.text} in ${item}, not ${value?.text}`,
         ),
-        this.#model.complaintOf(item, value, name === "presence" ? removed : new Set()) ?? [],
+        this.#model.complaintOf(item, value, name === "presence", removed) ?? [],
       ].flat();
     });
     for (const host of staying) {

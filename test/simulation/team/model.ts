@@ -20,6 +20,12 @@ export interface Write {
   mustSurvive: boolean;
 }
 
+/**
+ * The violation that the README admits: a restored device with a wrong clock overwrites a change that it has forgotten, and with it the
+ * proof of what that change had replaced. The search counts it apart.
+ */
+export const KNOWN_LIMIT = "known limit";
+
 export class Model {
   /** In the order of true time. */
   readonly #writes: Write[] = [];
@@ -37,12 +43,21 @@ export class Model {
 
   /**
    * Why an item must not end with this value, or `undefined` if it may.
-   * @param vanishing the devices whose writes of this item vanish, because it expires and they were removed
+   * @param removed the removed devices, whose writes vanish if the item `expires`
    */
-  complaintOf(item: string, shown: Value | undefined, vanishing: ReadonlySet<string>): string | undefined {
+  complaintOf(
+    item: string,
+    shown: Value | undefined,
+    expires: boolean,
+    removed: ReadonlySet<string>,
+  ): string | undefined {
     const writes = this.#writes.filter((write) => write.item === item);
-    const mayVanish = writes.some(({ device }) => vanishing.has(device));
-    const isByTime = writes.every(({ isClockRight }) => isClockRight) && !mayVanish;
+    const mayVanish = expires && writes.some(({ device }) => removed.has(device));
+    const areClocksRight = writes.every(({ isClockRight }) => isClockRight);
+    const isByTime = areClocksRight && !mayVanish;
+    const isForgotten = (write: Write) =>
+      !areClocksRight &&
+      writes.slice(writes.indexOf(write) + 1).some(({ device, seen }) => device === write.device && !seen.has(write));
     const beaterOf = (write: Write) =>
       writes.find(
         (other, at) => other.mustSurvive && (other.seen.has(write) || (isByTime && at > writes.indexOf(write))),
@@ -50,14 +65,20 @@ export class Model {
     if (shown === undefined) {
       const isDeleted = writes.some((write) => write.value === undefined && beaterOf(write) === undefined);
       const lost = writes.findLast(({ mustSurvive }) => mustSurvive);
-      return isDeleted || mayVanish || lost === undefined ? undefined : `lost: ${item} lacks ${nameOf(lost)}`;
+      if (isDeleted || mayVanish || lost === undefined) return undefined;
+      const isKnown = expires && writes.some((write) => write.seen.size > 0 && isForgotten(write));
+      return `${isKnown ? KNOWN_LIMIT : "lost"}: ${item} lacks ${nameOf(lost)}`;
     }
     const write = this.writeOf(shown);
     if (write === undefined) return `invented: nobody wrote ${shown.text} in ${item}`;
     const beater = beaterOf(write);
     if (beater !== undefined) {
       const fault = beater.seen.has(write) ? "revived" : "earlier change wins";
-      return `${fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
+      const isKnown = writes.every(
+        (other) =>
+          !other.mustSurvive || !other.seen.has(write) || (other.device !== write.device && isForgotten(other)),
+      );
+      return `${isKnown && !areClocksRight ? KNOWN_LIMIT : fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
     }
     return shown.extra === write.value?.extra ? undefined : `field erased: ${item} has the extra ${shown.extra}`;
   }

@@ -13,7 +13,7 @@ export type TeamErrorCode =
   | "closed"
   | "option_invalid";
 
-/** What went wrong, and what to do next. Nothing was changed. */
+/** What went wrong, and what to do next. Nothing was changed, unless the message says so. */
 export class TeamError extends Error {
   override readonly name = "TeamError";
   readonly code: TeamErrorCode;
