@@ -1,5 +1,7 @@
 """Section 6: kinds."""
 
+import re
+
 from .encoding import ids
 from .network import parse_cidr
 from .shape import (
@@ -36,6 +38,10 @@ def _route(value):
     return len(families) == 1
 
 
+def _link_name(value):
+    return isinstance(value, str) and re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.@-]{0,14}", value) is not None
+
+
 def _service_rules(value):
     ids_of_routes = [route["route_id"] for route in value["routes"]]
     if len(set(ids_of_routes)) != len(ids_of_routes):
@@ -65,6 +71,7 @@ SERVICE = both(
         requires_interface=boolean,
         desired_ipv4_cidr=optional(interface(4)),
         desired_ipv6_cidr=optional(interface(6)),
+        interface_parent=optional(_link_name),
         fully_transparent=boolean,
         bandwidth_limit_mbps=integer(0),
         routes=list_of(_route, 256),

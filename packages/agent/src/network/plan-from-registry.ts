@@ -112,7 +112,13 @@ function planService(source: PlanSource, { id, role, other, body }: LocalService
     fully_transparent: body.fully_transparent,
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     ...(body.requires_interface
-      ? { interface: { ...given("ipv4_cidr", body.desired_ipv4_cidr), ...given("ipv6_cidr", body.desired_ipv6_cidr) } }
+      ? {
+          interface: {
+            ...given("ipv4_cidr", body.desired_ipv4_cidr),
+            ...given("ipv6_cidr", body.desired_ipv6_cidr),
+            ...given("parent", body.interface_parent),
+          },
+        }
       : {}),
     routes: body.routes.map(({ route_id, priority, weight, source_cidr, dest_cidr }) => ({
       route_id,

@@ -137,6 +137,13 @@ describe("the plan of a host", () => {
     expect(entry).toMatchObject({ interface: { ipv4_cidr: "192.0.2.77/24" }, fully_transparent: true });
   });
 
+  it("passes on the parent link, and never a name that the data plane would refuse", () => {
+    const withParent = (interface_parent: string) =>
+      planWith([service(self, ID_1, target.peerId, { requires_interface: true, interface_parent })]).services;
+    expect(withParent("eth0.10")).toMatchObject([{ interface: { parent: "eth0.10" } }]);
+    expect(withParent("eth0; drop")).toEqual([]);
+  });
+
   it("leaves out services between others, to itself, and exits for strangers", () => {
     const stranger = newIdentity();
     const services = [

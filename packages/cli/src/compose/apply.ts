@@ -128,8 +128,8 @@ class PlanRunner {
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
         await client
-          .ifMatch(step.etag)
-          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
+          .ifMatch(step.current.etag)
+          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer), step.current));
         return;
       }
       case "delete_service":

@@ -64,15 +64,15 @@ function serviceValue(service: Service, source: string, target: string): Compose
       },
     );
   }
-  const { desired_ipv4_cidr: ipv4, desired_ipv6_cidr: ipv6 } = service;
-  const hasInterface = service.requires_interface || ipv4 !== undefined || ipv6 !== undefined;
+  const { desired_ipv4_cidr: ipv4, desired_ipv6_cidr: ipv6, interface_parent: parent } = service;
+  const hasInterface = service.requires_interface || (ipv4 ?? ipv6 ?? parent) !== undefined;
   return {
     name: service.name,
     source_peer: source,
     target_peer: target,
     transport_type: service.transport_type,
     ...(service.fully_transparent ? { fully_transparent: true } : {}),
-    ...(hasInterface ? { interface: { enabled: service.requires_interface, ipv4, ipv6 } } : {}),
+    ...(hasInterface ? { interface: { enabled: service.requires_interface, ipv4, ipv6, parent } } : {}),
     ...(service.bandwidth_limit_mbps === 0 ? {} : { qos: { bandwidth_limit_mbps: service.bandwidth_limit_mbps } }),
     ...(service.routes.length === 0
       ? {}

@@ -45,6 +45,7 @@ const FIELD_ORDER = [
   "enabled",
   "ipv4",
   "ipv6",
+  "parent",
   "qos",
   "bandwidth_limit_mbps",
   "routes",

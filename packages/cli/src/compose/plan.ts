@@ -33,8 +33,8 @@ export type Step =
       readonly type: "update_service";
       readonly service: ComposeService;
       readonly id: Service["id"];
-      /** Of the service that the plan saw. */
-      readonly etag: string | undefined;
+      /** The service as the plan saw it. */
+      readonly current: Service;
       readonly differs: readonly string[];
     }
   | {
@@ -122,12 +122,18 @@ export function serviceBody(
 }
 
 /** The request that makes an existing service match the file. */
-export function serviceChange(service: ComposeService, target: Service["target_peer_id"]): UpdateService {
+export function serviceChange(
+  service: ComposeService,
+  target: Service["target_peer_id"],
+  current?: Service,
+): UpdateService {
   return {
     ...serviceFields(service),
     target_peer_id: target,
     desired_ipv4_cidr: service.interface?.ipv4 ?? null,
     desired_ipv6_cidr: service.interface?.ipv6 ?? null,
+    // A source peer of 0.2 refuses this field, even as null.
+    interface_parent: service.interface?.parent ?? (current?.interface_parent === undefined ? undefined : null),
   };
 }
 
@@ -202,7 +208,7 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
   const steps = observed.services
     .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
     .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
-  if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, etag: current.etag, differs });
+  if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, current, differs });
   return steps;
 }
 
@@ -252,6 +258,7 @@ function serviceDifferences(
     ["interface", String(current.requires_interface), String(wanted.requires_interface)],
     ["interface.ipv4", current.desired_ipv4_cidr ?? "none", service.interface?.ipv4 ?? "none"],
     ["interface.ipv6", current.desired_ipv6_cidr ?? "none", service.interface?.ipv6 ?? "none"],
+    ["interface.parent", current.interface_parent ?? "none", service.interface?.parent ?? "none"],
     ["fully_transparent", String(current.fully_transparent), String(wanted.fully_transparent)],
     ["bandwidth_limit_mbps", String(current.bandwidth_limit_mbps), String(wanted.bandwidth_limit_mbps)],
     ["routes", routesText(current.routes), routesText(wanted.routes)],

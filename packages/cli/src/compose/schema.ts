@@ -28,7 +28,12 @@ const routeSchema = routeInputSchema
     "mixes IPv4 and IPv6",
   );
 
-const interfaceSchema = z.strictObject({ enabled: yesOrNo, ipv4: api.desired_ipv4_cidr, ipv6: api.desired_ipv6_cidr });
+const interfaceSchema = z.strictObject({
+  enabled: yesOrNo,
+  ipv4: api.desired_ipv4_cidr,
+  ipv6: api.desired_ipv6_cidr,
+  parent: api.interface_parent,
+});
 
 const serviceSchema = z
   .strictObject({
@@ -105,6 +110,7 @@ export function serviceFields(service: ComposeService) {
     requires_interface: service.interface?.enabled ?? false,
     desired_ipv4_cidr: service.interface?.ipv4,
     desired_ipv6_cidr: service.interface?.ipv6,
+    interface_parent: service.interface?.parent,
     fully_transparent: service.fully_transparent,
     bandwidth_limit_mbps: service.qos?.bandwidth_limit_mbps ?? 0,
     routes: service.routes,

@@ -26,6 +26,11 @@ export const serviceFlags = {
     helpValue: "CIDR",
     summary: "IPv6 address of that interface, such as fd00::9/64.",
   }),
+  "interface-parent": Flags.string({
+    helpValue: "LINK",
+    summary:
+      "The parent link of that interface on the source host. Default, also for an empty name: the link in the address's network, or for DHCP the host's LAN, never a gateway's uplink.",
+  }),
   "fully-transparent": Flags.boolean({
     allowNo: true,
     summary: "Keep the client's source address. Needs --requires-interface.",
@@ -47,6 +52,7 @@ export function serviceFieldsFrom(
     requires_interface: flags["requires-interface"],
     desired_ipv4_cidr: flags["desired-ipv4"],
     desired_ipv6_cidr: flags["desired-ipv6"],
+    interface_parent: flags["interface-parent"] || undefined,
     fully_transparent: flags["fully-transparent"],
     bandwidth_limit_mbps: flags["bandwidth-limit"],
   };
@@ -56,5 +62,5 @@ export function serviceFieldsFrom(
     .safeParse(present);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw usageFailure(`--${String(issue?.path[0])} is not valid: ${issue?.message}.`);
+  throw usageFailure(`--${String(issue?.path[0]).replaceAll("_", "-")} is not valid: ${issue?.message}.`);
 }

@@ -19,12 +19,15 @@ export function failureFromClient(error: unknown): unknown {
   }
   if (error instanceof ApiError) {
     return new Failure(exitCodeOf(error), error.code, `${sentence(error.message)} (${error.code}, ${error.endpoint})`, {
-      next: nextSteps[error.code],
+      next: /Unrecognized key/.test(error.message) ? UPGRADE : nextSteps[error.code],
       details: error.details,
     });
   }
   return error;
 }
+
+const UPGRADE =
+  "An agent is older than this command, and does not know that setting. Upgrade Arctic on the peer that the change is for.";
 
 const nextSteps: Readonly<Record<string, string | undefined>> = {
   UNAUTHORIZED:

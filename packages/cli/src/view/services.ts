@@ -1,6 +1,6 @@
 import type { Peer, Route, Service, Traffic } from "@arctic/agent/client";
 import { colorOfState, type Paint } from "./color.ts";
-import { bytesText, yesNo } from "./format.ts";
+import { agoText, bytesText, yesNo } from "./format.ts";
 import { fields, table } from "./table.ts";
 
 /** Names of peers by their ids. */
@@ -36,9 +36,11 @@ export function serviceText(service: Service, names: NameById): string {
     ["to", `${nameOf(service.target_peer_id, names)} (${service.target_peer_id})`],
     ["state", stateText(service)],
     ["reason", service.reason],
+    ["probe", service.probed_at && agoText(service.probed_at, Date.now())],
     ["answering peer", roleText(service)],
     ["TCP between peers", service.transport_type],
     ["interface", interfaceText(service)],
+    ["parent link", service.interface_parent],
     ["transparent", yesNo(service.fully_transparent)],
     ["limit", limitText(service)],
     ["created", service.created_at],

@@ -80,3 +80,17 @@ test("a second service of a name gets a warning, and the name then picks neither
   });
   expect((await runArctic(["service", "get", "to-london"], environment())).stderr).toContain("2 services are named");
 });
+
+test("the parent link of an interface is set, exported and removed, by flags and by the file", async () => {
+  const flags = ["--target-peer", "london", "--name", "own", "--requires-interface", "--interface-parent"];
+  expect((await runArctic(["service", "create", ...flags, "eth0; drop"], environment())).code).toBe(2);
+  for (const { id } of (await json("service", "list")).services) await ok("service", "delete", id, "--yes");
+  expect(await json("service", "create", ...flags, "eth0.10")).toMatchObject({ interface_parent: "eth0.10" });
+  await ok("compose", "export", "--file", at("parent.yaml"));
+  expect(await json("service", "update", "own", "--interface-parent", "")).not.toHaveProperty("interface_parent");
+  await ok("compose", "apply", at("parent.yaml"));
+  expect(await json("service", "get", "own")).toMatchObject({ interface_parent: "eth0.10" });
+  writeFileSync(at("parent.yaml"), readFileSync(at("parent.yaml"), "utf8").replace("parent: eth0.10", ""));
+  await ok("compose", "apply", at("parent.yaml"));
+  expect(await json("service", "get", "own")).not.toHaveProperty("interface_parent");
+});

@@ -1,6 +1,17 @@
 import * as LIMITS from "../base/limits.ts";
 import { parseCidr } from "../encoding/cidr.ts";
-import { and, boolean, hasShape, integer, listOf, object, oneOf, optional, type Shaped } from "../encoding/shape.ts";
+import {
+  and,
+  boolean,
+  hasShape,
+  integer,
+  listOf,
+  matching,
+  object,
+  oneOf,
+  optional,
+  type Shaped,
+} from "../encoding/shape.ts";
 import { idOf, instant } from "../identity/fields.ts";
 import { isId } from "../identity/id.ts";
 import { kindOf } from "./define.ts";
@@ -38,6 +49,7 @@ const serviceShape = and(
       requires_interface: boolean,
       desired_ipv4_cidr: optional(ipv4Interface),
       desired_ipv6_cidr: optional(ipv6Interface),
+      interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not a link's name")),
       fully_transparent: boolean,
       bandwidth_limit_mbps: integer(0),
       routes: listOf(routeShape, LIMITS.routesPerService),

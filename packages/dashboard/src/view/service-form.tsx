@@ -22,6 +22,7 @@ interface Draft {
   readonly hasInterface: boolean;
   readonly ipv4: string;
   readonly ipv6: string;
+  readonly parent: string;
   readonly isTransparent: boolean;
   readonly limit: string;
 }
@@ -156,6 +157,13 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
                   onInput={(event) => change({ ipv6: event.currentTarget.value })}
                 />
               </Field>
+              <Field label="Parent link" problem={problemOf("interface_parent")}>
+                <input
+                  placeholder="automatic"
+                  value={draft.parent}
+                  onInput={(event) => change({ parent: event.currentTarget.value })}
+                />
+              </Field>
             </div>
             <Check
               label="Servers see the clients' own addresses"
@@ -175,6 +183,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
       {refusal !== undefined && (
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
+          {refusal.message.includes("Unrecognized key") && ". The source peer does not know this setting: upgrade it."}
           {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit its present state."}
         </p>
       )}
@@ -192,7 +201,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
 
 /** Paths of the body that have a field of their own. */
 const FIELDS =
-  /^body\.(name|source_peer_id|target_peer_id|desired_ipv[46]_cidr|bandwidth_limit_mbps|routes\.\d+\.\w+)$/;
+  /^body\.(name|source_peer_id|target_peer_id|desired_ipv[46]_cidr|interface_parent|bandwidth_limit_mbps|routes\.\d+\.\w+)$/;
 
 function draftFrom(service: Service | undefined, peers: readonly Peer[]): Draft {
   const source = service?.source_peer_id ?? peers.find(({ is_local }) => is_local)?.id ?? "";
@@ -212,6 +221,7 @@ function draftFrom(service: Service | undefined, peers: readonly Peer[]): Draft 
     hasInterface: service?.requires_interface ?? false,
     ipv4: service?.desired_ipv4_cidr ?? "",
     ipv6: service?.desired_ipv6_cidr ?? "",
+    parent: service?.interface_parent ?? "",
     isTransparent: service?.fully_transparent ?? false,
     limit: service === undefined || service.bandwidth_limit_mbps === 0 ? "" : String(service.bandwidth_limit_mbps),
   };
@@ -225,7 +235,9 @@ function emptyRoute(): Draft["routes"][number] {
 }
 
 function bodyFrom(draft: Draft, service?: Service) {
-  const [ipv4, ipv6] = [draft.ipv4, draft.ipv6].map((text) => (draft.hasInterface ? text.trim() : ""));
+  const [ipv4, ipv6, parent] = [draft.ipv4, draft.ipv6, draft.parent].map((text) =>
+    draft.hasInterface ? text.trim() : "",
+  );
   const given = (name: string, value = "", current?: string) =>
     value !== "" ? { [name]: value } : current === undefined ? {} : { [name]: null };
   return {
@@ -242,6 +254,7 @@ function bodyFrom(draft: Draft, service?: Service) {
     bandwidth_limit_mbps: draft.limit.trim() || 0,
     ...given("desired_ipv4_cidr", ipv4, service?.desired_ipv4_cidr),
     ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),
+    ...given("interface_parent", parent, service?.interface_parent),
   };
 }
 

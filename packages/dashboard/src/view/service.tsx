@@ -42,6 +42,12 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
               "Own address",
               service.requires_interface && (service.desired_ipv4_cidr ?? service.desired_ipv6_cidr ?? "from DHCP"),
             ],
+            ["Parent link", service.requires_interface && service.interface_parent],
+            [
+              "Last probe",
+              latest?.probed_at &&
+                `${Math.max(0, Math.round((Date.now() - Date.parse(latest.probed_at)) / 1000))} s ago`,
+            ],
             ["Servers see", service.fully_transparent ? "the client's address" : "the address of the target peer"],
             ["Connections", pegasus && `${pegasus.flows_open} open, ${pegasus.flows_total} since the start`],
             [

@@ -211,6 +211,7 @@ const CHANGES: Readonly<Record<string, readonly Change[]>> = {
       ["::1/128", "fd00::7/64"],
       ["FD00::7/64", "::ffff:a00:1/104", "fd00::7/129", "fd00::7/064", "10.0.0.1/8", null],
     ],
+    ["interface_parent", ["eth0.10", "x".repeat(15)], ["", "-eth0", "eth 0", "eth0\n", "x".repeat(16), null]],
     ["bandwidth_limit_mbps", [0, 2 ** 53 - 1], [-1, "0", null]],
     [
       "routes",

@@ -38,7 +38,7 @@ export function serviceEtag(record: LiveRecord): string {
 export function liveState(
   peer: LocalPeer,
   record: LiveRecord,
-): Pick<Service, "local_role" | "state" | "reason" | "traffic"> {
+): Pick<Service, "local_role" | "state" | "reason" | "probed_at" | "traffic"> {
   const self = peer.identity.peerId;
   const target = bodyOf(record).target_peer_id;
   const role = record.owner === self ? "entry" : target === self ? "exit" : "none";
@@ -66,6 +66,7 @@ export function liveState(
     local_role: role,
     state: seen.state,
     ...(seen.reason === undefined ? {} : { reason: seen.reason }),
+    ...(seen.probed_at === undefined ? {} : { probed_at: seen.probed_at }),
     traffic: { pegasus: seen.pegasus, tempest: seen.tempest },
   };
 }

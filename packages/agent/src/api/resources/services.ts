@@ -115,7 +115,7 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   return serviceFrom(peer, writeService(peer, id, newBody(call.body, id, rfc3339FromMs(now))));
 }
 
-/** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address. */
+/** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address or the parent link. */
 function merged(current: ServiceBody, change: UpdateService): ServiceBody {
   const ipv4 = change.desired_ipv4_cidr;
   const ipv6 = change.desired_ipv6_cidr;
@@ -129,6 +129,7 @@ function merged(current: ServiceBody, change: UpdateService): ServiceBody {
     bandwidth_limit_mbps: change.bandwidth_limit_mbps ?? current.bandwidth_limit_mbps,
     ...(ipv4 === undefined ? {} : { desired_ipv4_cidr: ipv4 ?? undefined }),
     ...(ipv6 === undefined ? {} : { desired_ipv6_cidr: ipv6 ?? undefined }),
+    ...(change.interface_parent === undefined ? {} : { interface_parent: change.interface_parent ?? undefined }),
     routes: change.routes === undefined ? current.routes : replacedRoutes(current.routes, change.routes),
   };
 }
@@ -212,6 +213,7 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
     requires_interface: body.requires_interface,
     ...(body.desired_ipv4_cidr === undefined ? {} : { desired_ipv4_cidr: body.desired_ipv4_cidr }),
     ...(body.desired_ipv6_cidr === undefined ? {} : { desired_ipv6_cidr: body.desired_ipv6_cidr }),
+    ...(body.interface_parent === undefined ? {} : { interface_parent: body.interface_parent }),
     fully_transparent: body.fully_transparent,
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     routes: body.routes.map(routeFrom),

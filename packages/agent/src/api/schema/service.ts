@@ -69,6 +69,8 @@ const serviceSchema = z.object({
   requires_interface: z.boolean(),
   desired_ipv4_cidr: z.string().optional(),
   desired_ipv6_cidr: z.string().optional(),
+  /** The source host's link under the interface. If absent, the data plane chooses it. */
+  interface_parent: z.string().optional(),
   fully_transparent: z.boolean(),
   /** The limit for each direction. 0 means no limit. */
   bandwidth_limit_mbps: z.int().min(0),
@@ -80,6 +82,8 @@ const serviceSchema = z.object({
   state: serviceStateSchema,
   /** The problem and its remedy. Absent if the service is active. */
   reason: z.string().optional(),
+  /** When a probe last crossed the tunnel and came back, as the answering peer saw it. */
+  probed_at: instant.optional(),
   /** Absent if the answering peer's data plane does not report this service. */
   traffic: trafficSchema.optional(),
 });
@@ -103,6 +107,10 @@ const settings = {
   routes: routeInputs.optional(),
 };
 
+const linkName = z
+  .string()
+  .trim()
+  .regex(/^\w[\w.@-]{0,14}$/, "is not the name of a link, such as eth0 or eth0.10");
 const ipv4Interface = readBy(interfaceAddressReader(4), z.cidrv4(), "INVALID_CIDR");
 const ipv6Interface = readBy(interfaceAddressReader(6), z.string().meta({ format: "cidrv6" }), "INVALID_CIDR");
 
@@ -113,15 +121,17 @@ export const createServiceSchema = z.strictObject({
   target_peer_id: peerId,
   desired_ipv4_cidr: ipv4Interface.optional(),
   desired_ipv6_cidr: ipv6Interface.optional(),
+  interface_parent: linkName.optional(),
 });
 export type CreateService = z.infer<typeof createServiceSchema>;
 
-/** Absent fields stay as they are. `null` removes an address. `routes` replaces the whole list; equal routes keep their ids. */
+/** Absent fields stay as they are. `null` removes an address or the parent link. `routes` replaces the whole list; equal routes keep their ids. */
 export const updateServiceSchema = z.strictObject({
   ...settings,
   target_peer_id: peerId.optional(),
   desired_ipv4_cidr: ipv4Interface.nullable().optional(),
   desired_ipv6_cidr: ipv6Interface.nullable().optional(),
+  interface_parent: linkName.nullable().optional(),
 });
 export type UpdateService = z.infer<typeof updateServiceSchema>;
 

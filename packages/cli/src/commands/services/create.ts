@@ -3,8 +3,10 @@ import * as Flags from "@oclif/core/flags";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
+import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickPeer, warnOfNamesakes } from "../../session/pick.ts";
+import { say } from "../../view/output.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
 
 export default class ServicesCreate extends ClusterCommand {
@@ -38,6 +40,9 @@ export default class ServicesCreate extends ClusterCommand {
     if (fields.fully_transparent === true && fields.requires_interface !== true) {
       throw usageFailure("--fully-transparent needs an interface.", "Add --requires-interface.");
     }
+    if (fields.interface_parent !== undefined && fields.requires_interface !== true) {
+      throw usageFailure("--interface-parent needs an interface.", "Add --requires-interface.");
+    }
     const [source_cidr, dest_cidr] = [flags["source-cidr"], flags["dest-cidr"]];
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
@@ -56,6 +61,10 @@ export default class ServicesCreate extends ClusterCommand {
     });
     warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
+    if (hasRoute && outputFormat(flags) === "table")
+      say(
+        "Note: TCP connections to these networks that are open over another path end now, and their clients must connect again.",
+      );
   }
 }
 

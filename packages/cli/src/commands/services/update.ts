@@ -24,7 +24,10 @@ export default class ServicesUpdate extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesUpdate);
-    const fields = serviceFieldsFrom(flags);
+    const fields = {
+      ...serviceFieldsFrom(flags),
+      ...(flags["interface-parent"] === "" ? { interface_parent: null } : {}),
+    };
     if (Object.keys(fields).length === 0 && flags["target-peer"] === undefined) {
       throw usageFailure(
         "there is nothing to change.",
