@@ -1,13 +1,19 @@
 import { checkRecordProof, type Effect, isId, isTombstone, recordKey, type SignedRecord } from "@arctic/core";
 import { createFakeCrypto } from "./fake-crypto.ts";
+import type { FaultCounts } from "./faults.ts";
 import { createRandom } from "./random.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import type { World } from "./world.ts";
 
-const AHEAD_MS = 5 * 60_000;
-
 /** Describes a broken invariant. */
 export type Violation = string;
+
+export interface RunResult {
+  readonly violations: readonly Violation[];
+  readonly counts: FaultCounts;
+  /** Virtual time from the end of the faults until the peers converged, in ms. Undefined if they did not. */
+  readonly convergedAfterMs: number | undefined;
+}
 
 /** Checks core's invariants after every step of a run. No network fault may break them. */
 export class Checkers {
@@ -26,9 +32,7 @@ export class Checkers {
   }
 
   acknowledged(record: SignedRecord): void {
-    // An owner writes records dated by a fast clock again, with a lower version.
-    if (record.version > (this.#world.now + AHEAD_MS) * 1024) this.#acknowledged.delete(recordKey(record));
-    else this.#acknowledged.set(recordKey(record), record);
+    this.#acknowledged.set(recordKey(record), record);
   }
 
   /**
@@ -84,11 +88,7 @@ export class Checkers {
     const key = `${peer.index} ${peer.disks} ${recordKey(record)}`;
     const before = this.#highest.get(key);
     this.#highest.set(key, record);
-    // An owner writes records dated by a fast clock again, with a lower version.
-    const wasAhead = before !== undefined && before.version > (this.#world.now + AHEAD_MS) * 1024;
-    // An owner with a slow clock writes lower versions until its clock is right again.
-    const isByWrongClock = record.owner === peer.identity.peerId && peer.skewMs < -AHEAD_MS;
-    if (before === undefined || wasAhead || isByWrongClock) return;
+    if (before === undefined) return;
     if (isTombstone(before) && !isTombstone(record))
       this.#report(peer, `${recordKey(record)} came back after its deletion`);
     else if (isTombstone(before) === isTombstone(record) && record.version < before.version)
@@ -108,7 +108,33 @@ export class Checkers {
   }
 }
 
-function differences(a: SimPeer, b: SimPeer): string {
+/** The first peer adds all others. Returns when they have converged, or after one minute of virtual time. */
+export function formCluster(world: World, peers: number): void {
+  for (let index = 0; index < peers; index += 1) world.addPeer();
+  const [first, ...rest] = world.peers;
+  if (first === undefined) return;
+  for (const [index, peer] of rest.entries()) world.schedule.at(world.now + 50 * index, () => world.join(first, peer));
+  world.runUntil(() => isConverged(world), 60_000);
+}
+
+export function isConverged(world: World): boolean {
+  const members = world.members();
+  const honest = members.filter((peer) => !world.hostile.has(peer));
+  const [first] = honest;
+  if (first === undefined) return true;
+  const { peers, services, others } = first.node.registry.hashes;
+  const areEqual = honest.every(({ node: { registry } }) => {
+    const { hashes } = registry;
+    return hashes.peers === peers && hashes.services === services && hashes.others === others;
+  });
+  // Without hostile members, every member must also count every other one.
+  if (!areEqual || world.hostile.size > 0) return areEqual;
+  return members.every((peer) =>
+    members.every((other) => other === peer || peer.node.peers.isMember(other.identity.peerId)),
+  );
+}
+
+export function differences(a: SimPeer, b: SimPeer): string {
   const keys = (peer: SimPeer) =>
     new Map([...peer.node.registry.all()].map((record) => [recordKey(record), record.version]));
   const [left, right] = [keys(a), keys(b)];

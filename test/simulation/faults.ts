@@ -43,6 +43,9 @@ export type Fault =
   | "full_disk"
   | "skew"
   | "jump"
+  | "clone"
+  | "absence"
+  | "options"
   | "attack";
 export type FaultCounts = Record<Fault, number>;
 
@@ -58,6 +61,9 @@ export function noFaults(): FaultCounts {
     full_disk: 0,
     skew: 0,
     jump: 0,
+    clone: 0,
+    absence: 0,
+    options: 0,
     attack: 0,
   };
 }

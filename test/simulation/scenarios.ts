@@ -1,17 +1,11 @@
 import { revoke } from "@arctic/core";
 import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
+import { runAccidents } from "./accidents/history.ts";
 import { turnHostile } from "./byzantine.ts";
-import { Checkers, type Violation } from "./checkers.ts";
-import { CHAOS, type Fault, type FaultCounts, NO_FAULTS } from "./faults.ts";
+import { Checkers, formCluster, isConverged, type RunResult } from "./checkers.ts";
+import { CHAOS, type Fault, NO_FAULTS } from "./faults.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import { World } from "./world.ts";
-
-export interface RunResult {
-  readonly violations: readonly Violation[];
-  readonly counts: FaultCounts;
-  /** Virtual time from the end of the faults until the peers converged, in ms. Undefined if they did not. */
-  readonly convergedAfterMs: number | undefined;
-}
 
 export interface Scenario {
   readonly text: string;
@@ -90,6 +84,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       world.runFor(3 * CHAOS_MS);
     }),
   },
+  accidents: {
+    text: "wrong clocks, full disks, restores, clones, long absences and changed options; nothing acknowledged is lost or revived",
+    mustHit: ["jump", "full_disk", "old_disk", "clone", "absence", "options", "restart"],
+    run: runAccidents,
+  },
   leave: {
     text: "one member leaves and one is revoked while frames are lost and peers restart; the others converge",
     mustHit: ["loss", "restart"],
@@ -119,15 +118,6 @@ function formed(happens: (world: World, checkers: Checkers) => void): Scenario["
     happens(world, checkers);
     return finish(world, checkers);
   };
-}
-
-/** The first peer adds all others. Returns when they have converged, or after one minute of virtual time. */
-function formCluster(world: World, peers: number): void {
-  for (let index = 0; index < peers; index += 1) world.addPeer();
-  const [first, ...rest] = world.peers;
-  if (first === undefined) return;
-  for (const [index, peer] of rest.entries()) world.schedule.at(world.now + 50 * index, () => world.join(first, peer));
-  world.runUntil(() => isConverged(world), 60_000);
 }
 
 function writeAndDelete(world: World, checkers: Checkers, until: number): void {
@@ -256,21 +246,4 @@ function finish(world: World, checkers: Checkers): RunResult {
   );
   checkers.checkConverged();
   return { violations: checkers.violations, counts: world.counts, convergedAfterMs };
-}
-
-function isConverged(world: World): boolean {
-  const members = world.members();
-  const honest = members.filter((peer) => !world.hostile.has(peer));
-  const [first] = honest;
-  if (first === undefined) return true;
-  const { peers, services, others } = first.node.registry.hashes;
-  const areEqual = honest.every(({ node: { registry } }) => {
-    const { hashes } = registry;
-    return hashes.peers === peers && hashes.services === services && hashes.others === others;
-  });
-  // Without hostile members, every member must also count every other one.
-  if (!areEqual || world.hostile.size > 0) return areEqual;
-  return members.every((peer) =>
-    members.every((other) => other === peer || peer.node.peers.isMember(other.identity.peerId)),
-  );
 }

@@ -36,9 +36,14 @@ export class Schedule {
       this.#heap[0] = last;
       this.#sink();
     }
-    this.#now = first.at;
+    this.#now = Math.max(this.#now, first.at);
     first.run();
     return true;
+  }
+
+  /** Advances the clock without running events. Those that were due meanwhile run late. */
+  skip(durationMs: number): void {
+    this.#now += durationMs;
   }
 
   #sink(): void {

@@ -12,6 +12,7 @@ import {
   type License,
   type LicenseRoot,
   type NodeFlags,
+  type NodeOptions,
   type Now,
   type OperatorKey,
   operatorKeyFrom,
@@ -57,10 +58,20 @@ export class SimPeer {
   isDiskFull = false;
   /** Counts the restored backups. A restored disk lacks all writes after its backup. */
   disks = 1;
+  /** Options that replace the defaults from the next start on. */
+  options: Partial<Pick<NodeOptions, "kinds" | "heartbeatEveryMs">> = {};
   /** The last backup. */
   #backup: { readonly records: readonly SignedRecord[]; readonly flags: NodeFlags } | undefined;
 
-  constructor(index: number, crypto: Crypto, authority: Authority, now: number, heartbeatEveryMs = 10_000) {
+  /** @param original the host whose key and disk this one copies */
+  constructor(
+    index: number,
+    crypto: Crypto,
+    authority: Authority,
+    now: number,
+    heartbeatEveryMs = 10_000,
+    original?: SimPeer,
+  ) {
     this.index = index;
     this.address = `peer-${index}.example:8080`;
     this.#crypto = crypto;
@@ -68,12 +79,16 @@ export class SimPeer {
     this.#authority = authority;
     this.#license = authority.license;
     this.#bootstrappedAt = now;
-    this.identity = createIdentity(crypto, now);
+    this.identity = original?.identity ?? createIdentity(crypto, now);
     this.founder = operatorKeyFrom(crypto, createId("svc", crypto, now), { now });
     const { customer_id: customerId } = authority.license;
     const founded = foundCluster({ crypto, operator: this.founder, customerId, now }, this.identity.peerId);
-    this.#founded = founded.clusterId;
-    for (const record of founded.records) this.#recordByKey.set(recordKey(record), record);
+    this.#founded = original?.node.cluster.id ?? founded.clusterId;
+    for (const record of original?.stored.values() ?? founded.records) this.#recordByKey.set(recordKey(record), record);
+    if (original !== undefined) {
+      this.#flags = original.#flags;
+      for (const [peer, entry] of original.#bookByPeer) this.#bookByPeer.set(peer, entry);
+    }
     this.#node = this.#boot(now);
   }
 
@@ -161,6 +176,7 @@ export class SimPeer {
       heartbeatEveryMs: this.#heartbeatEveryMs,
       open: { until: this.#bootstrappedAt + 3_600_000 },
       startedAt: this.#clocks(now),
+      ...this.options,
     });
   }
 

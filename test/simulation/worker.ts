@@ -1,5 +1,6 @@
+import type { RunResult } from "./checkers.ts";
 import { runHistory } from "./membership/scenario.ts";
-import { type RunResult, SCENARIOS } from "./scenarios.ts";
+import { SCENARIOS } from "./scenarios.ts";
 
 /** A run that the parent requests. One seed at a time keeps all workers busy until the end. */
 export interface Job {

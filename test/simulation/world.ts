@@ -102,6 +102,15 @@ export class World {
     return peer;
   }
 
+  /** Starts a copy of a peer's disk at another address. */
+  addClone(original: SimPeer): SimPeer {
+    const crypto = createFakeCrypto(this.random.fork());
+    const clone = new SimPeer(this.peers.length, crypto, this.authority, this.now, undefined, original);
+    this.peers.push(clone);
+    this.feed(clone, { type: "wake" });
+    return clone;
+  }
+
   /** Issues the customer's next license. Terms that are not given stay as they were. */
   renewLicense(terms: Partial<LicenseTerms>): License {
     const { key_id: _, signature: __, ...before } = this.license;
@@ -180,17 +189,27 @@ export class World {
    */
   restart(peer: SimPeer, downMs: number, isPowerCut = false): void {
     if (!peer.isUp) return;
-    peer.isUp = false;
-    if (!isPowerCut) for (const link of this.#linksOf(peer)) this.#close(link);
+    this.stop(peer, isPowerCut);
     const start = () => {
       if (peer.isDiskFull) {
         this.schedule.at(this.now + 500, start);
         return;
       }
-      peer.restart(this.now);
-      this.#planWake(peer);
+      this.start(peer);
     };
     this.schedule.at(this.now + downMs, start);
+  }
+
+  stop(peer: SimPeer, isPowerCut = false): void {
+    peer.isUp = false;
+    if (!isPowerCut) for (const link of this.#linksOf(peer)) this.#close(link);
+  }
+
+  start(peer: SimPeer): void {
+    if (peer.isUp) return;
+    peer.restart(this.now);
+    this.#wakes.delete(peer);
+    this.#planWake(peer);
   }
 
   setClock(peer: SimPeer, skewMs: number): void {

@@ -1,5 +1,5 @@
+import type { RunResult } from "../checkers.ts";
 import { noFaults } from "../faults.ts";
-import type { RunResult } from "../scenarios.ts";
 import { type History, historyOf } from "./history.ts";
 import { play } from "./play.ts";
 

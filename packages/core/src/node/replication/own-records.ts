@@ -175,7 +175,7 @@ export class OwnRecords {
     const now = time.agreed;
     if (this.#ranUntil - LIMITS.renewAfterDays.to * DAY_MS < now - LIMITS.retentionMs) return;
     for (const { key, record } of registry.ofOwner(self)) {
-      const isOutdated = record.version === this.#storedByKey.get(key) && isExpired(record, now);
+      const isOutdated = !this.#written.has(key) && isExpired(record, now);
       if (isOutdated && record.kind !== "peer" && !isTombstone(record) && !isDurable(kinds.get(record.kind), record))
         registry.drop(key);
     }
