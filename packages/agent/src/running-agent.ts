@@ -78,7 +78,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const crypto = meters.crypto(given.crypto);
   const dependencies = { clock, log, crypto };
   const store = createJournalingStore(state.store);
-  const tickets = new Tickets(ticketsPath(fixed.stateDir));
+  const tickets = new Tickets(ticketsPath(fixed.stateDir), log);
   const { tlsFingerprint } = state.tls;
   const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
   let server: ApiServer | undefined;

@@ -1,4 +1,6 @@
 import { join } from "node:path";
+import type { Log } from "../host/log.ts";
+import { renameFile } from "../host/secret-file.ts";
 
 /** The files in an agent's state directory. */
 export const databasePath = (stateDir: string): string => join(stateDir, "arctic.sqlite");
@@ -7,3 +9,9 @@ export const reservePath = (stateDir: string): string => join(stateDir, "reserve
 export const recoveryTokenPath = (stateDir: string): string => join(stateDir, "recovery.token");
 export const ticketsPath = (stateDir: string): string => join(stateDir, "tickets.json");
 export const peerKeyPath = (stateDir: string): string => join(stateDir, "peer.key");
+
+/** Keeps a damaged file that the agent can run without under another name, and logs what follows from its loss. */
+export function setAside(path: string, consequence: string, log: Log): void {
+  renameFile(path, `${path}.damaged`);
+  log.error("storage.file_damaged", { path, kept_as: `${path}.damaged`, reason: consequence });
+}

@@ -47,7 +47,7 @@ function openFiles(
   // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
   reserve.release();
-  const tls = loadTlsIdentity(stateDir, names);
+  const tls = loadTlsIdentity(stateDir, names, log);
   const store = openSqliteStore(databasePath(stateDir));
   try {
     const stored = store.load();

@@ -2,8 +2,9 @@ import { type Millis, type PeerId, parseJson, type SignedRecord } from "@arctic/
 import { StoreError } from "@arctic/core/host";
 import * as z from "zod";
 import { bytes32, peerId } from "../api/schema/fields.ts";
-import { messageOf } from "../host/log.ts";
+import { type Log, messageOf } from "../host/log.ts";
 import { readSecretFile, removeFile, replaceSecretFile } from "../host/secret-file.ts";
+import { setAside } from "./agent-files.ts";
 
 const ticketSchema = z.object({
   peer_id: peerId,
@@ -25,9 +26,9 @@ export class Tickets {
   readonly #path: string;
   #open: readonly OpenTicket[];
 
-  constructor(path: string) {
+  constructor(path: string, log: Log) {
     this.#path = path;
-    this.#open = readTickets(path);
+    this.#open = readTickets(path, log);
   }
 
   /** Throws StoreError. */
@@ -77,10 +78,11 @@ export class Tickets {
 }
 
 /** A damaged file counts as none: it must not keep the agent from starting, and an operator can invite again. */
-function readTickets(path: string): readonly OpenTicket[] {
+function readTickets(path: string, log: Log): readonly OpenTicket[] {
   try {
     return z.array(ticketSchema).parse(parseJson(readSecretFile(path) ?? "[]"));
   } catch {
+    setAside(path, "the open tickets are void: invite those hosts again", log);
     return [];
   }
 }

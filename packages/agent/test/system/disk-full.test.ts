@@ -145,4 +145,27 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     await create(client, "in the end");
     await until("it is everywhere", async () => (await namesAt(otherClient)).includes("in the end"));
   });
+
+  it("obeys revocations although its reserve is used up, and stores them once there is space", async () => {
+    const [heard, told] = [await client.createCredential(), await client.createCredential()];
+    const clientsAt = async (at: Client) => (await at.allCredentials()).map(({ client_id }) => client_id);
+    await until("both know the clients", async () => (await clientsAt(otherClient)).length === 3);
+    disk.fill();
+    // SQLite writes over its log before it needs new space.
+    for (let count = 0; (await storageCheck()) === "ok"; count += 1)
+      await otherClient.updatePeer(otherMade.peer_id, { description: `change ${count}` });
+    disk.fill();
+    await otherClient.deleteCredential(heard.client_id);
+    await expect(client.deleteCredential(told.client_id)).rejects.toThrow(/the change is in effect/);
+    for (const at of [client, otherClient])
+      await until("both have ended", async () => (await clientsAt(at)).length === 1);
+    disk.empty();
+    await until("storage is well again", async () => (await storageCheck()) === "ok");
+    await agent.end("SIGKILL");
+    await other.end("SIGKILL");
+    agent = await startAgent(agent.port);
+    client.close();
+    client = agent.client(auth());
+    expect(await clientsAt(client)).toEqual([made.client_id]);
+  });
 });

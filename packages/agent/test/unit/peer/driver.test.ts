@@ -1,3 +1,4 @@
+import { revoke } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import { describe, expect, it } from "vitest";
 import type { Store } from "../../../src/store/store.ts";
@@ -7,7 +8,7 @@ import { bareDriver } from "../../helpers/bare-driver.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
-import { newClusterId, newIdentity } from "../../helpers/records.ts";
+import { crypto, foundedFor, newClusterId, newIdentity, newOperator } from "../../helpers/records.ts";
 
 function makeDriver() {
   const authority = createAuthority();
@@ -29,12 +30,19 @@ function makeDriver() {
       guard();
       memory.commit(change);
     },
+    write(change) {
+      guard();
+      memory.write(change);
+    },
     probe: guard,
   };
   const clock = createMovedClock();
   const network = createMemoryNetwork();
   const transport = network.transport("192.0.2.1:1");
-  const driver = bareDriver({ store, clock, transport, identity, roots: authority.roots, license });
+  const [operator, member] = [newOperator(), newIdentity().peerId];
+  const cluster = foundedFor(identity.peerId, operator, license.customer_id, member);
+  const revocation = revoke({ crypto, operator, customerId: license.customer_id, now: clock.now() }, member, "stolen");
+  const driver = bareDriver({ cluster, store, clock, transport, identity, roots: authority.roots, license });
   const own = {
     name: "one",
     description: "",
@@ -52,6 +60,9 @@ function makeDriver() {
   const nameIn = () => driver.node.registry.live("peer")[0]?.body.name;
   return {
     driver,
+    member,
+    revocation,
+    memory,
     write,
     nameIn,
     storedNames,
@@ -107,6 +118,19 @@ describe("the driver", () => {
     await until("the link is open", () => events.includes("opened"));
     expect(driver.feed({ type: "wake" }).rejection).toBeUndefined();
     expect(events).not.toContain("closed");
+    driver.stop();
+  });
+
+  it("keeps a revocation in effect that the disk refuses, and stores it when the disk recovers", () => {
+    const { driver, member, revocation, memory, fail, clock } = makeDriver();
+    driver.start();
+    fail(new StoreError("full", "there is no space on the disk"));
+    expect(() => driver.feed({ type: "decide", records: [revocation] })).toThrow(/the change is in effect/);
+    clock.pass(5000);
+    expect(driver.node.peers.isMember(member)).toBe(false);
+    fail(undefined);
+    clock.pass(5000);
+    expect(memory.load().records).toContainEqual(revocation);
     driver.stop();
   });
 
