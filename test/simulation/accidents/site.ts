@@ -39,6 +39,7 @@ export class Site {
   readonly hosts: readonly SimPeer[];
   readonly violations: Violation[] = [];
   readonly #reportsDuplicate = new Set<SimPeer>();
+  readonly #cloned = new Set<SimPeer>();
   #writes = 0;
 
   constructor(seed: number, hosts: number) {
@@ -112,6 +113,7 @@ export class Site {
   /** Runs a copy of the host's disk until both report it. */
   clone(host: SimPeer): void {
     const clone = this.world.addClone(host);
+    this.#cloned.add(host).add(clone);
     const haveReported = () => this.#reportsDuplicate.has(host) && this.#reportsDuplicate.has(clone);
     if (this.world.runUntil(haveReported, 180_000) === undefined)
       this.violations.push(`peer ${host.index} and its clone did not both report the duplicate`);
@@ -134,6 +136,8 @@ export class Site {
     const faults = () => world.members().flatMap((member) => this.model.violationsAt(member, ended));
     const convergedAfterMs = world.runUntil(() => isConverged(world), CONVERGENCE_LIMIT_MS);
     if (faults().length > 0) world.runFor(SETTLE_MS);
+    for (const host of this.#reportsDuplicate)
+      if (!this.#cloned.has(host)) this.violations.push(`peer ${host.index} reported a duplicate that does not exist`);
     const [first, ...others] = world.members();
     const differing =
       first === undefined || convergedAfterMs !== undefined

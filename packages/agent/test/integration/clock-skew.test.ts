@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { type Bootstrapped, type Client, createClient } from "../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../src/host/clock.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../helpers/agents.ts";
 import { type Authority, createAuthority } from "../helpers/authority.ts";
+import { loneAgent } from "../helpers/lone-agent.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -88,5 +89,26 @@ describe.each([
       "the others have it",
       async () => (await clients[0]?.getPeer(own))?.description === "written meanwhile",
     );
+  });
+});
+
+describe("a clock that has fallen back behind a client's decisions", () => {
+  const lone = loneAgent();
+
+  it("does not void them when that client is revoked, or when the shared secret is replaced", async () => {
+    const { agent, authority } = lone;
+    const made = await bootstrapped(agent, authority.issue(), "lone");
+    const founder = clientOf(agent, made);
+    const { now } = Date;
+    const ahead = vi.spyOn(Date, "now").mockImplementation(() => now() + 3 * HOUR_MS);
+    const middle = await founder.createCredential();
+    const admin = clientOf(agent, middle);
+    const last = await admin.createCredential().finally(() => ahead.mockRestore());
+    await founder.deleteCredential(middle.client_id);
+    const renewed = clientOf(agent, await founder.rotateClusterCredentials({ now: true }));
+    const left = (await renewed.allCredentials()).map(({ client_id }) => client_id);
+    expect(left.sort()).toEqual([made.client_id, last.client_id].sort());
+    await expect(founder.allCredentials()).rejects.toThrow(/replaced/);
+    for (const client of [founder, admin, renewed]) client.close();
   });
 });

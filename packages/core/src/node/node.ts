@@ -137,7 +137,6 @@ class Node implements ClusterNode {
       gossip: this.#gossip,
     });
     new Maintenance(state, this.#apply, this.#own, () => {
-      this.#licensing.clockSet();
       for (const link of state.links.inUse()) this.#antiEntropy.retry(link);
     });
     this.registry = registryView(state);

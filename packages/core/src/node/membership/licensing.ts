@@ -1,4 +1,5 @@
 import { keepLatest } from "../../base/collections.ts";
+import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
 import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
@@ -34,6 +35,7 @@ export class Licensing {
   constructor(state: NodeState) {
     this.#state = state;
     this.#checkLater();
+    this.#relaxLater();
   }
 
   /** Lets the license's state follow its dates. */
@@ -48,10 +50,15 @@ export class Licensing {
     });
   }
 
-  /** The clock was set. If it was ahead, the license's state goes back at once. */
-  clockSet(): void {
-    const { license, licenseProgress, time } = this.#state;
-    this.#state.setLicenseProgress(renewedLicense(licenseProgress, licenseStateAt(license, time.forWrites)));
+  /** Lets the license's state go back soon after a clock that was ahead is set. A clock before the license's issue is not set yet. */
+  #relaxLater(): void {
+    this.#state.timers.set("license relaxed", LIMITS.maintainedEveryMs, () => {
+      const { license, licenseProgress, time } = this.#state;
+      const now = time.forWrites;
+      if (now >= (msFromRfc3339(license.issued_at) ?? 0))
+        this.#state.setLicenseProgress(renewedLicense(licenseProgress, licenseStateAt(license, now)));
+      this.#relaxLater();
+    });
   }
 
   /** Adopts a license from an operator. */

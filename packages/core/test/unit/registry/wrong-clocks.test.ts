@@ -66,6 +66,14 @@ describe("a peer without a link", () => {
     run(bob, NOW + 20 * YEAR_MS, MINUTE_MS);
     expect(bob.node.cluster.licenseState).toBe("valid");
   });
+
+  it("has a valid license again soon after such a clock is set", () => {
+    const bob = lonePeer();
+    run(bob, NOW + 20 * YEAR_MS, DAY_MS);
+    expect(bob.node.cluster.licenseState).not.toBe("valid");
+    run(bob, NOW + DAY_MS, MINUTE_MS);
+    expect(bob.node.cluster.licenseState).toBe("valid");
+  });
 });
 
 describe("a clock that is behind a client's decisions", () => {
