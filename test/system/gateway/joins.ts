@@ -57,10 +57,10 @@ export function plainJoin(sites: Sites, path: readonly Gateway[]): Join {
     shell(
       sites,
       "exit",
-      `nft 'add table inet plain; add chain inet plain out { type nat hook postrouting priority 110; }
-      add rule inet plain out iifname "arx-0" masquerade
-      add ct helper inet plain tftp { type "tftp" protocol udp; }; add chain inet plain in { type filter hook prerouting priority 0; }
-      add rule inet plain in udp dport 69 ct helper set "tftp"'`,
+      `nft 'add table inet plain; add chain inet plain leaving { type nat hook postrouting priority 110; }
+      add rule inet plain leaving iifname "arx-0" masquerade
+      add ct helper inet plain tftp { type "tftp" protocol udp; }; add chain inet plain arriving { type filter hook prerouting priority 0; }
+      add rule inet plain arriving udp dport 69 ct helper set "tftp"'`,
     );
   const end = (link: string, leg: number, own: 1 | 2, networks: readonly string[]): string =>
     [

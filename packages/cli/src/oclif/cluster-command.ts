@@ -1,12 +1,12 @@
 import { failureFromClient } from "../session/client-failure.ts";
 import { closeClients } from "../session/clients.ts";
-import { openSession, type Session } from "../session/session.ts";
+import { openSession, type Session, type SessionKind } from "../session/session.ts";
 import { BaseCommand, type GlobalFlags } from "./base-command.ts";
 
 /** The base of commands that call an agent. It translates the errors of API clients, and closes the clients at the end. */
 export abstract class ClusterCommand extends BaseCommand {
   /** Opens the client that flags, environment and configuration describe. See `openSession`. */
-  protected connect(flags: GlobalFlags, kind: "authenticated" | "public" = "authenticated"): Promise<Session> {
+  protected connect(flags: GlobalFlags, kind: SessionKind = "authenticated"): Promise<Session> {
     return openSession(flags, kind);
   }
 

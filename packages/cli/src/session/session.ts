@@ -41,17 +41,25 @@ export interface Session {
 }
 
 /**
- * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
- * reaches this host's own agent. A `public` session sends no secret, so it accepts an unknown certificate.
+ * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` one changes the answering peer
+ * itself, so no other peer may answer in its place.
  */
-export async function openSession(given: SessionFlags, kind: "authenticated" | "public"): Promise<Session> {
+export type SessionKind = "authenticated" | "public" | "no_failover";
+
+/**
+ * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
+ * reaches this host's own agent.
+ */
+export async function openSession(given: SessionFlags, kind: SessionKind): Promise<Session> {
   const configPath = configPathOf(given);
   const config = readConfig(configPath);
   const current = currentCluster(config);
   const flags = current === undefined ? withLocalAccess(given) : given;
   // If the configuration has this endpoint, use its client and certificate.
   const cluster = (flags.url === undefined ? undefined : clusterAt(config, flags.url)?.cluster) ?? current;
-  const endpoints = flags.url === undefined ? endpointsOfCluster(cluster, configPath) : [flags.url];
+  const known = flags.url === undefined ? endpointsOfCluster(cluster, configPath) : [flags.url];
+  const isPinned = kind === "no_failover" && flags.peer === undefined && flags.url === undefined;
+  const endpoints = (isPinned ? clusterAt(config, known[0] ?? "")?.peer.endpoints : undefined) ?? known;
   const timeoutMs = timeoutMsOf(flags, config);
   const auth: ClientAuth = kind === "public" ? { type: "none" } : authOf(flags, cluster);
   const trust = await trustOf(flags, cluster, endpoints, timeoutMs, kind);
@@ -125,7 +133,7 @@ async function trustOf(
   cluster: KnownCluster | undefined,
   endpoints: readonly string[],
   timeoutMs: number,
-  kind: "authenticated" | "public",
+  kind: SessionKind,
 ): Promise<Trust | undefined> {
   const parsed = endpoints.map(checkedEndpoint);
   const given = givenTrust(flags);

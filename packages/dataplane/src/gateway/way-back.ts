@@ -1,4 +1,4 @@
-import { type Chain, FAMILIES, FAMILY } from "../nftables/nft-objects.ts";
+import { type Chain, FAMILIES, FAMILY, ICMPV6 } from "../nftables/nft-objects.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
@@ -69,7 +69,7 @@ export const WAY_BACK: readonly Chain[] = [
     rules: [
       hook("nat", "postrouting", 110),
       // At a hub, the next service needs the client's address. Without ports, the two legs need different addresses.
-      `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ipv6-icmp } accept`,
+      `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ${ICMPV6} } accept`,
       `ct label ${MASQUERADE_LABEL} masquerade`,
     ],
   },

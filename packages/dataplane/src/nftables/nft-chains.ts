@@ -22,6 +22,7 @@ import {
   FAMILIES,
   FAMILY,
   familyOf,
+  ICMPV6,
   keyExpression,
   mapName,
 } from "./nft-objects.ts";
@@ -154,7 +155,7 @@ function exitChains(ruleset: Ruleset): Chain[] {
         ...exitPolicy.allowHost.map(({ cidr, protocol, port }) =>
           [
             `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
-            ...(protocol === undefined ? [] : [`meta l4proto ${protocol}`]),
+            ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
             ...(port === undefined ? [] : [`th dport ${port}`]),
             "goto exit_lookup",
           ].join(" "),
@@ -252,7 +253,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
         `iifname "${ruleset.tunnelInterface}" return`,
         `iifname ${VXLAN_LINKS} goto from_tunnel`,
         TAKE_OPEN_CONNECTIONS,
-        `meta l4proto { icmp, ipv6-icmp } socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`,
+        `meta l4proto { icmp, ${ICMPV6} } socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`,
         ...toConnected(ruleset),
         'iifname "lo" return',
         ...(captures.length === 0 ? [] : [`iifname vmap { ${captures.join(", ")} }`]),

@@ -126,3 +126,6 @@ export const outermostOf = (networks: readonly string[]): string[] =>
   outermost(networks.flatMap((text) => parseCidr(text) ?? [])).map(formatCidr);
 
 export const familyOf = (cidr: string): 4 | 6 => (cidr.includes(":") ? 6 : 4);
+
+/** By its number, because nft knows its name only from /etc/protocols, which small systems lack. */
+export const ICMPV6 = 58;

@@ -9,7 +9,7 @@ export default class PeersRemoveSelf extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersRemoveSelf);
-    const { client } = await this.connect(flags);
+    const { client } = await this.connect(flags, "no_failover");
     const [peer] = await client.allPeers({ is_local: "true" });
     const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
     await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
