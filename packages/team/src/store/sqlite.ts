@@ -23,9 +23,9 @@ export async function sqliteBackend(name: string): Promise<Backend> {
     fs.mkdirSync(dirname(name), { recursive: true });
     const path = targetOf(name);
     unlock = await lockFile(path, open);
+    if (fs.statSync(`${path}-wal`, { throwIfNoEntry: false })?.size && !usesLog(path))
+      throw damagedError(`${path}-wal`, `it is the log of a file that is no longer at ${path}`);
     let file = fs.existsSync(path) ? new StoreFile(path, open) : undefined;
-    if (file === undefined && fs.statSync(`${path}-wal`, { throwIfNoEntry: false })?.size)
-      throw damagedError(`${path}-wal`, `the file ${path} that it belongs to is missing`);
     return {
       read: async () => file?.read() ?? new Map(),
       async write(entries) {
@@ -179,6 +179,11 @@ function sumOf(entries: ReadonlyMap<string, string>): number {
 /** Hints do not count, because the device can do without a damaged one. */
 function checksumOf(key: string, text: string | undefined): number {
   return text === undefined || String(key).startsWith(HINT_PREFIX) ? 0 : crc32(`${key} ${text}`);
+}
+
+/** True for a file in WAL mode, by byte 18 of its header. SQLite would apply a log that it finds beside any file. */
+function usesLog(path: string): boolean {
+  return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
 }
 
 /** The file that a name leads to by symbolic links, even if it does not exist yet. */

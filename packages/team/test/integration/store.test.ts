@@ -105,6 +105,15 @@ describe("a damaged store", () => {
     }
   });
 
+  it("is refused if the log of version 0.2 lies beside no file, or beside another one", async () => {
+    const { folder, store, team } = await filled();
+    await team.close();
+    for (const path of [store, join(folder, "missing.db")]) {
+      fs.writeFileSync(`${path}-wal`, "frames");
+      await expect(openForTest({ store: path, collections })).rejects.toThrow(`${path}-wal is damaged`);
+    }
+  });
+
   it("is refused in any backend if it lacks its keys", async () => {
     const store = memoryBackend();
     await (await openForTest({ store, collections })).close();
