@@ -109,6 +109,8 @@ describeInBrowser("in a page", () => {
       await anna.counts.until((items) => items.length === 2);
       await expect.poll(lines).toEqual(["[ 'from Node', 'from a page' ]"]);
     } finally {
+      // The page would dial the closed server, and the browser would log that during the next test.
+      await page.goto("about:blank");
       said.splice(0);
       await anna.close();
       server.close();
