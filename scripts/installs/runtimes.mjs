@@ -4,10 +4,10 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { root } from "./support/pinned-node.mjs";
-import { Failure, main, step } from "./support/progress.mjs";
-import { pathOfPinnedNode, runOrFail } from "./support/run.mjs";
-import { setup } from "./support/setup.mjs";
+import { root } from "../support/pinned-node.mjs";
+import { Failure, main, step } from "../support/progress.mjs";
+import { pathOfPinnedNode, runOrFail } from "../support/run.mjs";
+import { setup } from "../support/setup.mjs";
 
 const RUNTIMES = { Node: ["node"], Bun: ["bun"], Deno: ["deno", "run", "--allow-all"] };
 /** The output of the quick start. */
