@@ -1,8 +1,8 @@
-import { trafficPackages } from "./support/debian.mjs";
-import { Failure, main } from "./support/progress.mjs";
-import { withBuiltRelease } from "./support/release.mjs";
-import { runPinnedNode } from "./support/run.mjs";
-import { setup } from "./support/setup.mjs";
+import { trafficPackages } from "../support/debian.mjs";
+import { Failure, main } from "../support/progress.mjs";
+import { withBuiltRelease } from "../support/release.mjs";
+import { runPinnedNode } from "../support/run.mjs";
+import { setup } from "../support/setup.mjs";
 
 /** `npm run upgrade [-- --from COMMIT]`: upgrades a cluster of the last release to this checkout, host by host, under traffic. */
 await main(async () => {
