@@ -122,8 +122,8 @@ async function expectFresh(cluster: Cluster, spec: HostSpec): Promise<undefined>
   await start(cluster, spec);
   const fresh = await read();
   const differences = [
-    ...[...upgraded.difference(fresh)].map((line) => `left over: ${line}`),
-    ...[...fresh.difference(upgraded)].map((line) => `missing: ${line}`),
+    ...[...upgraded].filter((line) => !fresh.has(line)).map((line) => `left over: ${line}`),
+    ...[...fresh].filter((line) => !upgraded.has(line)).map((line) => `missing: ${line}`),
   ];
   if (differences.length > 0) throw new Error(differences.join("\n"));
 }

@@ -20,6 +20,9 @@ export function listFrom<T extends z.ZodType>(schema: T, json: string): z.infer<
   return json.trim() === "" ? [] : entriesOf(schema, JSON.parse(json));
 }
 
+/** Parses the output of `nft -j`. Older versions print warnings before it. */
+export const nftJsonFrom = (text: string): unknown => JSON.parse(text.slice(Math.max(0, text.indexOf("{"))));
+
 /** The objects of one kind, such as `rule`, in a listing of `nft -j`. */
 export function nftObjects<T extends z.ZodType>(listing: unknown, kind: string, schema: T): z.infer<T>[] {
   const { nftables = [] } = listingSchema.parse(listing);

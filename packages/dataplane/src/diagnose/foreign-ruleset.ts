@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
-import { lenient, nftObjects } from "../contract/tool-json.ts";
+import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
 import type { Runner } from "../linux/runner.ts";
 import { NFT_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
@@ -64,7 +64,7 @@ function withoutVerdictMap(rule: readonly Expression[]): (readonly Expression[])
 
 async function listing(runner: Runner, command: readonly string[]): Promise<unknown> {
   try {
-    return JSON.parse((await runner.run(["nft", "-j", ...command])).stdout);
+    return nftJsonFrom((await runner.run(["nft", "-j", ...command])).stdout);
   } catch {
     return undefined;
   }

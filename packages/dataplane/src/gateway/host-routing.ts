@@ -1,8 +1,13 @@
 import { createHash } from "node:crypto";
 import { type Cidr, formatCidr } from "../addresses/cidr.ts";
-import type { DesiredNeighbour, DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import type {
+  DesiredNeighbour,
+  DesiredObjects,
+  DesiredRoute,
+  DesiredRule,
+  ServiceInterface,
+} from "../planning/desired.ts";
 import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
-import type { ServiceInterface } from "../planning/macvlan.ts";
 import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
 import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";

@@ -2,6 +2,7 @@ import { formatCidr, parseAddress } from "../addresses/cidr.ts";
 import { exitStateOf } from "../contract/exit-report.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
+import type { ServiceInterface } from "./desired.ts";
 import {
   type DesiredKernel,
   type DesiredLimit,
@@ -14,7 +15,7 @@ import {
 import { routeFaults, tcpFaults } from "./faults.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
-import { interfacesFrom, type ServiceInterface, usesDhcp } from "./macvlan.ts";
+import { interfacesFrom, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type MarkedService, matchMaps } from "./matching.ts";
 import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable, vxlanName } from "./names.ts";

@@ -1,4 +1,4 @@
-import type { InterfaceParts } from "./macvlan.ts";
+import type { NumberedService } from "./host-info.ts";
 import type { Ruleset } from "./ruleset.ts";
 
 /**
@@ -169,4 +169,23 @@ export interface DesiredLimit {
   readonly mark: number;
   readonly bitsPerSecond: number;
   readonly owner: string;
+}
+
+/** A service's own address on the LAN: a MACVLAN interface on the entry. */
+export interface ServiceInterface {
+  readonly numbered: NumberedService;
+  readonly link: string;
+  readonly parent: string;
+  readonly capturePort: number;
+  /** Its addresses with their prefix lengths, also a leased one. */
+  readonly cidrs: readonly string[];
+}
+
+export interface InterfaceParts {
+  readonly made: ServiceInterface[];
+  readonly links: DesiredLink[];
+  readonly addresses: DesiredAddress[];
+  readonly routes: DesiredRoute[];
+  readonly sysctls: DesiredSysctl[];
+  readonly faults: ServiceFault[];
 }

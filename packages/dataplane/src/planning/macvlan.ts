@@ -1,29 +1,10 @@
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { macFrom } from "../addresses/overlay.ts";
 import type { PlanService } from "../contract/plan.ts";
-import type { DesiredAddress, DesiredLink, DesiredRoute, DesiredSysctl, ServiceFault } from "./desired.ts";
+import type { DesiredSysctl, InterfaceParts, ServiceFault, ServiceInterface } from "./desired.ts";
 import { type HostInfo, type NumberedService, uplinksOf } from "./host-info.ts";
 import { type HostLink, linkInNetworkOf, mayLeadOutward } from "./host-links.ts";
 import { ALIAS_PREFIX, serviceLinkName, serviceTable } from "./names.ts";
-
-/** A service's own address on the LAN: a MACVLAN interface on the entry. */
-export interface ServiceInterface {
-  readonly numbered: NumberedService;
-  readonly link: string;
-  readonly parent: string;
-  readonly capturePort: number;
-  /** Its addresses with their prefix lengths, also a leased one. */
-  readonly cidrs: readonly string[];
-}
-
-export interface InterfaceParts {
-  readonly made: ServiceInterface[];
-  readonly links: DesiredLink[];
-  readonly addresses: DesiredAddress[];
-  readonly routes: DesiredRoute[];
-  readonly sysctls: DesiredSysctl[];
-  readonly faults: ServiceFault[];
-}
 
 /** Higher than the metric of the parent's connected routes, so that the host's own traffic keeps its path. */
 const CONNECTED_METRIC = 4000;

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
-import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
+import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";
@@ -135,7 +135,7 @@ export async function observeTable(runner: Runner): Promise<TableReading> {
 /** Reads only the counters. Empty if there is no table. */
 export async function observeCounts(runner: Runner): Promise<Counts> {
   const { code, stdout } = await runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, COUNTED]);
-  return code === 0 ? countsFrom(nftSchema.parse(JSON.parse(stdout)).nftables) : new Map();
+  return code === 0 ? countsFrom(nftSchema.parse(nftJsonFrom(stdout)).nftables) : new Map();
 }
 
 /** The reading of a host without the table. */
@@ -164,7 +164,7 @@ const countedSchema = z.object({
 
 /** Parses `nft -j list table`. */
 export function tableFromNft(json: string): TableReading {
-  const { nftables } = nftSchema.parse(JSON.parse(json));
+  const { nftables } = nftSchema.parse(nftJsonFrom(json));
   const named = (kind: string): string[] =>
     nftables.flatMap((entry) => (kind in entry ? [namedSchema.parse(entry[kind]).name] : []));
   return {
