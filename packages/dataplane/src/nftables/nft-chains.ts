@@ -224,7 +224,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
   const captures = ruleset.serviceLinks.map(({ link, serviceIndex }) => `"${link}" : goto service_${serviceIndex}`);
   return [
     {
-      name: "zone",
+      name: "peer_zone",
       rules: [
         "type filter hook prerouting priority raw; policy accept;",
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
