@@ -23,7 +23,7 @@ test("a kernel without user namespaces counts as the host", () => {
 test.each([
   ["all of them", "000001ffffffffff", []],
   ["all but CAP_SETUID, as after User=root under systemd 257", "000001ffffffff7f", ["CAP_SETUID"]],
-  ["those of an older unit", "00000000000031e1", ["CAP_NET_BIND_SERVICE"]],
+  ["those of an older unit", "00000000000031e1", ["CAP_NET_BIND_SERVICE", "CAP_SYS_ADMIN"]],
 ])("missing capabilities are found in a process with %s", async (_, mask, expected) => {
   const status = join(folder, "status");
   writeFileSync(status, `Name:\tnode\nCapPrm:\t000001ffffffffff\nCapEff:\t${mask}\nCapBnd:\t000001ffffffffff\n`);
