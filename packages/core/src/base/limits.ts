@@ -1,7 +1,10 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./time.ts";
-
 // Core's limits and timeouts, read as `LIMITS.name`. Units are in the names. Exported one by one, so that bundlers
-// drop unused ones.
+// drop unused ones. This file imports nothing and holds only numbers, so that bundlers put each value where it is used.
+
+const SECOND_MS = 1000;
+const MINUTE_MS = 60 * SECOND_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
 
 // Formats and records. These must be equal on all peers: they never converge on a record that one accepts and another refuses.
 export const recordBytes = 8 * 1024;
@@ -24,14 +27,16 @@ export const routesPerService = 256;
 
 // Local handling of records.
 export const evidenceKept = 16;
-export const renewAfterDays = { from: 8, to: 14 };
+export const renewFromDays = 8;
+export const renewUntilDays = 14;
 /** Clocks agree if they differ by this much at most. */
 export const clockAgreesMs = 10 * MINUTE_MS;
 /** How long a host must run after a leap of all clocks before it erases the records that expired by it. */
 export const erasedAfterMs = 7 * DAY_MS;
 export const timeStoredEveryMs = 10 * MINUTE_MS;
 /** After a start a peer renews records once no record has arrived for this long, or after the longer time with a link. */
-export const syncedAfterMs = { quiet: 3 * SECOND_MS, latest: MINUTE_MS };
+export const syncedAfterQuietMs = 3 * SECOND_MS;
+export const syncedLatestMs = MINUTE_MS;
 /** How often a peer renews its own records and drops old ones. So a corrected clock has its effect soon. */
 export const maintainedEveryMs = 10 * SECOND_MS;
 /** How long a peer that knows other members waits for them before its first write. */

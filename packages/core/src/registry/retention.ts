@@ -31,6 +31,6 @@ export function isAhead(
  * day, so that the records of one owner do not come all at once.
  */
 export function renewAt(record: SignedRecord, spread: number): Millis {
-  const { from, to } = LIMITS.renewAfterDays;
-  return versionAt(record.version) + (from + spread * (to - from)) * DAY_MS;
+  const days = LIMITS.renewFromDays + spread * (LIMITS.renewUntilDays - LIMITS.renewFromDays);
+  return versionAt(record.version) + days * DAY_MS;
 }

@@ -155,8 +155,8 @@ export class OwnRecords {
   }
 
   #awaitQuiet(sync: { readonly since: Millis; readonly heardAt: Millis }): void {
-    const { quiet, latest } = LIMITS.syncedAfterMs;
-    const waitMs = Math.min(sync.heardAt + quiet, sync.since + latest) - this.#state.now.monotonic;
+    const endsAt = Math.min(sync.heardAt + LIMITS.syncedAfterQuietMs, sync.since + LIMITS.syncedLatestMs);
+    const waitMs = endsAt - this.#state.now.monotonic;
     if (waitMs > 0) this.#state.timers.set("first sync", waitMs, () => this.#awaitQuiet(sync));
     else if (this.#state.skewsMs().length === 0) this.#sync = "awaited";
     else {
@@ -173,7 +173,7 @@ export class OwnRecords {
   #dropOutdated(): void {
     const { registry, kinds, self, time } = this.#state;
     const now = time.agreed;
-    if (this.#ranUntil - LIMITS.renewAfterDays.to * DAY_MS < now - LIMITS.retentionMs) return;
+    if (this.#ranUntil - LIMITS.renewUntilDays * DAY_MS < now - LIMITS.retentionMs) return;
     for (const { key, record } of registry.ofOwner(self)) {
       const isOutdated = !this.#written.has(key) && isExpired(record, now);
       if (isOutdated && record.kind !== "peer" && !isTombstone(record) && !isDurable(kinds.get(record.kind), record))
