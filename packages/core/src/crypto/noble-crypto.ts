@@ -29,10 +29,8 @@ function verifyCofactorless(publicKey: Uint8Array, message: Uint8Array, signatur
     const rBytes = signature.subarray(0, 32);
     const s = littleEndian(signature.subarray(32, 64));
     const k = littleEndian(sha512(concatBytes(rBytes, publicKey, message))) % GROUP_ORDER;
-    const a = Point.fromBytes(publicKey);
-    const sB = s === 0n ? Point.ZERO : Point.BASE.multiply(s, false);
-    const kA = k === 0n ? Point.ZERO : a.multiply(k, false);
-    return equalBytes(sB.add(kA.negate()).toBytes(), rBytes);
+    const kA = Point.fromBytes(publicKey).multiplyUnsafe(k);
+    return equalBytes(Point.BASE.multiplyUnsafe(s).subtract(kA).toBytes(), rBytes);
   } catch {
     return false;
   }
@@ -47,11 +45,9 @@ export function isTorsionFree(publicKey: Uint8Array): boolean {
   }
 }
 
-/** L, the order of the base point (RFC 8032 section 5.1). */
-export const GROUP_ORDER = 2n ** 252n + 27742317777372353535851937790883648493n;
+/** p = 2^255 − 19, and L, the order of the base point (RFC 8032 section 5.1). */
+export const { p: FIELD, n: GROUP_ORDER } = Point.CURVE();
 
 export function littleEndian(bytes: Uint8Array): bigint {
-  let value = 0n;
-  for (let index = bytes.length - 1; index >= 0; index -= 1) value = (value << 8n) | BigInt(bytes[index] ?? 0);
-  return value;
+  return bytes.reduceRight((value, byte) => (value << 8n) | BigInt(byte), 0n);
 }

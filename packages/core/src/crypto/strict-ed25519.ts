@@ -1,5 +1,5 @@
 import type { Crypto } from "./crypto.ts";
-import { isTorsionFree, nobleCrypto } from "./noble-crypto.ts";
+import { FIELD, GROUP_ORDER, isTorsionFree, littleEndian, nobleCrypto } from "./noble-crypto.ts";
 
 /**
  * The rule by which every Arctic peer checks a signature, whatever its crypto provider. It checks the lengths,
@@ -16,62 +16,25 @@ export function verifySignature(
   provider: Pick<Crypto, "verify"> = nobleCrypto,
 ): boolean {
   if (publicKey.length !== 32 || signature.length !== 64) return false;
-  const r = signature.subarray(0, 32);
-  if (!isCanonicalPoint(publicKey) || !isCanonicalPoint(r)) return false;
-  if (isSmallOrder(publicKey) || isSmallOrder(r)) return false;
-  return isBelowGroupOrder(signature.subarray(32)) && provider.verify(publicKey, message, signature);
+  if (!isStrictPoint(publicKey) || !isStrictPoint(signature.subarray(0, 32))) return false;
+  return littleEndian(signature.subarray(32)) < GROUP_ORDER && provider.verify(publicKey, message, signature);
 }
 
 /** True if a new key is acceptable: canonical, not of small order, free of torsion. Takes about a millisecond. */
 export function isAcceptableKey(publicKey: Uint8Array, provider: Pick<Crypto, "isTorsionFree"> = nobleCrypto): boolean {
-  if (publicKey.length !== 32 || !isCanonicalPoint(publicKey) || isSmallOrder(publicKey)) return false;
+  if (publicKey.length !== 32 || !isStrictPoint(publicKey)) return false;
   return provider.isTorsionFree?.(publicKey) ?? isTorsionFree(publicKey);
 }
 
-/** y below p = 2^255 - 19, and no sign bit on x = 0 (y = 1 or y = -1). */
-function isCanonicalPoint(bytes: Uint8Array): boolean {
-  const top = (bytes[31] ?? 0) & 0x7f;
-  const isSigned = ((bytes[31] ?? 0) & 0x80) !== 0;
-  if (top === 0x7f && allBetween(bytes, 1, 31, 0xff) && (bytes[0] ?? 0) >= 0xed) return false;
-  if (!isSigned) return true;
-  const isOne = top === 0 && allBetween(bytes, 1, 31, 0) && bytes[0] === 1;
-  const isMinusOne = top === 0x7f && allBetween(bytes, 1, 31, 0xff) && bytes[0] === 0xec;
-  return !isOne && !isMinusOne;
-}
+const ORDER_8_Y = 0x05fc536d880238b13933c6d305acdfd5f098eff289f4c345b027b2c28f95e826n;
+/** y of the eight points of small order. */
+const SMALL_ORDER_Y = [0n, 1n, FIELD - 1n, ORDER_8_Y, FIELD - ORDER_8_Y];
 
-function allBetween(bytes: Uint8Array, from: number, to: number, value: number): boolean {
-  for (let index = from; index < to; index += 1) if (bytes[index] !== value) return false;
-  return true;
-}
-
-/** y of the eight points of small order, little-endian hex, canonical forms, sign bit cleared. */
-const SMALL_ORDER_Y = [
-  "0000000000000000000000000000000000000000000000000000000000000000",
-  "0100000000000000000000000000000000000000000000000000000000000000",
-  "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05",
-  "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a",
-  "ecffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f",
-].map(bytesFromHex);
-
-function isSmallOrder(bytes: Uint8Array): boolean {
-  return SMALL_ORDER_Y.some((point) => {
-    for (let index = 0; index < 31; index += 1) if (point[index] !== bytes[index]) return false;
-    return point[31] === ((bytes[31] ?? 0) & 0x7f);
-  });
-}
-
-const GROUP_ORDER_LE = bytesFromHex("edd3f55c1a631258d69cf7a2def9de1400000000000000000000000000000010");
-
-function isBelowGroupOrder(s: Uint8Array): boolean {
-  for (let index = 31; index >= 0; index -= 1) {
-    const difference = (s[index] ?? 0) - (GROUP_ORDER_LE[index] ?? 0);
-    if (difference !== 0) return difference < 0;
-  }
-  return false;
-}
-
-function bytesFromHex(hex: string): Uint8Array {
-  return Uint8Array.from({ length: hex.length / 2 }, (_, index) =>
-    Number.parseInt(hex.slice(index * 2, index * 2 + 2), 16),
-  );
+/**
+ * True if the encoding is canonical, and not of a point of small order. The sign bit does not matter: it is not canonical only on x = 0,
+ * and both such points have small order.
+ */
+function isStrictPoint(bytes: Uint8Array): boolean {
+  const y = littleEndian(bytes) % 2n ** 255n;
+  return y < FIELD && !SMALL_ORDER_Y.includes(y);
 }

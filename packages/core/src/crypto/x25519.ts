@@ -1,8 +1,5 @@
 import { etc, Point } from "@noble/ed25519";
-import { littleEndian } from "./noble-crypto.ts";
-
-/** 2^255 − 19. */
-const FIELD = 2n ** 255n - 19n;
+import { FIELD, littleEndian } from "./noble-crypto.ts";
 
 /** The public key of a 32-byte secret: X25519 of the base point (RFC 7748 section 6.1). */
 export function x25519PublicKey(secret: Uint8Array): Uint8Array {
