@@ -41,17 +41,17 @@ module.exports = {
     },
     {
       name: "core-depends-on-little",
-      comment: "Core may use noble and ulid, nothing else.",
+      comment: "Core may use noble and stablelib, nothing else.",
       severity: "error",
       from: { path: "^packages/core/src" },
-      to: { path: "node_modules/(?!@noble/|ulid/)" },
+      to: { path: "node_modules/(?!@noble/|@stablelib/)" },
     },
     {
       name: "noble-only-in-crypto",
-      comment: "Curves and hashes are used in core/crypto alone.",
+      comment: "Curves, hashes and ciphers are used in core/crypto alone.",
       severity: "error",
       from: { path: "^packages", pathNot: "^packages/core/src/crypto/" },
-      to: { path: "node_modules/@noble" },
+      to: { path: "node_modules/@(noble|stablelib)" },
     },
     {
       name: "team-uses-core-from-outside",

@@ -1,6 +1,6 @@
-import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 import { concatBytes } from "../encoding/framing.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
 import { x25519, x25519PublicKey } from "./x25519.ts";
@@ -23,24 +23,22 @@ export class NoiseError extends Error {
 
 /** Encrypts or decrypts one direction, message after message (section 5.1). */
 export class CipherState {
-  readonly #key: Uint8Array;
+  readonly #cipher: ChaCha20Poly1305;
   #count = 0;
 
   constructor(key: Uint8Array) {
-    this.#key = key;
+    this.#cipher = new ChaCha20Poly1305(key);
   }
 
-  encrypt(plain: Uint8Array, data: Uint8Array = new Uint8Array()): Uint8Array {
-    return chacha20poly1305(this.#key, this.#nextNonce(), data).encrypt(plain);
+  encrypt(plain: Uint8Array, data?: Uint8Array): Uint8Array {
+    return this.#cipher.seal(this.#nextNonce(), plain, data);
   }
 
   /** Throws NoiseError if the message is not the next one of the other side. */
-  decrypt(sealed: Uint8Array, data: Uint8Array = new Uint8Array()): Uint8Array {
-    try {
-      return chacha20poly1305(this.#key, this.#nextNonce(), data).decrypt(sealed);
-    } catch {
-      throw new NoiseError("a message was changed on its way");
-    }
+  decrypt(sealed: Uint8Array, data?: Uint8Array): Uint8Array {
+    const plain = this.#cipher.open(this.#nextNonce(), sealed, data);
+    if (plain === null) throw new NoiseError("a message was changed on its way");
+    return plain;
   }
 
   /** 32 zero bits and the message's number, little-endian (section 12.3). */

@@ -7,7 +7,14 @@ import { fileURLToPath } from "node:url";
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PACKAGES = ["--workspace=packages/core", "--workspace=packages/team"];
 /** The packages that a user or npm installs beside ours. */
-const LIBRARIES = ["@noble/ciphers", "@noble/ed25519", "@noble/hashes", "@standard-schema/spec", "ulid", "ws", "zod"];
+const LIBRARIES = [
+  "@noble/ed25519",
+  "@noble/hashes",
+  "@stablelib/chacha20poly1305",
+  "@standard-schema/spec",
+  "ws",
+  "zod",
+];
 
 /** A project of somebody else's, outside this repository. */
 export interface PackedProject {
