@@ -11,5 +11,5 @@ export {
   type TransportEvent,
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
-export { createClusterNode } from "./node/node.ts";
+export { createNodeWithoutServices } from "./node/node.ts";
 export { isRestriction } from "./registry/merge.ts";

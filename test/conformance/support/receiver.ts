@@ -1,4 +1,5 @@
 import { HOUR_MS } from "../../../packages/core/src/base/time.ts";
+import { kindTable } from "../../../packages/core/src/kinds/kinds.ts";
 import type { NodeOptions } from "../../../packages/core/src/node/contract/cluster-node.ts";
 import { Apply } from "../../../packages/core/src/node/replication/apply.ts";
 import { OwnRecords } from "../../../packages/core/src/node/replication/own-records.ts";
@@ -44,7 +45,7 @@ export function validate(
   records: readonly unknown[],
   from: "member" | "guest" = "member",
 ) {
-  const state = new NodeState(receiverOptions(held));
+  const state = new NodeState(receiverOptions(held), kindTable());
   state.enter({ wall: NOW, monotonic: NOW });
   const peer = from === "member" ? RECEIVER.peerId : identityOf("a guest").peerId;
   state.links.add({ id: "link", peer } as Link);

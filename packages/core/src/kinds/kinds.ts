@@ -8,18 +8,13 @@ import { revocationKind } from "./revocation.ts";
 import { rotationKind } from "./rotation.ts";
 import { serviceKind } from "./service.ts";
 
-const OWN_KINDS = [
-  peerKind,
-  serviceKind,
-  admissionKind,
-  revocationKind,
-  credentialKind,
-  rotationKind,
-  connectivityKind,
-];
-
 /** Arctic's kinds and the embedder's, by name. Throws if an embedder's name is taken or does not begin with `app.`. */
 export function kindTable(embedded: readonly KindDefinition[] = []): KindTable {
+  return kindTableWith(serviceKind, embedded);
+}
+
+/** As `kindTable`, with this definition of services. */
+export function kindTableWith(service: KindDefinition, embedded: readonly KindDefinition[] = []): KindTable {
   for (const kind of embedded) {
     if (
       kind.retention === "ephemeral" ||
@@ -37,5 +32,6 @@ export function kindTable(embedded: readonly KindDefinition[] = []): KindTable {
   }
   const names = new Set(embedded.map((kind) => kind.name));
   if (names.size !== embedded.length) throw new TypeError("two kinds have the same name");
-  return new Map([...OWN_KINDS, ...embedded].map((kind) => [kind.name, kind]));
+  const own = [peerKind, service, admissionKind, revocationKind, credentialKind, rotationKind, connectivityKind];
+  return new Map([...own, ...embedded].map((kind) => [kind.name, kind]));
 }

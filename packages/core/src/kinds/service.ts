@@ -13,9 +13,10 @@ import {
   type Shaped,
 } from "../encoding/shape.ts";
 import { idOf, instant } from "../identity/fields.ts";
-import { isId } from "../identity/id.ts";
+import { cidr, ipv4Interface, ipv6Interface } from "./cidr-fields.ts";
 import { kindOf } from "./define.ts";
-import { cidr, ipv4Interface, ipv6Interface, label } from "./fields.ts";
+import { label } from "./fields.ts";
+import { opaqueServiceKind } from "./opaque-service.ts";
 
 /**
  * One route of a service: the flows that it takes, by source and destination network. At least one of the two is
@@ -70,12 +71,4 @@ export function isServiceBody(body: unknown): body is ServiceBody {
 }
 
 /** Owner = the source peer, whose host captures the traffic. */
-export const serviceKind = kindOf({
-  name: "service",
-  group: "services",
-  retention: "window",
-  isDeletable: true,
-  limitPerOwner: LIMITS.servicesPerPeer,
-  checkId: (id) => (isId("svc", id) ? undefined : "not a svc_ id"),
-  shape: serviceShape,
-});
+export const serviceKind = kindOf({ ...opaqueServiceKind, shape: serviceShape });

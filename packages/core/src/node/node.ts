@@ -3,7 +3,9 @@ import type { Result } from "../base/result.ts";
 import type { Millis, Now } from "../base/time.ts";
 import { decodeMessage, type Message, type MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
-import { DIGEST_GROUPS } from "../registry/kind.ts";
+import { kindTable, kindTableWith } from "../kinds/kinds.ts";
+import { opaqueServiceKind } from "../kinds/opaque-service.ts";
+import { DIGEST_GROUPS, type KindTable } from "../registry/kind.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import { AfterApply } from "./after-apply.ts";
 import { ActiveView } from "./connections/active-view.ts";
@@ -43,7 +45,15 @@ type Outcome = Omit<Step, "effects">;
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
-  return new Node(options);
+  return new Node(options, kindTable(options.kinds));
+}
+
+/**
+ * As `createClusterNode`, for a cluster whose license allows no services. The node does not check the bodies of service records, so a
+ * browser need not load their schema.
+ */
+export function createNodeWithoutServices(options: NodeOptions): ClusterNode {
+  return new Node(options, kindTableWith(opaqueServiceKind, options.kinds));
 }
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
@@ -73,8 +83,8 @@ class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions) {
-    const state = new NodeState(options);
+  constructor(options: NodeOptions, kinds: KindTable) {
+    const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
       onApplied: (entry, from) => {

@@ -15,7 +15,7 @@ import {
 } from "@arctic/core";
 import {
   type Clock,
-  createClusterNode,
+  createNodeWithoutServices,
   Driver,
   isRestriction,
   type Log,
@@ -70,7 +70,7 @@ export class Device {
       },
       createNode: (stored, startedAt) => {
         const { crypto, profile, license, kinds } = options;
-        return createClusterNode({
+        return createNodeWithoutServices({
           crypto,
           identity,
           roots: [profile.root],

@@ -2,6 +2,7 @@ import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../../../../packages/core/src/encoding/base64url.ts";
 import type { ClusterId, PeerId } from "../../../../packages/core/src/identity/id.ts";
 import { type Identity, operatorKeyFrom } from "../../../../packages/core/src/identity/identity.ts";
+import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
 import { checkAnswering } from "../../../../packages/core/src/node/membership/admission-policy.ts";
 import { createClusterNode } from "../../../../packages/core/src/node/node.ts";
 import type { Dial } from "../../../../packages/core/src/node/state/dial.ts";
@@ -69,7 +70,10 @@ export function answeringCode({ member, expect_key, admission }: Reason, theirs:
           ...(admission === undefined ? {} : { admission }),
         }
       : { type: "member", peer: member };
-  return checkAnswering(new NodeState(receiverOptions(held)), theirs, { id: "dial", address, cause })?.code ?? null;
+  return (
+    checkAnswering(new NodeState(receiverOptions(held), kindTable()), theirs, { id: "dial", address, cause })?.code ??
+    null
+  );
 }
 
 /** Invites the peer with a complete handshake. Returns the code of its refusal, or null if it moves. */

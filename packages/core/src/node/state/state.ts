@@ -3,7 +3,6 @@ import type { Crypto } from "../../crypto/crypto.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { ClusterId, CustomerId, OperatorKeyId, OwnerId, PeerId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
-import { kindTable } from "../../kinds/kinds.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
@@ -62,7 +61,7 @@ export class NodeState {
   /** Results of consent checks, by signature. The authority is computed again after every change. */
   readonly #isConsentedBySignature = new Map<string, boolean>();
 
-  constructor(options: NodeOptions) {
+  constructor(options: NodeOptions, kinds: KindTable) {
     const license = checkLicense(options.crypto, options.roots, options.license);
     if (!license.ok) throw new Error(`the license cannot be verified: ${license.rejection.message}`);
     this.now = options.startedAt;
@@ -84,7 +83,7 @@ export class NodeState {
     const state = licenseStateAt(license.value, this.flags.time === undefined ? this.now.wall : this.time.agreed);
     this.licenseProgress = this.flags.license ?? { state, behindMs: 0 };
     this.cluster = this.flags.cluster ?? options.cluster;
-    this.kinds = kindTable(options.kinds);
+    this.kinds = kinds;
     this.unknownKinds = options.unknownKinds ?? UNKNOWN_KINDS;
     this.registry = new Registry(options.crypto, this.kinds, ({ key, record }) => {
       this.outbox.drop(key);
