@@ -47,3 +47,17 @@ export function isSignedBy(
   const signature = typeof object.signature === "string" ? bytesFromBase64url(object.signature) : undefined;
   return signature !== undefined && verifySignature(publicKey, bytes, signature, crypto);
 }
+
+/** As `isSignedBy`, for a document that keeps unknown fields. One without canonical JSON was never signed. */
+export function isDocumentSignedBy(
+  crypto: Pick<Crypto, "verify">,
+  purpose: Purpose,
+  publicKey: Uint8Array,
+  document: object,
+): boolean {
+  try {
+    return isSignedBy(crypto, purpose, publicKey, document as JsonObject);
+  } catch {
+    return false;
+  }
+}

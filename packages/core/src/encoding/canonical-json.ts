@@ -7,8 +7,7 @@ import { isWellFormed } from "./utf8.ts";
  * lone surrogates, class instances, `__proto__` keys, cycles).
  */
 export function canonicalJson(value: unknown): string {
-  const path: (string | number)[] = [];
-  return write(value, path);
+  return write(value, []);
 }
 
 /** `path` leads to the value, for error messages. */
@@ -21,7 +20,7 @@ function write(value: unknown, path: (string | number)[]): string {
       // RFC 8785 section 3.2.2.3 writes numbers as ECMAScript does, and -0 as 0.
       return String(value);
     case "boolean":
-      return value ? "true" : "false";
+      return String(value);
     case "object":
       if (value === null) return "null";
       if (path.length >= LIMITS.signedDepth) throw complaint(path, `is nested more than ${LIMITS.signedDepth} deep`);

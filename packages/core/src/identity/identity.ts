@@ -1,6 +1,5 @@
 import type { Millis } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { concatBytes } from "../encoding/framing.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
 import {
   type ClientId,
@@ -46,7 +45,7 @@ export function operatorKeyFrom(
   secret: string,
   client: { readonly clientId: ClientId } | { readonly now: Millis },
 ): OperatorKey {
-  const secretKey = crypto.sha256(concatBytes(utf8FromText("arctic/operator/v1\u0000"), utf8FromText(secret)));
+  const secretKey = crypto.sha256(utf8FromText(`arctic/operator/v1\u0000${secret}`));
   const publicKey = crypto.publicKeyOf(secretKey);
   if (!("clientId" in client)) {
     const clientId = idFromKey("cli", crypto, publicKey, client.now);

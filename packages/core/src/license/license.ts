@@ -1,8 +1,9 @@
 import { err, ok, type Result } from "../base/result.ts";
 import { msFromRfc3339 } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { isSignedBy, signedBytes, signObject } from "../crypto/signed.ts";
+import { isDocumentSignedBy, signedBytes, signObject } from "../crypto/signed.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../encoding/base64url.ts";
+import { concatBytes } from "../encoding/framing.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { complaintText, integer, listOf, matching, object, optional, text } from "../encoding/shape.ts";
 import { idOf, instant, key32 } from "../identity/fields.ts";
@@ -84,7 +85,6 @@ const licenseShape = object({
   key_id: text(1, 64),
   signature: matching(() => true, "not a text"),
 });
-const rootShape = object({ key_id: text(1, 64), public_key: key32, customer_id: optional(idOf("cust")) });
 
 /** The reason why a document is not a license, or `undefined`. Does not check the signature. */
 export function complaintOfLicense(document: unknown): string | undefined {
@@ -93,7 +93,8 @@ export function complaintOfLicense(document: unknown): string | undefined {
 
 /** The reason why a value is not a {@link LicenseRoot}, or `undefined`. */
 export function complaintOfLicenseRoot(value: unknown): string | undefined {
-  return complaintText(rootShape, value);
+  const shape = object({ key_id: text(1, 64), public_key: key32, customer_id: optional(idOf("cust")) });
+  return complaintText(shape, value);
 }
 
 /** Signs license terms with a root's secret key (32 bytes). Throws a TypeError if the terms are malformed. */
@@ -126,7 +127,7 @@ export function checkLicense(crypto: Crypto, roots: readonly LicenseRoot[], docu
     return err("license_customer_mismatch", `the root ${root.key_id} signs for ${root.customer_id} only`);
   }
   const publicKey = bytesFromBase64url(root.public_key);
-  if (publicKey === undefined || !isLicenseSignedBy(crypto, publicKey, license))
+  if (publicKey === undefined || !isDocumentSignedBy(crypto, "license", publicKey, license))
     return err("license_signature_invalid");
   return ok(license);
 }
@@ -135,7 +136,7 @@ export function checkLicense(crypto: Crypto, roots: readonly LicenseRoot[], docu
 export function licenseHash(crypto: Pick<Crypto, "sha256">, license: License): string {
   const signed = crypto.sha256(signedBytes("license", license as JsonObject));
   const signature = bytesFromBase64url(license.signature) ?? new Uint8Array();
-  return base64urlFromBytes(crypto.sha256(new Uint8Array([...signed, ...signature])));
+  return base64urlFromBytes(crypto.sha256(concatBytes(signed, signature)));
 }
 
 /** True if `next` may replace `held`: same customer, same id or named in `replaces`, issued later. */
@@ -146,13 +147,4 @@ export function isSuccessor(held: License, next: License): boolean {
     isNamed &&
     (msFromRfc3339(next.issued_at) ?? 0) > (msFromRfc3339(held.issued_at) ?? 0)
   );
-}
-
-function isLicenseSignedBy(crypto: Crypto, publicKey: Uint8Array, license: License): boolean {
-  try {
-    return isSignedBy(crypto, "license", publicKey, license as JsonObject);
-  } catch {
-    // Unknown fields without canonical JSON were never signed.
-    return false;
-  }
 }

@@ -2,9 +2,8 @@ import * as LIMITS from "../base/limits.ts";
 import { err, ok, type Result } from "../base/result.ts";
 import { type Millis, msFromRfc3339, rfc3339FromMs } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { isSignedBy, signObject } from "../crypto/signed.ts";
+import { isDocumentSignedBy, signObject } from "../crypto/signed.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../encoding/base64url.ts";
-import type { JsonObject } from "../encoding/json.ts";
 import { complaintText, object, text } from "../encoding/shape.ts";
 import { idOf, instant } from "../identity/fields.ts";
 import { type CustomerId, createId, doesIdCommitToKey, type PeerId, type VoucherId } from "../identity/id.ts";
@@ -85,15 +84,6 @@ export function checkVoucher(
   if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it lives longer than 24 hours");
   if (issuedAt > now + LIMITS.clockToleranceMs) return err("voucher_invalid", "issued in the future");
   if (expiresAt < now - LIMITS.clockToleranceMs) return err("voucher_invalid", "expired");
-  if (!isVoucherSignedBy(crypto, signerKey, voucher)) return err("voucher_invalid", "signature");
+  if (!isDocumentSignedBy(crypto, "voucher", signerKey, voucher)) return err("voucher_invalid", "signature");
   return ok(voucher);
-}
-
-function isVoucherSignedBy(crypto: Crypto, signerKey: Uint8Array, voucher: Voucher): boolean {
-  try {
-    return isSignedBy(crypto, "voucher", signerKey, voucher as unknown as JsonObject);
-  } catch {
-    // Unknown fields without canonical JSON were never signed.
-    return false;
-  }
 }
