@@ -1,4 +1,3 @@
-import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 import { concatBytes } from "../encoding/framing.ts";
@@ -128,8 +127,14 @@ export class NoiseHandshake {
 
   /** HKDF with two outputs (section 4.3). */
   #derive(input: Uint8Array): readonly [Uint8Array, Uint8Array] {
-    const key = hmac(sha256, this.#chainingKey, input);
-    const first = hmac(sha256, key, Uint8Array.of(1));
-    return [first, hmac(sha256, key, concatBytes(first, Uint8Array.of(2)))];
+    const key = hmac(this.#chainingKey, input);
+    const first = hmac(key, Uint8Array.of(1));
+    return [first, hmac(key, concatBytes(first, Uint8Array.of(2)))];
   }
+}
+
+/** HMAC-SHA-256 (RFC 2104) with a key of at most one block, 64 bytes. */
+function hmac(key: Uint8Array, data: Uint8Array): Uint8Array {
+  const padded = (pad: number) => Uint8Array.from({ length: 64 }, (_, at) => (key[at] ?? 0) ^ pad);
+  return sha256(concatBytes(padded(0x5c), sha256(concatBytes(padded(0x36), data))));
 }
