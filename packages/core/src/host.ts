@@ -11,5 +11,5 @@ export {
   type TransportEvent,
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
-export { createNodeWithoutServices } from "./node/node.ts";
+export { createRecordsNode } from "./node/records-node.ts";
 export { isRestriction } from "./registry/merge.ts";

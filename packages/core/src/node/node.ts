@@ -3,8 +3,7 @@ import type { Result } from "../base/result.ts";
 import type { Millis, Now } from "../base/time.ts";
 import { decodeMessage, type Message, type MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
-import { kindTable, kindTableWith } from "../kinds/kinds.ts";
-import { opaqueServiceKind } from "../kinds/opaque-service.ts";
+import { kindTable } from "../kinds/kinds.ts";
 import { DIGEST_GROUPS, type KindTable } from "../registry/kind.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import { AfterApply } from "./after-apply.ts";
@@ -26,7 +25,7 @@ import { ReachabilityReports } from "./failure-detection/reachability-reports.ts
 import { Maintenance } from "./maintenance.ts";
 import { checkRoom } from "./membership/admission-policy.ts";
 import { Guests } from "./membership/guests.ts";
-import { checkLicensed, Licensing } from "./membership/licensing.ts";
+import { checkLicensed, Licensing, putLicense } from "./membership/licensing.ts";
 import { Vouching } from "./membership/vouching.ts";
 import { Apply } from "./replication/apply.ts";
 import { applyOperatorDecisions } from "./replication/operator-decisions.ts";
@@ -45,19 +44,11 @@ type Outcome = Omit<Step, "effects">;
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
-  return new Node(options, kindTable(options.kinds));
-}
-
-/**
- * As `createClusterNode`, for a cluster whose license allows no services. The node does not check the bodies of service records, so a
- * browser need not load their schema.
- */
-export function createNodeWithoutServices(options: NodeOptions): ClusterNode {
-  return new Node(options, kindTableWith(opaqueServiceKind, options.kinds));
+  return new Node(options, kindTable(options.kinds), (state) => new Licensing(state));
 }
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
-class Node implements ClusterNode {
+export class Node implements ClusterNode {
   readonly registry: RegistryView;
   readonly peers: PeersView;
   readonly cluster: ClusterView;
@@ -68,7 +59,7 @@ class Node implements ClusterNode {
   readonly #receiver: Receiver;
   readonly #afterApply: AfterApply;
   readonly #guests: Guests;
-  readonly #licensing: Licensing;
+  readonly #licensing: Licensing | undefined;
   readonly #vouching: Vouching;
   readonly #links: LinkLifecycle;
   readonly #handshakes: Handshakes;
@@ -83,7 +74,7 @@ class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions, kinds: KindTable) {
+  constructor(options: NodeOptions, kinds: KindTable, createLicensing?: (state: NodeState) => Licensing) {
     const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
@@ -98,7 +89,7 @@ class Node implements ClusterNode {
     this.#own = new OwnRecords(state, this.#apply);
     this.#takeover = new Takeover(state, this.#apply, this.#own);
     this.#guests = new Guests(state);
-    this.#licensing = new Licensing(state);
+    this.#licensing = createLicensing?.(state);
     this.#vouching = new Vouching(state);
     this.#calls = new RelayedCalls(state);
     this.#duplicates = new DuplicateIdentity(state);
@@ -240,7 +231,7 @@ class Node implements ClusterNode {
   }
 
   #handleOperatorsLicense({ document }: InputOf<"license">): Rejection | undefined {
-    const rejection = this.#licensing.put(document);
+    const rejection = putLicense(this.#state, document);
     if (rejection === undefined) this.#heartbeats.sendAll();
     return rejection;
   }
@@ -336,7 +327,7 @@ class Node implements ClusterNode {
     this.#failureDetector.heard(link);
     this.#receiver.receive(link, message.records);
     if (!this.#state.isMember(link.peer)) return undefined;
-    this.#licensing.pull(link, message);
+    this.#licensing?.pull(link, message);
     this.#antiEntropy.handleClock(link, before);
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));
@@ -365,10 +356,10 @@ class Node implements ClusterNode {
         this.#antiEntropy.handleBuckets(link, message);
         return undefined;
       case "license_wanted":
-        this.#licensing.answer(link, message.hash);
+        this.#licensing?.answer(link, message.hash);
         return undefined;
       case "license":
-        if (this.#licensing.receive(message.document)) this.#heartbeats.sendAll();
+        if (this.#licensing?.receive(message.document)) this.#heartbeats.sendAll();
         return undefined;
       case "voucher":
         this.#vouching.receive(link, message.voucher);

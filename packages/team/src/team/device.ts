@@ -15,7 +15,7 @@ import {
 } from "@arctic/core";
 import {
   type Clock,
-  createNodeWithoutServices,
+  createRecordsNode,
   Driver,
   isRestriction,
   type Log,
@@ -70,7 +70,7 @@ export class Device {
       },
       createNode: (stored, startedAt) => {
         const { crypto, profile, license, kinds } = options;
-        return createNodeWithoutServices({
+        return createRecordsNode({
           crypto,
           identity,
           roots: [profile.root],

@@ -27,7 +27,7 @@ const ASK_AGAIN_MS = 2 * MINUTE_MS;
 const TRIES = 8;
 const HASHES_REMEMBERED = 64;
 
-/** This peer's license: its state, its exchange with neighbours, and its limits. */
+/** Lets the state of this peer's license follow its dates, and exchanges licenses with neighbours. */
 export class Licensing {
   readonly #state: NodeState;
   readonly #askedByHash = new Map<string, Asked>();
@@ -59,15 +59,6 @@ export class Licensing {
         this.#state.setLicenseProgress(renewedLicense(licenseProgress, licenseStateAt(license, now)));
       this.#relaxLater();
     });
-  }
-
-  /** Adopts a license from an operator. */
-  put(document: unknown): Rejection | undefined {
-    const checked = checkOwnLicense(this.#state, document);
-    if (!checked.ok) return checked.rejection;
-    if (!isSuccessor(this.#state.license, checked.value)) return rejectionOf("license_not_successor");
-    this.#state.setLicense(checked.value);
-    return undefined;
   }
 
   /**
@@ -110,6 +101,15 @@ export class Licensing {
     const asked = this.#askedByHash.get(hash);
     if (asked !== undefined) asked.isSettled = true;
   }
+}
+
+/** Adopts a license from an operator. */
+export function putLicense(state: NodeState, document: unknown): Rejection | undefined {
+  const checked = checkOwnLicense(state, document);
+  if (!checked.ok) return checked.rejection;
+  if (!isSuccessor(state.license, checked.value)) return rejectionOf("license_not_successor");
+  state.setLicense(checked.value);
+  return undefined;
 }
 
 /** The license, if it verifies and belongs to this peer's customer. */
