@@ -13,55 +13,59 @@ import {
   type Shaped,
 } from "../encoding/shape.ts";
 import { idOf, instant } from "../identity/fields.ts";
-import { cidr, ipv4Interface, ipv6Interface } from "./cidr-fields.ts";
 import { kindOf } from "./define.ts";
-import { label } from "./fields.ts";
+import { cidr, interfaceAddress, label } from "./fields.ts";
 import { opaqueServiceKind } from "./opaque-service.ts";
 
 /**
  * One route of a service: the flows that it takes, by source and destination network. At least one of the two is
  * present.
  */
-const routeShape = and(
+const routeShape = () =>
   and(
-    object({
-      route_id: integer(1),
-      priority: integer(),
-      weight: optional(integer(1, 100)),
-      source_cidr: optional(cidr),
-      dest_cidr: optional(cidr),
-    }),
-    (route) => route.source_cidr !== undefined || route.dest_cidr !== undefined,
-    "a route names a source_cidr or a dest_cidr",
-  ),
-  ({ source_cidr, dest_cidr }) =>
-    source_cidr === undefined ||
-    dest_cidr === undefined ||
-    parseCidr(source_cidr)?.family === parseCidr(dest_cidr)?.family,
-  "source_cidr and dest_cidr are of one family",
-);
+    and(
+      object({
+        route_id: integer(1),
+        priority: integer(),
+        weight: optional(integer(1, 100)),
+        source_cidr: optional(cidr),
+        dest_cidr: optional(cidr),
+      }),
+      (route) => route.source_cidr !== undefined || route.dest_cidr !== undefined,
+      "a route names a source_cidr or a dest_cidr",
+    ),
+    ({ source_cidr, dest_cidr }) =>
+      source_cidr === undefined ||
+      dest_cidr === undefined ||
+      parseCidr(source_cidr)?.family === parseCidr(dest_cidr)?.family,
+    "source_cidr and dest_cidr are of one family",
+  );
 
-const serviceShape = and(
+const createServiceShape = () =>
   and(
-    object({
-      name: label,
-      target_peer_id: idOf("peer"),
-      transport_type: oneOf("tcp"),
-      requires_interface: boolean,
-      desired_ipv4_cidr: optional(ipv4Interface),
-      desired_ipv6_cidr: optional(ipv6Interface),
-      interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not a link's name")),
-      fully_transparent: boolean,
-      bandwidth_limit_mbps: integer(0),
-      routes: listOf(routeShape, LIMITS.routesPerService),
-      created_at: instant,
-    }),
-    (service) => !service.fully_transparent || service.requires_interface,
-    "fully_transparent needs requires_interface",
-  ),
-  ({ routes }) => new Set(routes.map((route) => route.route_id)).size === routes.length,
-  "route ids are unique",
-);
+    and(
+      object({
+        name: label,
+        target_peer_id: idOf("peer"),
+        transport_type: oneOf("tcp"),
+        requires_interface: boolean,
+        desired_ipv4_cidr: optional(interfaceAddress(4)),
+        desired_ipv6_cidr: optional(interfaceAddress(6)),
+        interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not a link's name")),
+        fully_transparent: boolean,
+        bandwidth_limit_mbps: integer(0),
+        routes: listOf(routeShape(), LIMITS.routesPerService),
+        created_at: instant,
+      }),
+      (service) => !service.fully_transparent || service.requires_interface,
+      "fully_transparent needs requires_interface",
+    ),
+    ({ routes }) => new Set(routes.map((route) => route.route_id)).size === routes.length,
+    "route ids are unique",
+  );
+// Marked as pure, so that a bundler drops the schema from the published package if nothing uses it.
+const serviceShape = /* @__PURE__ */ createServiceShape();
+
 /** The body of a service record: where traffic leaves, how it is carried, and which flows it takes. */
 export type ServiceBody = Shaped<typeof serviceShape>;
 
@@ -71,4 +75,4 @@ export function isServiceBody(body: unknown): body is ServiceBody {
 }
 
 /** Owner = the source peer, whose host captures the traffic. */
-export const serviceKind = kindOf({ ...opaqueServiceKind, shape: serviceShape });
+export const serviceKind = /* @__PURE__ */ (() => kindOf({ ...opaqueServiceKind, shape: serviceShape }))();
