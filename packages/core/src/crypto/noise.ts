@@ -1,6 +1,5 @@
-import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
-import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 import { concatBytes } from "../encoding/framing.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
 import { x25519, x25519PublicKey } from "./x25519.ts";
@@ -23,24 +22,22 @@ export class NoiseError extends Error {
 
 /** Encrypts or decrypts one direction, message after message (section 5.1). */
 export class CipherState {
-  readonly #key: Uint8Array;
+  readonly #cipher: ChaCha20Poly1305;
   #count = 0;
 
   constructor(key: Uint8Array) {
-    this.#key = key;
+    this.#cipher = new ChaCha20Poly1305(key);
   }
 
-  encrypt(plain: Uint8Array, data: Uint8Array = new Uint8Array()): Uint8Array {
-    return chacha20poly1305(this.#key, this.#nextNonce(), data).encrypt(plain);
+  encrypt(plain: Uint8Array, data?: Uint8Array): Uint8Array {
+    return this.#cipher.seal(this.#nextNonce(), plain, data);
   }
 
   /** Throws NoiseError if the message is not the next one of the other side. */
-  decrypt(sealed: Uint8Array, data: Uint8Array = new Uint8Array()): Uint8Array {
-    try {
-      return chacha20poly1305(this.#key, this.#nextNonce(), data).decrypt(sealed);
-    } catch {
-      throw new NoiseError("a message was changed on its way");
-    }
+  decrypt(sealed: Uint8Array, data?: Uint8Array): Uint8Array {
+    const plain = this.#cipher.open(this.#nextNonce(), sealed, data);
+    if (plain === null) throw new NoiseError("a message was changed on its way");
+    return plain;
   }
 
   /** 32 zero bits and the message's number, little-endian (section 12.3). */
@@ -130,8 +127,14 @@ export class NoiseHandshake {
 
   /** HKDF with two outputs (section 4.3). */
   #derive(input: Uint8Array): readonly [Uint8Array, Uint8Array] {
-    const key = hmac(sha256, this.#chainingKey, input);
-    const first = hmac(sha256, key, Uint8Array.of(1));
-    return [first, hmac(sha256, key, concatBytes(first, Uint8Array.of(2)))];
+    const key = hmac(this.#chainingKey, input);
+    const first = hmac(key, Uint8Array.of(1));
+    return [first, hmac(key, concatBytes(first, Uint8Array.of(2)))];
   }
+}
+
+/** HMAC-SHA-256 (RFC 2104) with a key of at most one block, 64 bytes. */
+function hmac(key: Uint8Array, data: Uint8Array): Uint8Array {
+  const padded = (pad: number) => Uint8Array.from({ length: 64 }, (_, at) => (key[at] ?? 0) ^ pad);
+  return sha256(concatBytes(padded(0x5c), sha256(concatBytes(padded(0x36), data))));
 }
