@@ -1,7 +1,7 @@
 import type { StdioOptions } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startProcess } from "./runner.ts";
+import { SYSTEM_PATH, startProcess } from "./runner.ts";
 
 /**
  * A keeper is a process that does nothing but hold a kernel object, so that the object outlives the data plane. The next data
@@ -30,7 +30,7 @@ export const isKeeping = ({ pid, label }: Keeper): boolean => labelOf(pid, readl
 /** Starts a keeper in a session of its own. Undefined if the program is missing. */
 export function startKeeper(label: string, argv: readonly string[], stdio: StdioOptions): Keeper | undefined {
   const [command = "", ...args] = argv;
-  const env = { PATH: process.env.PATH ?? "/usr/sbin:/usr/bin:/sbin:/bin", [VARIABLE]: label };
+  const env = { PATH: SYSTEM_PATH, [VARIABLE]: label };
   const child = startProcess(command, args, { env, stdio, isDetached: true });
   child.on("error", () => {}).unref();
   return child.pid === undefined ? undefined : { pid: child.pid, label };

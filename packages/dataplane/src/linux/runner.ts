@@ -1,7 +1,6 @@
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync } from "node:fs";
-import { Socket } from "node:net";
+import { closeSync, writeFile } from "node:fs";
 import { lastError, libc, SOCK_CLOEXEC } from "./libc.ts";
 
 /** Starts all processes of the data plane, without a shell. Input goes through standard input. */
@@ -17,6 +16,9 @@ export interface RunResult {
 export interface Runner {
   run(argv: readonly string[], stdin?: string): Promise<RunResult>;
 }
+
+/** For programs that get an environment of their own. */
+export const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export interface StartOptions {
   /** The complete environment of the process. Default: the parent's. */
@@ -81,8 +83,7 @@ function runProgram(command: string, args: string[], stdin: string | undefined, 
   if (pipe !== undefined) {
     closeSync(pipe[0]);
     // A program may exit without reading its input. Its exit code decides.
-    const input = new Socket({ fd: pipe[1], readable: false }).on("error", () => {});
-    input.write(stdin ?? "", () => input.destroy());
+    writeFile(pipe[1], stdin ?? "", () => closeSync(pipe[1]));
   }
   return new Promise((resolve) => {
     const output = { stdout: "", stderr: "" };

@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { confinement } from "../linux/prerequisites.ts";
-import { endProcess, runOrThrow, startProcess } from "../linux/runner.ts";
+import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../linux/runner.ts";
 import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
 import {
   linkExists,
@@ -45,7 +45,7 @@ export class UserspaceWireguard implements Wireguard {
     const { name, runner, inner } = this.#options;
     const child = startProcess("setpriv", [...confinement(), "wireguard-go", "-f", name], {
       env: {
-        PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        PATH: SYSTEM_PATH,
         LOG_LEVEL: "error",
         WG_PROCESS_FOREGROUND: "1",
       },

@@ -13,8 +13,8 @@ import { count, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 /** The descriptor of the log of first packets. The first worker inherits it. */
 export const PACKET_LOG_FD = 5;
 
-/** Set if the worker starts in the inner namespace. Its value is the descriptor of the host's namespace. */
-export const HOST_NAMESPACE = { variable: "ARCTIC_HOST_NAMESPACE_FD", fd: 6 } as const;
+/** The descriptor of the host's network namespace. */
+export const HOST_NAMESPACE_FD = 6;
 
 export type ToWorker =
   | {

@@ -15,7 +15,6 @@ import type { WorkerCommand } from "./worker-command.ts";
 import {
   type FromWorker,
   fromWorkerSchema,
-  HOST_NAMESPACE,
   type ServiceRate,
   type ServiceUse,
   type ToWorker,
@@ -53,7 +52,7 @@ export class WorkerProcess {
     const successorFd = listenUnix(socketPath);
     const hostFd = openOwnNamespace();
     this.#child = startProcess(command.command, command.args, {
-      env: { ...workerEnvironment(), ...(command.isInside && { [HOST_NAMESPACE.variable]: `${HOST_NAMESPACE.fd}` }) },
+      env: workerEnvironment(),
       stdio: ["ignore", "ignore", "pipe", "ipc", successorFd, packetLogFd ?? "ignore", hostFd],
       ipc: true,
     });

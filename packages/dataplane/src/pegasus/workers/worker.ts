@@ -1,3 +1,4 @@
+import { fstatSync, statSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { startPool } from "../../linux/inner-sockets.ts";
@@ -8,7 +9,7 @@ import { openRawSockets } from "../ends/syn-packet.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
 import { listenForSuccessor, type ToFormerWorker } from "./successor.ts";
-import { type FromWorker, HOST_NAMESPACE, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
+import { type FromWorker, HOST_NAMESPACE_FD, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
 import { dropRights } from "./worker-rights.ts";
 
 /**
@@ -26,7 +27,7 @@ const V8_FLAGS = [
   "--minimum-invocations-after-ic-update=100",
 ] as const;
 
-const IS_INSIDE = process.env[HOST_NAMESPACE.variable] !== undefined;
+const IS_INSIDE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
 const USE_EVERY_MS = 100;
 /** Without a parent, the worker resets its flows and exits after this time. */
 const SUCCESSOR_WAIT_MS = 30_000;
@@ -58,8 +59,8 @@ async function sayHello(): Promise<void> {
   try {
     openRawSockets();
     await startPool();
-    if (IS_INSIDE) enterNamespace(HOST_NAMESPACE.fd);
-    libc().close(HOST_NAMESPACE.fd);
+    if (IS_INSIDE) enterNamespace(HOST_NAMESPACE_FD);
+    libc().close(HOST_NAMESPACE_FD);
     const keepsRights = dropRights();
     checkTransparent();
     send({ type: "hello", engine: RELAY_ENGINE, keepsRights });
