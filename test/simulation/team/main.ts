@@ -38,7 +38,7 @@ async function main(): Promise<number> {
     if (flags.verbose) process.stdout.write(`${[`seed ${seed}`, ...trace, ...violations].join("\n")}\n`);
     if (violations.length === 0) return;
     const isKnown = violations.every((violation) => violation.startsWith(KNOWN_LIMIT));
-    if (!isKnown) failed += 1;
+    failed += 1;
     process.stdout.write(
       `${isKnown ? "KNOWN" : "FAILED"} npm run simulate:team -- --from ${seed} --seeds 1 ${same} --verbose   # ${violations[0]}\n`,
     );

@@ -22,7 +22,7 @@ export interface Write {
 
 /**
  * The violation that the README admits: a restored device with a wrong clock overwrites a change that it has forgotten, and with it the
- * proof of what that change had replaced. The search counts it apart.
+ * proof of what that change had replaced. The search labels it.
  */
 export const KNOWN_LIMIT = "known limit";
 
