@@ -57,6 +57,8 @@ const GATHER_BYTES = 256 * 1024;
 /** How long to wait until the other side has the last bytes before a reset. */
 const LAST_BYTES_MS = 5000;
 const LAST_BYTES_POLL_MS = 5;
+/** A program that is still sending needs a moment to read them. Its next write fails after the reset. */
+const READ_GRACE_MS = 100;
 
 type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 
@@ -275,6 +277,7 @@ export class Splice {
     const isWaiting =
       this.#state === "connecting" || this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
     if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
+    else if (this.#socket.bytesWritten > 0) setTimeout(() => this.reset("cancelled"), READ_GRACE_MS);
     else this.reset("cancelled");
   }
 
