@@ -1,7 +1,11 @@
 import { etc, getPublicKey, hashes, Point, sign } from "@noble/ed25519";
+import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 as nobleSha256, sha512 } from "@noble/hashes/sha2.js";
 import { concatBytes, equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
+
+// The cipher enters here, too: next to each other in a bundle, the libraries compress better.
+export { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 
 hashes.sha512 = sha512;
 
@@ -18,6 +22,11 @@ export const nobleCrypto: Crypto = {
 /** SHA-256 (FIPS 180-4), 32 bytes. */
 export function sha256(bytes: Uint8Array): Uint8Array {
   return nobleSha256(bytes);
+}
+
+/** HMAC with SHA-256 (RFC 2104), 32 bytes. */
+export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Uint8Array {
+  return hmac(nobleSha256, key, bytes);
 }
 
 /**

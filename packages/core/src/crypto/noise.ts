@@ -1,7 +1,6 @@
-import { sha256 } from "@noble/hashes/sha2.js";
-import { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 import { concatBytes } from "../encoding/framing.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
+import { ChaCha20Poly1305, hmacSha256, sha256 } from "./noble-crypto.ts";
 import { x25519, x25519PublicKey } from "./x25519.ts";
 
 /**
@@ -127,14 +126,8 @@ export class NoiseHandshake {
 
   /** HKDF with two outputs (section 4.3). */
   #derive(input: Uint8Array): readonly [Uint8Array, Uint8Array] {
-    const key = hmac(this.#chainingKey, input);
-    const first = hmac(key, Uint8Array.of(1));
-    return [first, hmac(key, concatBytes(first, Uint8Array.of(2)))];
+    const key = hmacSha256(this.#chainingKey, input);
+    const first = hmacSha256(key, Uint8Array.of(1));
+    return [first, hmacSha256(key, concatBytes(first, Uint8Array.of(2)))];
   }
-}
-
-/** HMAC-SHA-256 (RFC 2104) with a key of at most one block, 64 bytes. */
-function hmac(key: Uint8Array, data: Uint8Array): Uint8Array {
-  const padded = (pad: number) => Uint8Array.from({ length: 64 }, (_, at) => (key[at] ?? 0) ^ pad);
-  return sha256(concatBytes(padded(0x5c), sha256(concatBytes(padded(0x36), data))));
 }
