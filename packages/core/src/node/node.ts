@@ -44,7 +44,7 @@ type Outcome = Omit<Step, "effects">;
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
-  return new Node(options, kindTable(options.kinds), (state) => new Licensing(state));
+  return new Node(options, kindTable(options.kinds), (state) => [new Licensing(state), new Vouching(state)]);
 }
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
@@ -60,7 +60,7 @@ export class Node implements ClusterNode {
   readonly #afterApply: AfterApply;
   readonly #guests: Guests;
   readonly #licensing: Licensing | undefined;
-  readonly #vouching: Vouching;
+  readonly #vouching: Vouching | undefined;
   readonly #links: LinkLifecycle;
   readonly #handshakes: Handshakes;
   readonly #activeView: ActiveView;
@@ -74,7 +74,7 @@ export class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions, kinds: KindTable, createLicensing?: (state: NodeState) => Licensing) {
+  constructor(options: NodeOptions, kinds: KindTable, createOptional?: (state: NodeState) => [Licensing, Vouching]) {
     const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
@@ -89,13 +89,13 @@ export class Node implements ClusterNode {
     this.#own = new OwnRecords(state, this.#apply);
     this.#takeover = new Takeover(state, this.#apply, this.#own);
     this.#guests = new Guests(state);
-    this.#licensing = createLicensing?.(state);
-    this.#vouching = new Vouching(state);
+    [this.#licensing, this.#vouching] = createOptional?.(state) ?? [];
     this.#calls = new RelayedCalls(state);
     this.#duplicates = new DuplicateIdentity(state);
     this.#links = new LinkLifecycle(state, {
       onLinked: (link, isFirstContact) => this.#linked(link, isFirstContact),
       onUnlinked: (link) => this.#unlinked(link),
+      isVouched: (link) => this.#vouching?.isVouched(link) === true,
       onProven: (link) => this.#duplicates.proven(link),
     });
     this.#handshakes = new Handshakes(state, this.#links, {
@@ -269,7 +269,7 @@ export class Node implements ClusterNode {
     this.#state.updateBook(peer, { reachability: "connected", lastHandshakeAt: now.wall, lastSeenAt: now.wall });
     this.#reports.reached(peer);
     this.#calls.linked(link);
-    if (isFirstContact) this.#vouching.give(link);
+    if (isFirstContact) this.#vouching?.give(link);
     this.#heartbeats.send(link);
   }
 
@@ -362,10 +362,10 @@ export class Node implements ClusterNode {
         if (this.#licensing?.receive(message.document)) this.#heartbeats.sendAll();
         return undefined;
       case "voucher":
-        this.#vouching.receive(link, message.voucher);
+        this.#vouching?.receive(link, message.voucher);
         return undefined;
       case "voucher_wanted":
-        this.#vouching.handleWanted(link);
+        this.#vouching?.handleWanted(link);
         return undefined;
       case "duplicate":
         this.#duplicates.handleDuplicate(link, message);

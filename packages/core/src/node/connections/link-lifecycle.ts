@@ -1,7 +1,6 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import type { LinkId } from "../contract/input.ts";
-import { isVouched } from "../membership/vouching.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
@@ -11,6 +10,8 @@ interface LinkEvents {
   /** `isFirstContact`: one of the two peers has just moved into the other's cluster. */
   onLinked(link: Link, isFirstContact: boolean): void;
   onUnlinked(link: Link): void;
+  /** True if a guest showed a valid voucher. */
+  isVouched(link: Link): boolean;
 }
 
 /** Adds links after their handshakes, and ends them. */
@@ -79,7 +80,7 @@ export class LinkLifecycle {
     });
     const guests = this.#state.links.inUse().filter(({ peer }) => !this.#state.isMember(peer));
     if (guests.length <= LIMITS.guests) return;
-    const last = guests.find((guest) => !isVouched(this.#state, guest)) ?? guests[0];
+    const last = guests.find((guest) => !this.#events.isVouched(guest)) ?? guests[0];
     if (last !== undefined) this.end(last, rejectionOf("pending_full"));
   }
 

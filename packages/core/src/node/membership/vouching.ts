@@ -46,6 +46,16 @@ export class Vouching {
     this.#checkLater(checked.value);
   }
 
+  /** True if a guest showed a voucher for its id and key that a member signed. */
+  isVouched({ voucher, peer, publicKey }: Link): boolean {
+    const state = this.#state;
+    if (voucher === undefined || voucher.peer_id !== peer || voucher.public_key !== base64urlFromBytes(publicKey))
+      return false;
+    const signerKey = bytesFromBase64url(state.keyByOwner.get(voucher.signer) ?? "");
+    if (signerKey === undefined || !state.isMember(voucher.signer)) return false;
+    return checkVoucher(state.crypto, voucher, signerKey, state.customerId, state.now.wall).ok;
+  }
+
   #checkLater(voucher: Voucher): void {
     this.#state.timers.set("voucher", CHECK_EVERY_MS, () => this.#check(voucher));
   }
@@ -71,13 +81,4 @@ export class Vouching {
     const asked = links.find(({ peer }) => peer === voucher.signer) ?? links[0];
     if (asked !== undefined) this.#state.outbox.send(asked.id, { type: "voucher_wanted" });
   }
-}
-
-/** True if a guest showed a voucher for its id and key that a member signed. */
-export function isVouched(state: NodeState, { voucher, peer, publicKey }: Link): boolean {
-  if (voucher === undefined || voucher.peer_id !== peer || voucher.public_key !== base64urlFromBytes(publicKey))
-    return false;
-  const signerKey = bytesFromBase64url(state.keyByOwner.get(voucher.signer) ?? "");
-  if (signerKey === undefined || !state.isMember(voucher.signer)) return false;
-  return checkVoucher(state.crypto, voucher, signerKey, state.customerId, state.now.wall).ok;
 }
