@@ -31,6 +31,16 @@ export function programArguments(name: keyof typeof SOURCES): string[] {
   return [...options.split(" ").filter((option) => option !== ""), file];
 }
 
+const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
+
+/** Runs a command line as another user. That user may not reach the checkout, so it gets a private mount of it. */
+export function asUser(user: number | undefined, argv: readonly string[]): string[] {
+  if (user === undefined) return [...argv];
+  const mounted = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /mnt && cd /mnt && exec "$@"', CHECKOUT];
+  const dropped = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
+  return [...mounted, ...dropped, ...argv.map((word) => word.replace(CHECKOUT, "/mnt/"))];
+}
+
 /** The built release that `npm run upgrade` and `npm run bench` have prepared. */
 export function releaseCheckout(): string {
   const folder = process.env.ARCTIC_RELEASE_CHECKOUT;

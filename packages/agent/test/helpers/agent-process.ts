@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
+import { asUser, baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
 import { type Client, type ClientOptions, createClient } from "../../src/api/client/index.ts";
 import { until } from "./agents.ts";
 
@@ -53,11 +53,13 @@ export interface LaunchedAgent extends Pick<AgentProcess, "child" | "log" | "lin
 
 export function launchAgentProcess(options: ProcessOptions): LaunchedAgent {
   const { environment, args = [], user, within = [] } = options;
-  const [command = process.execPath, ...rest] = [...within, process.execPath, ...NODE_ARGUMENTS, ...args];
+  const [command = process.execPath, ...rest] = [
+    ...within,
+    ...asUser(user, [process.execPath, ...NODE_ARGUMENTS, ...args]),
+  ];
   const child = spawn(command, rest, {
     env: { ...baseEnvironment(), ...environment },
     stdio: ["ignore", "ignore", "pipe"],
-    ...(user === undefined ? {} : { uid: user, gid: user }),
   });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
+import { asUser, baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
 
 const LIMIT_MS = 50_000;
 /** A home directory for the tests. */
@@ -73,10 +73,11 @@ async function startWarmProcess(): Promise<ChildProcess> {
 export function spawnArctic(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-  options: Pick<SpawnOptions, "uid" | "signal"> = {},
+  { uid, ...options }: Pick<SpawnOptions, "uid" | "signal"> = {},
 ): Promise<Ran> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...programArguments("arctic"), ...args], {
+    const [command = "", ...rest] = asUser(uid, [process.execPath, ...programArguments("arctic"), ...args]);
+    const child = spawn(command, rest, {
       env: cleanEnvironment(environment),
       timeout: LIMIT_MS,
       killSignal: "SIGKILL",
