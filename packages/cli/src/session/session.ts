@@ -41,7 +41,7 @@ export interface Session {
 }
 
 /**
- * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` one changes the answering peer
+ * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` one removes the answering peer
  * itself, so no other peer may answer in its place.
  */
 export type SessionKind = "authenticated" | "public" | "no_failover";

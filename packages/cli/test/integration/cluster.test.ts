@@ -229,12 +229,11 @@ describe("three real agents on loopback", () => {
     expect(JSON.parse(partly.stdout).failed.map((failure: { text: string }) => failure.text)).toContain("peer delta");
   });
 
-  test("a command that changes the answering peer does not fail over to another", async () => {
+  test("remove-self does not fail over to another", async () => {
     const config = readFileSync(at("config.yaml"), "utf8").replaceAll(agents[0]?.address ?? "", "127.0.0.1:1");
     writeFileSync(at("alpha-away.yaml"), config, { mode: 0o600 });
     const away = ["--config", at("alpha-away.yaml")];
     expect((await arctic("peers", "remove-self", "--yes", ...away)).code).toBe(4);
-    expect((await arctic("services", "create", "--target-peer", "gamma", ...away)).code).toBe(4);
     expect(await ok("peers", "list", ...away)).toContain("gamma");
   });
 

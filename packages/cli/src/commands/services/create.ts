@@ -47,7 +47,7 @@ export default class ServicesCreate extends ClusterCommand {
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];
-    const { client } = await this.connect(flags, flags["source-peer"] === undefined ? "no_failover" : "authenticated");
+    const { client } = await this.connect(flags);
     const peers = await client.allPeers();
     const target = pickPeer(peers, flags["target-peer"]);
     const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
