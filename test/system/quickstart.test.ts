@@ -80,7 +80,7 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
       killed.child.kill("SIGKILL");
       await killed.ended;
       const killedId = currentRunId();
-      expect(namespacesOf(killedId)).toHaveLength(6);
+      expect(namespacesOf(killedId)).toHaveLength(7);
 
       const next = start(["--once"]);
       await next.waitFor("had left behind");

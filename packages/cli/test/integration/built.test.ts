@@ -73,7 +73,11 @@ test("it refuses a malformed reply", async () => {
 
 test("its manifest has every command", async () => {
   const built = JSON.parse(readFileSync(new URL("../../dist/oclif.manifest.json", import.meta.url), "utf8"));
-  expect(Object.keys(built.commands).sort()).toEqual((await loadConfig()).commandIDs.sort());
+  const ids = Object.values<{ id: string; hiddenAliases: string[] }>(built.commands).flatMap((one) => [
+    one.id,
+    ...one.hiddenAliases,
+  ]);
+  expect(ids.sort()).toEqual((await loadConfig()).commandIDs.sort());
 });
 
 test("it runs commands that call no agent", async () => {

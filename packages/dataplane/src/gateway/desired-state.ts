@@ -1,10 +1,11 @@
-import { formatCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, type IpAddress, isInCidr, parseAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type Counts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../nftables/pegasus-chains.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
-import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, uplinksOf } from "../planning/host-info.ts";
+import { connectedNetworksOf, type HostLink } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
@@ -13,6 +14,7 @@ import { exitNetworksFrom, lostExits } from "./exit-networks.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
+import { strayChains } from "./strays.ts";
 import { hook } from "./way-back.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
@@ -64,9 +66,10 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
   );
+  const [routes, lans] = [hostInfo.routes, lansOf(plan, hostInfo)];
   const table = joined(
-    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, hostInfo, config }),
-    stun,
+    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, routes, lans, config }),
+    { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(plan, uplinksOf(hostInfo)) : [])] },
   );
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
   if (config.isInPlace) {
@@ -92,6 +95,16 @@ const joined = (one: TableParts, other: TableParts): TableParts => ({
   sets: [...one.sets, ...other.sets],
   chains: [...one.chains, ...other.chains],
 });
+
+/** A peer's own packets may come from a network that this host is connected to, and go on into another service. */
+function lansOf({ peers }: NetworkPlan, { links }: HostInfo): Cidr[] {
+  const addresses = peers.flatMap((peer) => peer.addresses.flatMap((address) => parseAddress(address) ?? []));
+  const uplinks = links.filter((link) => addresses.some((address) => isOnLink(link, address)));
+  return connectedNetworksOf(links.filter((link) => !uplinks.includes(link))).map(({ network }) => network);
+}
+
+const isOnLink = (link: HostLink, address: IpAddress): boolean =>
+  connectedNetworksOf([link]).some(({ network }) => isInCidr(network, address));
 
 function usedFamilies({ services }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] {
   const used = new Set(

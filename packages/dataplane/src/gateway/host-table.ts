@@ -3,8 +3,7 @@ import type { TableParts } from "../nftables/nft.ts";
 import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
 import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
-import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
-import { connectedNetworksOf } from "../planning/host-links.ts";
+import type { HostConfig, HostRoute } from "../planning/host-info.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
@@ -21,7 +20,9 @@ export interface HostRuleset {
   readonly hasExits: boolean;
   /** The host's networks that exits lead into. */
   readonly exitNetworks: readonly Cidr[];
-  readonly hostInfo: Pick<HostInfo, "routes" | "links">;
+  readonly routes: readonly HostRoute[];
+  /** The networks of the links without a peer on them. */
+  readonly lans: readonly Cidr[];
   readonly config: HostConfig;
 }
 
@@ -211,9 +212,9 @@ function keepSourceChain(lookups: readonly Lookup[], { serviceLinks }: HostRules
 
 const names = (links: readonly string[]): string => `{ ${links.map((link) => `"${link}"`).join(", ")} }`;
 
-function forwardChains({ serviceLinks, openedLinks, exitNetworks, hostInfo }: HostRuleset): Chain[] {
+function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }: HostRuleset): Chain[] {
   const remembered = new Prefixes(exitNetworks);
-  const inside = hostInfo.routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
+  const inside = routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
   const refusals = [...byLength.values()].map((networks) => ({
     rank: networks[0]?.prefix ?? 0,
@@ -224,7 +225,6 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, hostInfo }: Ho
     const links = isAll ? `!= ${OUR_LINKS}` : names(openedLinks[family]);
     return isAll || openedLinks[family].length > 0 ? [`meta nfproto ${FAMILY[family].nf} iifname ${links} drop`] : [];
   });
-  const lans = connectedNetworksOf(hostInfo.links).map(({ network }) => network);
   return [
     {
       // A packet of the host's own LAN that returns from a service and would enter one again runs in a circle.

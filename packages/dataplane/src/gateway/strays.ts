@@ -1,0 +1,43 @@
+import { formatCidr, parseCidr } from "../addresses/cidr.ts";
+import type { NetworkPlan, PlanService } from "../contract/plan.ts";
+import { type Chain, FAMILY } from "../nftables/nft-objects.ts";
+import { FIRST, hook, VETH_NAME } from "./way-back.ts";
+
+/**
+ * Replies find their way back into the veth by connection tracking. One that it no longer knows would take the default route with
+ * the far client's address. That can happen at a hub and in Transparent Mode, so these chains drop such packets there.
+ */
+export function strayChains({ services }: NetworkPlan, uplinks: ReadonlySet<string>): Chain[] {
+  const exits = services.filter(({ role }) => role === "exit");
+  const isHub = exits.length > 0 && exits.length < services.length;
+  const replies = [
+    ...(isHub ? [`iifname ${VETH_NAME}`] : []),
+    ...exits.filter(({ fully_transparent }) => fully_transparent).flatMap(repliesOf),
+  ];
+  if (replies.length === 0 || uplinks.size === 0) return [];
+  return [
+    { name: "stray", rules: [...new Set(replies)].map((match) => `${match} drop`) },
+    {
+      name: "strays",
+      rules: [
+        hook("filter", "forward", FIRST + 2),
+        `oifname != { ${[...uplinks].map((link) => `"${link}"`).join(", ")} } return`,
+        "ct state invalid goto stray",
+        "ct state new tcp flags & syn == 0 goto stray",
+      ],
+    },
+  ];
+}
+
+/** Matches the packets from the service's servers to its clients, for each route that names one of them. */
+function repliesOf({ routes }: PlanService): string[] {
+  return routes.flatMap(({ source_cidr = "", dest_cidr = "" }) => {
+    const sides = Object.entries({ saddr: parseCidr(dest_cidr), daddr: parseCidr(source_cidr) });
+    const matches = sides.flatMap(([side, network]) =>
+      network === undefined || network.prefix === 0
+        ? []
+        : `${FAMILY[network.family].ip} ${side} ${formatCidr(network)}`,
+    );
+    return matches.length === 0 ? [] : matches.join(" ");
+  });
+}
