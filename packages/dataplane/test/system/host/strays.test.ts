@@ -1,0 +1,39 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
+import { type Pair, startPair } from "../support/pair.ts";
+import { routed } from "../support/plans.ts";
+import { missingForWorld } from "../support/world.ts";
+
+/** Sends the server's segment of a connection that no gateway knows, with these TCP flags. */
+const SEGMENT = `
+import socket, struct, sys
+ends = socket.inet_aton("10.71.3.2") + socket.inet_aton(sys.argv[1])
+head = struct.pack("!HHIIBBH", 9000, 40000, 1, 1, 0x50, int(sys.argv[2]), 1000)
+total = sum(struct.unpack("!14H", ends + struct.pack("!HH", 6, 20) + head))
+while total >> 16: total = (total & 0xFFFF) + (total >> 16)
+raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP)
+raw.sendto(head + struct.pack("!HH", ~total & 0xFFFF, 0), (sys.argv[1], 0))
+`;
+const [ACK, FIN_ACK] = ["16", "17"];
+const WATCH = `table ip watch { chain seen { type filter hook postrouting priority 500; oifname wan0 ip saddr 10.71.3.2 counter; }; }`;
+
+describeUnlessMissing(await missingForWorld(), "the exit of a transparent service, with a default route", () => {
+  let pair: Pair;
+
+  beforeAll(async () => {
+    pair = await startPair();
+    await pair.world.inside("b", "sh", "-ec", "sysctl -qw net.ipv4.ip_forward=1; ip route add default via 10.71.2.1");
+    await pair.world.inside("b", "nft", WATCH);
+    await pair.apply(
+      [{ ...routed("entry"), fully_transparent: true }],
+      [{ ...routed("exit"), fully_transparent: true }],
+    );
+  });
+  afterAll(() => pair?.destroy());
+
+  test("drops a reply to a far client that it does not know, and forwards other packets as before", async () => {
+    for (const to of ["10.71.1.2", "192.0.2.9"])
+      for (const flags of [FIN_ACK, ACK]) await pair.world.inside("server", "python3", "-c", SEGMENT, to, flags);
+    await expect.poll(() => pair.world.inside("b", "nft", "list table ip watch")).toContain("packets 2 ");
+  });
+});
