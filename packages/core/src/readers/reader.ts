@@ -23,7 +23,7 @@ export function ambiguous(one: string, other: string): Reading<never> {
 
 /**
  * The value as text, without invisible characters, outer spaces and outer quotes. Full-width characters, dashes and all
- * kinds of space become those of ASCII. Returns an empty text for what is no single value.
+ * kinds of space become those of ASCII. Returns an empty text unless it is a single value.
  */
 export function plainText(given: unknown): string {
   const text = ["string", "number", "boolean"].includes(typeof given) ? String(given) : "";
