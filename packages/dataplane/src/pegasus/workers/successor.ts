@@ -19,6 +19,8 @@ export type ToFormerWorker =
   | { readonly type: "end" };
 
 export interface SuccessorOptions {
+  /** Called when the next data plane has connected. On a slow host, its first message follows much later. */
+  readonly onFound: () => void;
   readonly onMessage: (message: ToFormerWorker) => void;
   /** Called when the next data plane has ended, too. */
   readonly onGone: () => void;
@@ -31,7 +33,8 @@ export function listenForSuccessor(options: SuccessorOptions): void {
   createServer((socket) => serve(socket, options)).listen({ fd: SUCCESSOR_FD });
 }
 
-function serve(socket: Socket, { onMessage, onGone, counts }: SuccessorOptions): void {
+function serve(socket: Socket, { onFound, onMessage, onGone, counts }: SuccessorOptions): void {
+  onFound();
   const read = createLineReader((line) => onMessage(JSON.parse(line) as ToFormerWorker));
   const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
   const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();

@@ -123,7 +123,12 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       plan,
     );
     path = started;
-    listenForSuccessor({ onMessage: receiveFromSuccessor, onGone: waitForSuccessor, counts: () => started.counts });
+    listenForSuccessor({
+      onFound: () => clearTimeout(orphanTimer),
+      onMessage: receiveFromSuccessor,
+      onGone: waitForSuccessor,
+      counts: () => started.counts,
+    });
     send({ type: "ready" });
   } catch (error) {
     send({ type: "failed", reason: messageOf(error) });
