@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
@@ -28,6 +29,12 @@ export async function readHost(
     missingDhcpClient: plan.services.some(usesDhcp) ? await findMissingDhcpClient(runner) : undefined,
     baseSysctl: await readBaseSysctls(sysctls, journal, links),
   };
+}
+
+/** Whether other programs' links or routes differ from those of an earlier reading. */
+export function hasHostChanged(before: HostReading, { links, foreign }: ObservedKernel): boolean {
+  const others = (all: readonly HostLink[]): HostLink[] => all.filter(({ isOurs }) => !isOurs);
+  return !isDeepStrictEqual([others(before.links), before.routes], [others(links), foreign.routes]);
 }
 
 /** Reads the values that the settings would have without the data plane. */

@@ -14,7 +14,7 @@ import { VETH } from "../planning/veth.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { announceAddresses, findAddressOwners } from "./address-owners.ts";
 import { classChange } from "./changes.ts";
-import { readHost } from "./host-reading.ts";
+import { hasHostChanged, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
 import {
   ALLOCATIONS_FILE,
@@ -81,6 +81,8 @@ export class Reconciler {
   #last: { readonly plan: NetworkPlan; readonly desired: DesiredState; readonly hostInfo: HostInfo } | undefined;
   /** The plan's rate and the current rate, by link and class. */
   readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
+  /** Whether the host changed during the last apply, when changes count as our own. */
+  #isOutdated = false;
 
   constructor(options: ReconcilerOptions) {
     const { state, log, inner } = options;
@@ -126,6 +128,7 @@ export class Reconciler {
       if (kind === "vxlan") this.#inner.access.udpGro.enable(name, this.#options.host.tunnelInterface);
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (!desired.needsWayBack) await wayBack.set(false);
+    this.#isOutdated = hasHostChanged(hostInfo, await this.#host.observe());
     announceAddresses(runner, desired.host, hostInfo);
     const restored = applied.flatMap(({ added, lostTables }) => [
       ...lostTables,
@@ -141,7 +144,7 @@ export class Reconciler {
 
   /** Whether another program may have changed anything since the last {@link apply}. Fast. */
   mayHaveChanged(): boolean {
-    return this.#host.mayHaveChanged() || this.#inner.mayHaveChanged();
+    return this.#isOutdated || this.#host.mayHaveChanged() || this.#inner.mayHaveChanged();
   }
 
   /** Whether the probes have found another MTU for a peer since the last {@link apply}. */
