@@ -19,7 +19,7 @@ export async function referenceText(): Promise<string> {
 const HEAD = `# The \`arctic\` command
 
 This page is generated from the commands. After a change, write it again with
-\`npm test -- packages/cli/test/unit/reference.test.ts -u\`. [operations.md](operations.md) shows how to run a cluster.
+\`npm test -- packages/cli/test/unit/reference.test.ts -u\`. For a first cluster, see [Connect two sites](connect-two-sites.md).
 
 \`arctic TOPIC VERB [ARGUMENTS] [FLAGS]\`. Data goes to stdout, everything else to stderr. You can use names instead of ids.`;
 
