@@ -18,7 +18,11 @@ export default defineConfig(() => {
   return [
     {
       ...common,
-      entry: { index: "src/index.ts", client: "src/api/client/index.ts" },
+      entry: {
+        index: "src/index.ts",
+        client: "src/api/client/index.ts",
+        "client-portable": "src/api/client/portable/index.ts",
+      },
       format: "esm",
       dts: true,
       sourcemap: true,

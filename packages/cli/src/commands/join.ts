@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@arctic/agent/client";
+import { invitedIdentity, type Ticket } from "@arctic/agent/client/portable";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
@@ -10,7 +11,7 @@ import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } fro
 import { isEnded, warnOfNamesakes } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
-import { invitedIdentity, type Ticket, ticketFrom } from "../ticket/ticket.ts";
+import { ticketFrom } from "../ticket/ticket.ts";
 import { countText } from "../view/format.ts";
 
 const CONNECT_LIMIT_MS = 20_000;

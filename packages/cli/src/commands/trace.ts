@@ -1,16 +1,10 @@
-import {
-  ApiError,
-  type Client,
-  ConnectionError,
-  type Hop,
-  type Peer,
-  type Trace as TraceReply,
-  type TraceRequest,
-} from "@arctic/agent/client";
+import type { Client, Hop, Peer, TraceRequest } from "@arctic/agent/client";
+import { entryFor, traceBothEnds } from "@arctic/agent/client/portable";
+import type { PeerId, ServiceId } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";
-import { entryFor, joinHops, type Target, targetFrom } from "../diagnosis/trace.ts";
+import { type Target, targetFrom } from "../diagnosis/trace.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer, pickService } from "../session/pick.ts";
@@ -59,10 +53,8 @@ export default class Trace extends ClusterCommand {
       ...(source.type === "address" ? { source: source.address } : {}),
       service_id: service?.id,
     };
-    const near = await client.viaPeer(entry.id).trace(request);
-    const far = await exitHops(client, peers, request, near);
-    const hops = joinHops(near.hops, far);
-    const value = { entry: entry.name, source: near.source, ...target.request, hops };
+    const { source: traced, hops } = await traceBothEnds(tracerOf(client, peers), entry.id, request);
+    const value = { entry: entry.name, source: traced, ...target.request, hops };
     this.print(flags, value, (paint) => traceText(value, paint));
     if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
   }
@@ -81,23 +73,14 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
   return entryFor(source.address, networks) ?? answering;
 }
 
-/** The target peer's trace of its own side. */
-async function exitHops(
-  client: Client,
-  peers: readonly Peer[],
-  request: TraceRequest,
-  { service_id, source }: TraceReply,
-): Promise<readonly Hop[]> {
-  if (service_id === undefined) return [];
-  const { target_peer_id } = await client.getService(service_id);
-  try {
-    const own = source === undefined ? {} : { source };
-    return (await client.viaPeer(target_peer_id).trace({ ...request, ...own, service_id })).hops;
-  } catch (error) {
-    if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
-    const name = peers.find(({ id }) => id === target_peer_id)?.name ?? target_peer_id;
-    return [{ name: "exit", status: "unknown", text: `${name} did not answer: ${error.message}` }];
-  }
+function tracerOf(client: Client, peers: readonly Peer[]) {
+  return {
+    trace: (peer: PeerId, request: TraceRequest) => client.viaPeer(peer).trace(request),
+    exitOf: async (service: ServiceId) => {
+      const { target_peer_id: id } = await client.getService(service);
+      return peers.find((peer) => peer.id === id) ?? { id, name: id };
+    },
+  };
 }
 
 const MARKS = { ok: "✓", failing: "✗", unknown: "?" } as const;

@@ -1,5 +1,5 @@
-import { BlockList, isIP } from "node:net";
-import type { Hop, Peer, TraceRequest } from "@arctic/agent/client";
+import { isIP } from "node:net";
+import type { TraceRequest } from "@arctic/agent/client";
 import { usageFailure } from "../host/failure.ts";
 
 /** The connection to trace, from the words of the command line. */
@@ -33,27 +33,6 @@ export function targetFrom(
   };
 }
 
-/** The peer that a client's address belongs to: the one with the narrowest network around it. */
-export function entryFor(
-  source: string,
-  networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
-): Peer | undefined {
-  const containing = networks.flatMap(({ peer, cidrs }) =>
-    cidrs.filter((cidr) => isInSubnet(cidr, source)).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
-  );
-  return containing.sort((a, b) => b.length - a.length)[0]?.peer;
-}
-
-/** Whether the address is in the network of an interface with that address and prefix length. */
-function isInSubnet(cidr: string, address: string): boolean {
-  const [own = "", length = ""] = cidr.split("/");
-  if (isIP(own) !== isIP(address)) return false;
-  const family = isIP(own) === 4 ? "ipv4" : "ipv6";
-  const network = new BlockList();
-  network.addSubnet(own, Number(length), family);
-  return network.check(address, family);
-}
-
 function partsOf(text: string): { readonly host: string; readonly port: number | undefined } {
   if (isIP(text) !== 0) return { host: text, port: undefined };
   const [, bracketed, plain, digits] = /^(?:\[([^\]]+)\]|([\d.]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
@@ -66,19 +45,4 @@ function partsOf(text: string): { readonly host: string; readonly port: number |
   );
 }
 
-const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];
-
-/**
- * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
- * `exit`, unless the connection has passed it. The entry's trace is preferred for the others, because the entry has tested the whole path.
- */
-export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
-  const hops = ORDER.flatMap((name) => {
-    const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
-    const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
-    const first = name === "exit" && !isThrough ? (far ?? near) : (near ?? far);
-    return first === undefined ? [] : [first];
-  });
-  const end = hops.findIndex(({ status }) => status === "failing");
-  return end < 0 ? hops : hops.slice(0, end + 1);
-}
+export { joinHops } from "@arctic/agent/client/portable";

@@ -1,8 +1,8 @@
 import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
+import { hostTagOf, proofOf, type Ticket } from "@arctic/agent/client/portable";
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";
-import { hostTagOf, proofOf, type Ticket } from "./ticket.ts";
 
 /**
  * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply.

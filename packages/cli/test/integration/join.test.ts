@@ -3,9 +3,10 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Ticket, ticketText } from "@arctic/agent/client/portable";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { redeem } from "../../src/ticket/redeem.ts";
-import { type Ticket, ticketFrom, ticketText } from "../../src/ticket/ticket.ts";
+import { ticketFrom } from "../../src/ticket/ticket.ts";
 import { type RunningAgent, startAgent } from "../support/agents.ts";
 import { personWith, runArctic, spawnArctic } from "../support/arctic.ts";
 

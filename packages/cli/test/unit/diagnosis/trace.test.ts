@@ -1,7 +1,8 @@
 import type { Hop } from "@arctic/agent/client";
+import { entryFor, joinHops } from "@arctic/agent/client/portable";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
-import { entryFor, joinHops, targetFrom } from "../../../src/diagnosis/trace.ts";
+import { targetFrom } from "../../../src/diagnosis/trace.ts";
 import { failureOf } from "../../support/failure-of.ts";
 import { samplePeer } from "../../support/samples.ts";
 

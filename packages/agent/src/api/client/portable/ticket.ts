@@ -1,0 +1,143 @@
+import {
+  base64urlFromBytes,
+  bytesFromBase64url,
+  type ClusterId,
+  createIdentity,
+  type Identity,
+  isId,
+  nobleCrypto,
+  type PeerId,
+} from "@arctic/core";
+import type { TicketTerms } from "../../schema/ticket.ts";
+
+/**
+ * The data that a new host needs to join a cluster, as one text. It is secret until it is used. Afterwards it grants
+ * no access: the new peer's key also needs a key half that the inviting peer gives to one host only.
+ */
+export interface Ticket {
+  /** Milliseconds since the epoch. */
+  readonly expiresAt: number;
+  /** 32 random bytes. */
+  readonly secret: Uint8Array;
+  /** The public key of the root that signs the cluster's licenses: base64url. */
+  readonly licenseRoot: string;
+  /** SHA-256 of the inviting agent's certificate, lower-case hex. */
+  readonly tlsFingerprint: string;
+  readonly clusterId: ClusterId;
+  /** Of the inviting agent: `host:port`. */
+  readonly addresses: readonly string[];
+}
+
+/** A ticket for the operator to pass on. */
+export interface IssuedTicket {
+  readonly ticket: string;
+  /** The id that the new host will have. */
+  readonly peer_id: PeerId;
+  readonly expires_at: string;
+}
+
+interface PreparedTicket {
+  /** For `POST /v1/tickets`. The ticket's secret is not in it. */
+  readonly body: { readonly peer_id: PeerId; readonly key_half: string; readonly proof_hash: string };
+  /** Completes the ticket with the agent's reply. */
+  issue(terms: TicketTerms): IssuedTicket;
+}
+
+const PREFIX = "arctic1:";
+const CHECK_BYTES = 4;
+
+/** Draws the secrets of a new ticket. */
+export function prepareTicket(now: number): PreparedTicket {
+  const secret = nobleCrypto.randomBytes(32);
+  const half = nobleCrypto.randomBytes(32);
+  const peer_id = invitedIdentity(secret, half, now).peerId;
+  const proof_hash = base64urlFromBytes(nobleCrypto.sha256(proofOf(secret)));
+  return {
+    body: { peer_id, key_half: base64urlFromBytes(half), proof_hash },
+    issue: ({ expires_at, license_root, tls_fingerprint, cluster_id, addresses }) => ({
+      ticket: ticketText({
+        expiresAt: Date.parse(expires_at),
+        secret,
+        licenseRoot: license_root.public_key,
+        tlsFingerprint: tls_fingerprint,
+        clusterId: cluster_id,
+        addresses,
+      }),
+      peer_id,
+      expires_at,
+    }),
+  };
+}
+
+/** `arctic1:` and base64url of: expiry (u32, seconds), secret, license root, certificate, ULID and addresses, check sum. */
+export function ticketText({ expiresAt, secret, licenseRoot, tlsFingerprint, clusterId, addresses }: Ticket): string {
+  const expiry = new Uint8Array(4);
+  new DataView(expiry.buffer).setUint32(0, Math.floor(expiresAt / 1000));
+  const body = Uint8Array.of(
+    ...expiry,
+    ...secret,
+    ...(bytesFromBase64url(licenseRoot) ?? []),
+    ...(tlsFingerprint.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)),
+    ...new TextEncoder().encode([clusterId.slice(4), ...addresses].join(",")),
+  );
+  return PREFIX + base64urlFromBytes(Uint8Array.of(...body, ...checkSum(body)));
+}
+
+/** Finds the ticket in a text, which a mail program may have wrapped and quoted. Otherwise says why there is none. */
+export function readTicket(text: string): Ticket | "missing" | "newer" | "damaged" {
+  const [, version, rest = ""] = /arctic(\d+):(.{0,8192})/is.exec(text) ?? [];
+  if (version === undefined) return "missing";
+  if (version !== "1") return "newer";
+  const body = bodyAtStartOf(rest) ?? new Uint8Array();
+  const [ulid, ...addresses] = new TextDecoder().decode(body.subarray(100)).split(",");
+  const clusterId = `clu_${ulid}`;
+  if (!isId("clu", clusterId)) return "damaged";
+  return {
+    expiresAt: new DataView(body.buffer).getUint32(0) * 1000,
+    secret: body.slice(4, 36),
+    licenseRoot: base64urlFromBytes(body.subarray(36, 68)),
+    tlsFingerprint: Array.from(body.subarray(68, 100), (byte) => byte.toString(16).padStart(2, "0")).join(""),
+    clusterId,
+    addresses,
+  };
+}
+
+/** Joins the pieces of base64url until the check sum is right. So the words after a ticket do not count. */
+function bodyAtStartOf(text: string): Uint8Array | undefined {
+  let joined = "";
+  for (const piece of text.match(/[\w-]+/g) ?? []) {
+    joined += piece;
+    const bytes = bytesFromBase64url(joined) ?? new Uint8Array();
+    const body = bytes.slice(0, -CHECK_BYTES);
+    if (checkSum(body).every((byte, at) => byte === bytes[body.length + at])) return body;
+  }
+  return undefined;
+}
+
+/** Detects typing errors. It does not protect against deliberate changes. */
+function checkSum(body: Uint8Array): Uint8Array {
+  return nobleCrypto.sha256(body).subarray(0, CHECK_BYTES);
+}
+
+/** The newcomer's identity. It needs both: the ticket's secret, and the half that the inviting peer keeps. */
+export function invitedIdentity(secret: Uint8Array, keyHalf: Uint8Array, now: number): Identity {
+  const seed = derived("peer", secret, keyHalf);
+  return createIdentity({ ...nobleCrypto, randomBytes: () => seed }, now);
+}
+
+/** Proves the ticket to the inviting agent, which cannot compute the secret from it. */
+export function proofOf(secret: Uint8Array): Uint8Array {
+  return derived("proof", secret);
+}
+
+/** Identifies this host to the inviting agent. It can only be computed with the host's own key. */
+export function hostTagOf(secret: Uint8Array, hostKey: Uint8Array): Uint8Array {
+  return derived("host", secret, hostKey);
+}
+
+/** SHA-256("arctic/ticket/<purpose>/v1" 0x00 secret more) */
+function derived(purpose: string, secret: Uint8Array, more: Uint8Array = new Uint8Array()): Uint8Array {
+  return nobleCrypto.sha256(
+    Uint8Array.of(...new TextEncoder().encode(`arctic/ticket/${purpose}/v1\0`), ...secret, ...more),
+  );
+}

@@ -1,0 +1,60 @@
+import type { PeerId, ServiceId } from "@arctic/core";
+import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import type { Peer } from "../../schema/peer.ts";
+import type { Hop, Trace, TraceRequest } from "../../schema/report.ts";
+
+/** How a trace reaches the cluster. */
+interface Tracer {
+  /** `POST /v1/trace`, answered by that peer. */
+  trace(peer: PeerId, request: TraceRequest): Promise<Trace>;
+  /** The target peer of a service. */
+  exitOf(service: ServiceId): Promise<Pick<Peer, "id" | "name">>;
+}
+
+/** Traces a connection at its entry, and then at its exit. If the exit does not answer, its hop counts as not tested. */
+export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: TraceRequest): Promise<Trace> {
+  const near = await tracer.trace(entry, request);
+  const { service_id, source = request.source } = near;
+  if (service_id === undefined) return { ...near, hops: joinHops(near.hops, []) };
+  const exit = await tracer.exitOf(service_id);
+  const far = await tracer.trace(exit.id, { ...request, source, service_id }).then(
+    ({ hops }) => hops,
+    (error: Error): Hop[] => [
+      { name: "exit", status: "unknown", text: `${exit.name} did not answer: ${error.message}` },
+    ],
+  );
+  return { ...near, hops: joinHops(near.hops, far) };
+}
+
+/** The peer that a client's address belongs to: the one with the narrowest network around it. */
+export function entryFor(
+  source: string,
+  networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
+): Peer | undefined {
+  const address = parseAnyAddress(source);
+  const isAround = (cidr: string): boolean => {
+    const network = networkOf(cidr);
+    return network !== undefined && address !== undefined && isInCidr(network, address);
+  };
+  const containing = networks.flatMap(({ peer, cidrs }) =>
+    cidrs.filter(isAround).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
+  );
+  return containing.sort((a, b) => b.length - a.length)[0]?.peer;
+}
+
+const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];
+
+/**
+ * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
+ * `exit`, unless the connection has passed it. The entry's trace is preferred for the others, because the entry has tested the whole path.
+ */
+export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
+  const hops = ORDER.flatMap((name) => {
+    const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
+    const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
+    const first = name === "exit" && !isThrough ? (far ?? near) : (near ?? far);
+    return first === undefined ? [] : [first];
+  });
+  const end = hops.findIndex(({ status }) => status === "failing");
+  return end < 0 ? hops : hops.slice(0, end + 1);
+}
