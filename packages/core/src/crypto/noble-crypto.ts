@@ -1,11 +1,12 @@
+// The cipher and the ladder enter here, too, and in this order: so the libraries compress best in a bundle.
+export { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
+
 import { etc, getPublicKey, hashes, Point, sign } from "@noble/ed25519";
-import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 as nobleSha256, sha512 } from "@noble/hashes/sha2.js";
 import { concatBytes, equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
 
-// The cipher enters here, too: next to each other in a bundle, the libraries compress better.
-export { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
+export { montgomery } from "@noble/curves/abstract/montgomery.js";
 
 hashes.sha512 = sha512;
 
@@ -24,9 +25,10 @@ export function sha256(bytes: Uint8Array): Uint8Array {
   return nobleSha256(bytes);
 }
 
-/** HMAC with SHA-256 (RFC 2104), 32 bytes. */
+/** HMAC with SHA-256 (RFC 2104), 32 bytes, for a key of at most 64 bytes. The library's general form would add 0.6 kB to a web page. */
 export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Uint8Array {
-  return hmac(nobleSha256, key, bytes);
+  const padded = (pad: number) => Uint8Array.from({ length: 64 }, (_, at) => (key[at] ?? 0) ^ pad);
+  return sha256(concatBytes(padded(0x5c), sha256(concatBytes(padded(0x36), bytes))));
 }
 
 /**

@@ -1,7 +1,7 @@
+import { etc } from "@noble/ed25519";
 import { equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
-import { GROUP_ORDER, isTorsionFree, littleEndian } from "./noble-crypto.ts";
-import { bytesOf, montgomeryU } from "./x25519.ts";
+import { FIELD, GROUP_ORDER, isTorsionFree, littleEndian } from "./noble-crypto.ts";
 
 /** The parts of `node:crypto` that are used, without Node's types. Pass the module itself. */
 export interface NodeCryptoModule {
@@ -62,6 +62,16 @@ function isTorsionFreeByX25519(node: NodeCryptoModule, key: Uint8Array): boolean
     // The key has small order, or the runtime lacks X25519.
     return isTorsionFree(key);
   }
+}
+
+/** u = (1 + y) / (1 − y), little-endian (RFC 7748 section 4.1). Throws for y = 1. */
+function montgomeryU(y: bigint): Uint8Array {
+  return bytesOf(etc.mod((1n + y) * etc.invert(etc.mod(1n - y), FIELD)));
+}
+
+/** 32 bytes, little-endian. */
+function bytesOf(value: bigint): Uint8Array {
+  return Uint8Array.from({ length: 32 }, (_, index) => Number((value >> BigInt(8 * index)) & 255n));
 }
 
 function spki(algorithm: number, key: Uint8Array): never {

@@ -13,25 +13,23 @@ import { DuplicateIdentity } from "./connections/duplicate-identity.ts";
 import { FlowControl } from "./connections/flow-control.ts";
 import { Handshakes } from "./connections/handshakes.ts";
 import { LinkLifecycle } from "./connections/link-lifecycle.ts";
-import { RelayedCalls } from "./connections/relayed-calls.ts";
 import type { ClusterNode, NodeOptions, Step } from "./contract/cluster-node.ts";
 import type { Input } from "./contract/input.ts";
 import type { ClusterView, PeersView, RegistryView } from "./contract/view.ts";
 import { AntiEntropy } from "./dissemination/anti-entropy.ts";
 import { Gossip } from "./dissemination/gossip.ts";
 import { Heartbeats } from "./dissemination/heartbeats.ts";
+import { Extras } from "./extras.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
 import { Maintenance } from "./maintenance.ts";
 import { checkRoom } from "./membership/admission-policy.ts";
 import { Guests } from "./membership/guests.ts";
-import { checkLicensed, Licensing, putLicense } from "./membership/licensing.ts";
-import { Vouching } from "./membership/vouching.ts";
+import { checkLicensed, checkOwnLicense } from "./membership/licensing.ts";
 import { Apply } from "./replication/apply.ts";
 import { applyOperatorDecisions } from "./replication/operator-decisions.ts";
 import { OwnRecords } from "./replication/own-records.ts";
 import { Receiver } from "./replication/receive.ts";
-import { Takeover } from "./replication/takeover.ts";
 import type { Link } from "./state/link.ts";
 import { NodeState } from "./state/state.ts";
 import { clusterView, peersView, registryView } from "./views.ts";
@@ -44,7 +42,7 @@ type Outcome = Omit<Step, "effects">;
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
-  return new Node(options, kindTable(options.kinds), (state) => [new Licensing(state), new Vouching(state)]);
+  return new Node(options, kindTable(options.kinds), Extras);
 }
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
@@ -55,18 +53,15 @@ export class Node implements ClusterNode {
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #own: OwnRecords;
-  readonly #takeover: Takeover;
   readonly #receiver: Receiver;
   readonly #afterApply: AfterApply;
   readonly #guests: Guests;
-  readonly #licensing: Licensing | undefined;
-  readonly #vouching: Vouching | undefined;
+  readonly #extras: Extras | undefined;
   readonly #links: LinkLifecycle;
   readonly #handshakes: Handshakes;
   readonly #activeView: ActiveView;
   readonly #dialer: Dialer;
   readonly #flowControl: FlowControl;
-  readonly #calls: RelayedCalls;
   readonly #duplicates: DuplicateIdentity;
   readonly #failureDetector: FailureDetector;
   readonly #reports: ReachabilityReports;
@@ -74,7 +69,7 @@ export class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions, kinds: KindTable, createOptional?: (state: NodeState) => [Licensing, Vouching]) {
+  constructor(options: NodeOptions, kinds: KindTable, WithExtras?: typeof Extras) {
     const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
@@ -87,27 +82,25 @@ export class Node implements ClusterNode {
       onOwnSuperseded: (record) => this.#own.superseded(record),
     });
     this.#own = new OwnRecords(state, this.#apply);
-    this.#takeover = new Takeover(state, this.#apply, this.#own);
     this.#guests = new Guests(state);
-    [this.#licensing, this.#vouching] = createOptional?.(state) ?? [];
-    this.#calls = new RelayedCalls(state);
+    this.#extras =
+      WithExtras &&
+      new WithExtras(state, this.#apply, this.#own, {
+        onLinkWanted: (peer) => this.#dialer.want(peer),
+        onLicense: () => this.#heartbeats.sendAll(),
+      });
     this.#duplicates = new DuplicateIdentity(state);
     this.#links = new LinkLifecycle(state, {
       onLinked: (link, isFirstContact) => this.#linked(link, isFirstContact),
       onUnlinked: (link) => this.#unlinked(link),
-      isVouched: (link) => this.#vouching?.isVouched(link) === true,
+      isVouched: (link) => this.#extras?.vouching.isVouched(link) === true,
       onProven: (link) => this.#duplicates.proven(link),
     });
-    this.#handshakes = new Handshakes(state, this.#links, {
-      onInvited: (cluster, records, from) => this.#takeover.move(cluster, records, from),
-      onJoined: (admission) => {
-        state.close();
-        this.#apply.applyDecisions([admission]);
-      },
+    this.#handshakes = new Handshakes(state, this.#links, this.#extras, {
       onReached: (dial, peer) => this.#dialer.reached(dial, peer),
       onFailed: (dial, rejection) => this.#dialer.failed(dial, rejection),
     });
-    this.#activeView = new ActiveView(state, this.#links, this.#calls, () => {
+    this.#activeView = new ActiveView(state, this.#links, this.#extras?.calls, () => {
       this.#dialer.neighboursChanged();
       this.#failureDetector.neighboursChanged();
     });
@@ -176,18 +169,8 @@ export class Node implements ClusterNode {
         return written(this.#own.delete(input.kind, input.id));
       case "join":
         return rejected(this.#join(input));
-      case "open":
-        this.#state.openTo(input);
-        this.#state.setFlags({ invited: [] });
-        return {};
-      case "move":
-        return rejected(this.#takeover.move(input.cluster, input.records, undefined));
       case "decide":
         return rejected(applyOperatorDecisions(this.#state, this.#apply, input.records));
-      case "call":
-        return rejected(this.#call(input));
-      case "answer":
-        return rejected(this.#calls.answer(input.peer, input.call, input.body));
       case "license":
         return rejected(this.#handleOperatorsLicense(input));
       case "leave":
@@ -199,6 +182,10 @@ export class Node implements ClusterNode {
         return {};
       case "wake":
         return {};
+      default:
+        return rejected(
+          this.#extras ? this.#extras.perform(input) : rejectionOf("write_refused", "this cluster only shares records"),
+        );
     }
   }
 
@@ -231,15 +218,11 @@ export class Node implements ClusterNode {
   }
 
   #handleOperatorsLicense({ document }: InputOf<"license">): Rejection | undefined {
-    const rejection = putLicense(this.#state, document);
-    if (rejection === undefined) this.#heartbeats.sendAll();
-    return rejection;
-  }
-
-  #call({ peer, call, body }: InputOf<"call">): Rejection | undefined {
-    const outcome = this.#calls.call(peer, call, body);
-    if (outcome === "dial") this.#dialer.want(peer);
-    return typeof outcome === "string" ? undefined : outcome;
+    const checked = checkOwnLicense(this.#state, document);
+    if (!checked.ok) return checked.rejection;
+    if (!this.#extras?.licensing.adopt(checked.value)) return rejectionOf("license_not_successor");
+    this.#heartbeats.sendAll();
+    return undefined;
   }
 
   #leave(): Outcome {
@@ -249,7 +232,7 @@ export class Node implements ClusterNode {
   }
 
   #dialFailed(peer: PeerId, isReported: boolean): void {
-    this.#calls.unreachable(peer);
+    this.#extras?.calls.unreachable(peer);
     // Report a lost neighbour only. This peer may have dialled others just to check them.
     if (isReported && this.#activeView.neighbours.targets.has(peer))
       this.#reports.lost(peer, this.#state.book.get(peer)?.lastSeenAt ?? this.#state.now.wall);
@@ -268,13 +251,13 @@ export class Node implements ClusterNode {
     }
     this.#state.updateBook(peer, { reachability: "connected", lastHandshakeAt: now.wall, lastSeenAt: now.wall });
     this.#reports.reached(peer);
-    this.#calls.linked(link);
-    if (isFirstContact) this.#vouching?.give(link);
+    this.#extras?.calls.linked(link);
+    if (isFirstContact) this.#extras?.vouching.give(link);
     this.#heartbeats.send(link);
   }
 
   #unlinked(link: Link): void {
-    this.#calls.unlinked(link);
+    this.#extras?.calls.unlinked(link);
     this.#dialer.unlinked(link);
     this.#reports.unlinked(link.peer);
     if (this.#state.book.has(link.peer) && this.#state.links.to(link.peer) === undefined)
@@ -314,11 +297,19 @@ export class Node implements ClusterNode {
       case "hello":
       case "welcome":
       case "proof":
-      case "refusal":
-        return this.#refuse(link, message);
-      default:
-        return this.#state.isMember(link.peer) ? this.#handleMemberMessage(link, message) : undefined;
+      case "refusal": {
+        const rejection = rejectionOf("message_unexpected", message.type);
+        this.#links.end(link, rejection);
+        return rejection;
+      }
     }
+    if (!this.#state.isMember(link.peer)) return undefined;
+    if (message.type === "offer") this.#gossip.handleOffer(link, message);
+    else if (message.type === "want") this.#gossip.handleWant(link, message);
+    else if (message.type === "buckets") this.#antiEntropy.handleBuckets(link, message);
+    else if (message.type === "duplicate") this.#duplicates.handleDuplicate(link, message);
+    else this.#extras?.handleMessage(link, message);
+    return undefined;
   }
 
   #handleHeartbeat(link: Link, message: MessageOf<"heartbeat">): Rejection | undefined {
@@ -327,7 +318,7 @@ export class Node implements ClusterNode {
     this.#failureDetector.heard(link);
     this.#receiver.receive(link, message.records);
     if (!this.#state.isMember(link.peer)) return undefined;
-    this.#licensing?.pull(link, message);
+    this.#extras?.licensing.pull(link, message);
     this.#antiEntropy.handleClock(link, before);
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));
@@ -342,49 +333,6 @@ export class Node implements ClusterNode {
     this.#duplicates.handlePong(link, message);
     // An answer refutes the suspicion of others.
     if (this.#state.isMember(link.peer) && this.#reports.isSuspected(link.peer)) this.#reports.reached(link.peer);
-  }
-
-  #handleMemberMessage(link: Link, message: Message): Rejection | undefined {
-    switch (message.type) {
-      case "offer":
-        this.#gossip.handleOffer(link, message);
-        return undefined;
-      case "want":
-        this.#gossip.handleWant(link, message);
-        return undefined;
-      case "buckets":
-        this.#antiEntropy.handleBuckets(link, message);
-        return undefined;
-      case "license_wanted":
-        this.#licensing?.answer(link, message.hash);
-        return undefined;
-      case "license":
-        if (this.#licensing?.receive(message.document)) this.#heartbeats.sendAll();
-        return undefined;
-      case "voucher":
-        this.#vouching?.receive(link, message.voucher);
-        return undefined;
-      case "voucher_wanted":
-        this.#vouching?.handleWanted(link);
-        return undefined;
-      case "duplicate":
-        this.#duplicates.handleDuplicate(link, message);
-        return undefined;
-      case "call":
-        this.#calls.handleCall(link, message);
-        return undefined;
-      case "answer":
-        this.#calls.handleAnswer(link, message);
-        return undefined;
-      default:
-        return this.#refuse(link, message);
-    }
-  }
-
-  #refuse(link: Link, message: Message): Rejection {
-    const rejection = rejectionOf("message_unexpected", message.type);
-    this.#links.end(link, rejection);
-    return rejection;
   }
 }
 

@@ -8,11 +8,11 @@ const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PACKAGES = ["--workspace=packages/core", "--workspace=packages/team"];
 /** The packages that a user or npm installs beside ours. */
 const LIBRARIES = [
+  "@noble/curves",
   "@noble/ed25519",
   "@noble/hashes",
   "@stablelib/chacha20poly1305",
   "@standard-schema/spec",
-  "ulid",
   "ws",
   "zod",
 ];

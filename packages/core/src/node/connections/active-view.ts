@@ -13,11 +13,11 @@ import type { RelayedCalls } from "./relayed-calls.ts";
 export class ActiveView {
   readonly #state: NodeState;
   readonly #links: LinkLifecycle;
-  readonly #calls: RelayedCalls;
+  readonly #calls: RelayedCalls | undefined;
   readonly #onChange: () => void;
   #neighbours: Neighbours = { targets: new Set(), dialled: new Set(), pingEveryMs: new Map() };
 
-  constructor(state: NodeState, links: LinkLifecycle, calls: RelayedCalls, onChange: () => void) {
+  constructor(state: NodeState, links: LinkLifecycle, calls: RelayedCalls | undefined, onChange: () => void) {
     this.#state = state;
     this.#links = links;
     this.#calls = calls;
@@ -43,7 +43,7 @@ export class ActiveView {
   /** Ends a new link after some time if its peer is no neighbour and owes no answer. */
   linked(link: Link): void {
     this.#state.timers.set(`${link.id} unneeded`, LIMITS.unneededLinkMs, () => {
-      const isNeeded = this.#neighbours.targets.has(link.peer) || this.#calls.isWaitingFor(link);
+      const isNeeded = this.#neighbours.targets.has(link.peer) || this.#calls?.isWaitingFor(link);
       if (isNeeded || !this.#state.isMember(link.peer)) this.linked(link);
       else this.#links.end(link, rejectionOf("link_unwanted"));
     });

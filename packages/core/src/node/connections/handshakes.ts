@@ -4,8 +4,6 @@ import { REJECTIONS, type Rejection, type RejectionCode, rejectionOf } from "../
 import type { Millis } from "../../base/time.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { Message, MessageOf } from "../../gossip/message.ts";
-import type { ClusterId } from "../../identity/id.ts";
-import { isSuccessor, type License } from "../../license/license.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import {
   checkGreeting,
@@ -15,11 +13,12 @@ import {
   signTranscript,
   transcriptHash,
 } from "../../trust/handshake.ts";
-import { complaintOfVoucher, type Voucher } from "../../trust/voucher.ts";
+import type { Voucher } from "../../trust/voucher.ts";
 import type { LinkId } from "../contract/input.ts";
-import { checkAnswering, checkTakeover } from "../membership/admission-policy.ts";
-import { invitationBy } from "../membership/introduction.ts";
-import { checkOwnLicense } from "../membership/licensing.ts";
+import { checkAnswering } from "../membership/admission-policy.ts";
+import { checkOwnLicense, type Licensing } from "../membership/licensing.ts";
+import type { Vouching } from "../membership/vouching.ts";
+import type { Takeover } from "../replication/takeover.ts";
 import type { Dial } from "../state/dial.ts";
 import type { NodeState } from "../state/state.ts";
 import type { LinkLifecycle } from "./link-lifecycle.ts";
@@ -48,11 +47,14 @@ interface Connection {
   phase: Phase;
 }
 
+/** The components that take part in a handshake, unless the cluster only shares records. */
+interface Participants {
+  readonly licensing: Licensing;
+  readonly vouching: Vouching;
+  readonly takeover: Takeover;
+}
+
 interface HandshakeEvents {
-  /** Moves this peer into another cluster if the decisions make it a member there. */
-  onInvited(cluster: ClusterId, records: readonly unknown[], from: LinkId): Rejection | undefined;
-  /** The peer that an operator admitted has accepted. */
-  onJoined(admission: SignedRecord): void;
   /** A dialled peer has proven its identity. */
   onReached(dial: Dial, peer: Greeting["peer_id"]): void;
   /** A dialled connection ended before its handshake did. */
@@ -63,12 +65,14 @@ interface HandshakeEvents {
 export class Handshakes {
   readonly #state: NodeState;
   readonly #links: LinkLifecycle;
+  readonly #extras: Participants | undefined;
   readonly #events: HandshakeEvents;
   readonly #connectionById = new Map<LinkId, Connection>();
 
-  constructor(state: NodeState, links: LinkLifecycle, events: HandshakeEvents) {
+  constructor(state: NodeState, links: LinkLifecycle, extras: Participants | undefined, events: HandshakeEvents) {
     this.#state = state;
     this.#links = links;
+    this.#extras = extras;
     this.#events = events;
   }
 
@@ -110,11 +114,6 @@ export class Handshakes {
     if (connection !== undefined) this.#end(connection, rejection);
   }
 
-  /** Closes all pending connections. */
-  refuseAll(rejection: Rejection): void {
-    for (const connection of [...this.#connectionById.values()]) this.#end(connection, rejection);
-  }
-
   /** Handles the end of a connection. */
   closed(id: LinkId): void {
     const connection = this.#connectionById.get(id);
@@ -136,7 +135,7 @@ export class Handshakes {
   #step(connection: Connection, message: Message): Rejection | undefined {
     const { phase, origin } = connection;
     if (message.type === "refusal" && origin.direction === "out") {
-      if (phase.type === "awaiting_license") this.#state.noteInvited(phase.theirs.peer_id, false);
+      if (phase.type === "awaiting_license") this.#extras?.takeover.refusedBy(phase.theirs.peer_id);
       return refusalFrom(message);
     }
     if (phase.type === "waiting" && message.type === "hello") return this.#answerHello(connection, message);
@@ -180,18 +179,15 @@ export class Handshakes {
     if (rejection?.code === "admission_needed") dial.found = { peer: theirs.peer_id, publicKey: theirs.public_key };
     if (rejection !== undefined) return rejection;
     const signature = signTranscript(crypto, identity, "initiator", transcript);
-    const invited =
-      dial.cause.type === "join" && !this.#state.isMember(theirs.peer_id) ? dial.cause.admission : undefined;
-    const invitation = invited === undefined ? {} : { invitation: invitationBy(this.#state, invited) };
-    if (invited !== undefined) this.#state.noteInvited(theirs.peer_id, true);
-    const voucher = dial.voucher === undefined ? {} : { voucher: dial.voucher as never };
+    const admission = admissionOf(this.#state, dial, theirs);
+    const invitation = admission && this.#extras?.takeover.invite(theirs.peer_id, admission);
     outbox.send(connection.id, {
       type: "proof",
       boot: this.#state.bootId,
       signature,
       license: license as never,
-      ...invitation,
-      ...voucher,
+      ...(invitation && { invitation }),
+      ...(dial.voucher && { voucher: dial.voucher as never }),
     });
     connection.phase = { type: "awaiting_license", theirs, publicKey: checked.value.publicKey };
     return undefined;
@@ -208,14 +204,14 @@ export class Handshakes {
     const shown = checkOwnLicense(this.#state, proof.license);
     if (!shown.ok) return shown.rejection;
     // The license may name the operator that signed the invitation, or end another one.
-    this.#adoptIfSuccessor(shown.value);
+    this.#extras?.licensing.adopt(shown.value);
     // A peer that invites this one into its own cluster is a member that it has not heard of, or a guest.
     const isAtHome = this.#state.isMember(theirs.peer_id) || proof.invitation?.cluster_id === this.#state.cluster;
     const invitation = isAtHome ? undefined : proof.invitation;
     if (invitation !== undefined) {
-      const { cluster_id, records } = invitation;
-      const rejection =
-        checkTakeover(this.#state, theirs, cluster_id) ?? this.#events.onInvited(cluster_id, records, connection.id);
+      const rejection = this.#extras
+        ? this.#extras.takeover.invited(theirs, invitation, connection.id)
+        : rejectionOf("peer_not_accepted");
       if (rejection !== undefined) return rejection;
     }
     this.#state.outbox.send(connection.id, {
@@ -223,7 +219,7 @@ export class Handshakes {
       document: this.#state.license as never,
       boot: this.#state.bootId,
     });
-    const voucher = complaintOfVoucher(proof.voucher) === undefined ? (proof.voucher as unknown as Voucher) : undefined;
+    const voucher = this.#extras?.vouching.read(proof.voucher);
     return this.#finish(connection, theirs, publicKey, invitation !== undefined, proof.boot, voucher);
   }
 
@@ -235,15 +231,12 @@ export class Handshakes {
   ): Rejection | undefined {
     const shown = checkOwnLicense(this.#state, document);
     if (!shown.ok) return shown.rejection;
-    this.#adoptIfSuccessor(shown.value);
+    this.#extras?.licensing.adopt(shown.value);
     const isFirstContact = dial.cause.type === "join" && !this.#state.isMember(theirs.peer_id);
-    if (isFirstContact && dial.cause.admission !== undefined) this.#events.onJoined(dial.cause.admission);
+    const admission = admissionOf(this.#state, dial, theirs);
+    if (admission !== undefined) this.#extras?.takeover.acceptedBy(admission);
     this.#events.onReached(dial, theirs.peer_id);
     return this.#finish(connection, theirs, publicKey, isFirstContact, boot);
-  }
-
-  #adoptIfSuccessor(license: License): void {
-    if (isSuccessor(this.#state.license, license)) this.#state.setLicense(license);
   }
 
   #finish(
@@ -301,6 +294,11 @@ export class Handshakes {
       public_key: base64urlFromBytes(identity.publicKey),
     };
   }
+}
+
+/** The admission by which a dial invites the peer that has answered, unless that peer is a member. */
+function admissionOf(state: NodeState, { cause }: Dial, theirs: Greeting): SignedRecord | undefined {
+  return cause.type === "join" && !state.isMember(theirs.peer_id) ? cause.admission : undefined;
 }
 
 /** Translates a refusal. It contains a reason only after the other side has sent its welcome. */

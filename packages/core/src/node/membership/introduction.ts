@@ -1,5 +1,4 @@
 import * as LIMITS from "../../base/limits.ts";
-import type { MessageOf } from "../../gossip/message.ts";
 import type { OwnerId, PeerId } from "../../identity/id.ts";
 import { recordKey, type SignedRecord } from "../../registry/record.ts";
 import type { Registry, RegistryEntry } from "../../registry/registry.ts";
@@ -32,11 +31,6 @@ export function introductionOf({ registry, self }: NodeState, others: readonly P
   const peers = [self, ...others];
   const own = peers.flatMap((peer) => registry.entry(recordKey({ kind: "peer", owner: peer, id: peer })) ?? []);
   return [...admissionChain(registry, peers), ...own];
-}
-
-/** The invitation that makes a newcomer a member of this peer's cluster, by an operator's admission. */
-export function invitationBy(state: NodeState, admission: SignedRecord): MessageOf<"proof">["invitation"] {
-  return { cluster_id: state.cluster, records: recordsFor(state, admission) as never };
 }
 
 /** The records that a newcomer needs besides a decision about it, and the decision: an admission or a credential. */

@@ -1,13 +1,18 @@
 import { keepLatest } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
-import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
 import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
 import type { JsonValue } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import { checkLicense, isSuccessor, type License, licenseHash } from "../../license/license.ts";
-import { advanceLicense, LICENSE_TICK_MS, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
+import {
+  advanceLicense,
+  LICENSE_TICK_MS,
+  type LicenseProgress,
+  licenseStateAt,
+  renewedLicense,
+} from "../../license/license-state.ts";
 import { isTombstone } from "../../registry/record.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -45,7 +50,7 @@ export class Licensing {
       const skewsMs = this.#state.skewsMs();
       const byDates = licenseStateAt(license, now.wall);
       const elapsedMs = LICENSE_TICK_MS + lateMs;
-      this.#state.setLicenseProgress(advanceLicense(licenseProgress, { byDates, elapsedMs, skewsMs }));
+      this.#setProgress(advanceLicense(licenseProgress, { byDates, elapsedMs, skewsMs }));
       this.#checkLater();
     });
   }
@@ -56,7 +61,7 @@ export class Licensing {
       const { license, licenseProgress, time } = this.#state;
       const now = time.forWrites;
       if (now >= (msFromRfc3339(license.issued_at) ?? 0))
-        this.#state.setLicenseProgress(renewedLicense(licenseProgress, licenseStateAt(license, now)));
+        this.#setProgress(renewedLicense(licenseProgress, licenseStateAt(license, now)));
       this.#relaxLater();
     });
   }
@@ -92,24 +97,33 @@ export class Licensing {
     const checked = checkOwnLicense(this.#state, document);
     // A document that is not a successor now will never become one.
     if (checked.ok) this.#settle(licenseHash(this.#state.crypto, checked.value));
-    if (!checked.ok || !isSuccessor(this.#state.license, checked.value)) return false;
-    this.#state.setLicense(checked.value);
+    return checked.ok && this.adopt(checked.value);
+  }
+
+  /** Adopts a verified license if it succeeds the held one. True if it did. Its state can go back at once, but never forward. */
+  adopt(license: License): boolean {
+    const { licenseProgress, now, outbox } = this.#state;
+    if (!isSuccessor(this.#state.license, license)) return false;
+    this.#state.setLicense(license);
+    outbox.keepLicense(license);
+    outbox.notify({ type: "license_changed", license });
+    this.#setProgress(renewedLicense(licenseProgress, licenseStateAt(license, now.wall)));
     return true;
+  }
+
+  #setProgress(progress: LicenseProgress): void {
+    const before = this.#state.licenseProgress;
+    if (before.state === progress.state && before.behindMs === progress.behindMs) return;
+    this.#state.licenseProgress = progress;
+    this.#state.setFlags({ license: progress });
+    if (before.state !== progress.state)
+      this.#state.outbox.notify({ type: "license_state", state: progress.state, before: before.state });
   }
 
   #settle(hash: string): void {
     const asked = this.#askedByHash.get(hash);
     if (asked !== undefined) asked.isSettled = true;
   }
-}
-
-/** Adopts a license from an operator. */
-export function putLicense(state: NodeState, document: unknown): Rejection | undefined {
-  const checked = checkOwnLicense(state, document);
-  if (!checked.ok) return checked.rejection;
-  if (!isSuccessor(state.license, checked.value)) return rejectionOf("license_not_successor");
-  state.setLicense(checked.value);
-  return undefined;
 }
 
 /** The license, if it verifies and belongs to this peer's customer. */

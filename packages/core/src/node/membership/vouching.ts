@@ -2,7 +2,7 @@ import * as LIMITS from "../../base/limits.ts";
 import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../../encoding/base64url.ts";
 import type { JsonValue } from "../../encoding/json.ts";
-import { checkVoucher, issueVoucher, type Voucher } from "../../trust/voucher.ts";
+import { checkVoucher, complaintOfVoucher, issueVoucher, type Voucher } from "../../trust/voucher.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
@@ -44,6 +44,11 @@ export class Vouching {
     if (!checked.ok || checked.value.signer !== link.peer || checked.value.peer_id !== self) return;
     this.#state.setFlags({ voucher: checked.value });
     this.#checkLater(checked.value);
+  }
+
+  /** The voucher in a handshake, if it has the shape of one. */
+  read(value: unknown): Voucher | undefined {
+    return complaintOfVoucher(value) === undefined ? (value as Voucher) : undefined;
   }
 
   /** True if a guest showed a voucher for its id and key that a member signed. */

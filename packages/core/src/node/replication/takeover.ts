@@ -1,6 +1,7 @@
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import type { JsonObject } from "../../encoding/json.ts";
-import { type ClusterId, isId } from "../../identity/id.ts";
+import type { MessageOf } from "../../gossip/message.ts";
+import { type ClusterId, isId, type PeerId } from "../../identity/id.ts";
 import {
   checkRecordProof,
   checkRecordShape,
@@ -9,14 +10,19 @@ import {
   type SignedRecord,
 } from "../../registry/record.ts";
 import { allDecisions, DECISION_KINDS } from "../../trust/decision.ts";
+import type { Greeting } from "../../trust/handshake.ts";
 import type { LinkId } from "../contract/input.ts";
+import { checkTakeover } from "../membership/admission-policy.ts";
+import { recordsFor } from "../membership/introduction.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Apply } from "./apply.ts";
 import type { OwnRecords } from "./own-records.ts";
 
+type Invitation = NonNullable<MessageOf<"proof">["invitation"]>;
+
 /**
- * Moves this peer into another cluster, by invitation or by its owner's order. Drops all decisions of the old cluster.
- * Changes nothing unless the records make this peer a member of the new one.
+ * Invites other peers into this cluster, and moves this peer into another one, by invitation or by its owner's order. A move drops all
+ * decisions of the old cluster. It changes nothing unless the records make this peer a member of the new one.
  */
 export class Takeover {
   readonly #state: NodeState;
@@ -27,6 +33,29 @@ export class Takeover {
     this.#state = state;
     this.#apply = apply;
     this.#own = own;
+  }
+
+  /** The invitation that makes a newcomer a member of this peer's cluster, by an operator's admission. */
+  invite(peer: PeerId, admission: SignedRecord): Invitation {
+    const invitation = { cluster_id: this.#state.cluster, records: recordsFor(this.#state, admission) as never };
+    this.#state.setFlags({ invited: [...this.#invitedBesides(peer), peer] });
+    return invitation;
+  }
+
+  /** An invited peer has refused. */
+  refusedBy(peer: PeerId): void {
+    this.#state.setFlags({ invited: this.#invitedBesides(peer) });
+  }
+
+  /** The peer that an operator admitted has accepted its invitation. */
+  acceptedBy(admission: SignedRecord): void {
+    this.#close();
+    this.#apply.applyDecisions([admission]);
+  }
+
+  /** Follows an invitation, if this peer is open to the inviter. */
+  invited(by: Greeting, { cluster_id: cluster, records }: Invitation, from: LinkId): Rejection | undefined {
+    return checkTakeover(this.#state, by, cluster) ?? this.move(cluster, records, from);
   }
 
   /** @param from the link that the records came by; none if the owner supplied them */
@@ -44,7 +73,9 @@ export class Takeover {
     if (!state.authorityOf(cluster, decisions).members().includes(state.self))
       return rejectionOf("peer_not_accepted", `the records do not make this peer a member of ${cluster}`);
     for (const { key } of allDecisions(state.registry)) state.registry.drop(key);
+    this.#close();
     state.moveTo(cluster);
+    state.outbox.notify({ type: "cluster_changed", clusterId: cluster });
     for (const record of decisions) this.#apply.apply(record, contentHash(state.crypto, record), from);
     for (const record of records) {
       const { kind, owner } = record;
@@ -55,5 +86,15 @@ export class Takeover {
     const own = this.#own.peerRecord();
     if (own !== undefined) this.#own.write("peer", state.self, own.body as JsonObject);
     return undefined;
+  }
+
+  /** This peer has joined other members: no other cluster may take it in. */
+  #close(): void {
+    this.#state.open = undefined;
+    if (this.#state.flags.invited !== undefined) this.#state.setFlags({ invited: [] });
+  }
+
+  #invitedBesides(peer: PeerId): PeerId[] {
+    return (this.#state.flags.invited ?? []).filter((one) => one !== peer);
   }
 }

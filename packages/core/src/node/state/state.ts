@@ -4,7 +4,7 @@ import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { ClusterId, CustomerId, OperatorKeyId, OwnerId, PeerId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
-import { type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
+import { type LicenseProgress, licenseStateAt } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
 import { contentHash, isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
 import { Registry } from "../../registry/registry.ts";
@@ -203,22 +203,8 @@ export class NodeState {
   /** Makes this peer a member of another cluster. */
   moveTo(cluster: ClusterId): void {
     this.cluster = cluster;
-    this.close();
     this.#authority = undefined;
     this.setFlags({ cluster });
-    this.outbox.notify({ type: "cluster_changed", clusterId: cluster });
-  }
-
-  /** This peer has joined other members: no other cluster may take it in. */
-  close(): void {
-    this.open = undefined;
-    if (this.flags.invited !== undefined) this.setFlags({ invited: [] });
-  }
-
-  /** Records that a peer was invited into this cluster, or that it refused. */
-  noteInvited(peer: PeerId, isInvited: boolean): void {
-    const others = (this.flags.invited ?? []).filter((one) => one !== peer);
-    this.setFlags({ invited: isInvited ? [...others, peer] : others });
   }
 
   /** Changes a peer's entry in the book, and stores it. */
@@ -234,23 +220,10 @@ export class NodeState {
     this.outbox.keepFlags(this.flags);
   }
 
-  setLicenseProgress(progress: LicenseProgress): void {
-    const before = this.licenseProgress;
-    if (before.state === progress.state && before.behindMs === progress.behindMs) return;
-    this.licenseProgress = progress;
-    this.setFlags({ license: progress });
-    if (before.state !== progress.state)
-      this.outbox.notify({ type: "license_state", state: progress.state, before: before.state });
-  }
-
-  /** Replaces the license. Its state can go back at once, but never forward. */
   setLicense(license: License): void {
     this.license = license;
     this.licenseHash = licenseHash(this.crypto, license);
     this.#authority = undefined;
-    this.outbox.keepLicense(license);
-    this.outbox.notify({ type: "license_changed", license });
-    this.setLicenseProgress(renewedLicense(this.licenseProgress, licenseStateAt(license, this.now.wall)));
   }
 
   /** True if the key was verified to be this owner's, and accepted. */

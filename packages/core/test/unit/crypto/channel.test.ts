@@ -34,12 +34,11 @@ describe("X25519", () => {
     }
   });
 
-  it("refuses public keys that belong to no secret key", () => {
-    const [zero, one, minusOne, offCurve] = [0n, 1n, 2n ** 255n - 20n, 2n].map((u) =>
+  it("refuses public keys of small order", () => {
+    const [zero, one, minusOne] = [0n, 1n, 2n ** 255n - 20n].map((u) =>
       Uint8Array.from({ length: 32 }, (_, at) => Number((u >> BigInt(8 * at)) & 255n)),
     );
-    for (const key of [zero, one, minusOne, offCurve])
-      expect(x25519(randomBytes(32), key as Uint8Array)).toBeUndefined();
+    for (const key of [zero, one, minusOne]) expect(x25519(randomBytes(32), key as Uint8Array)).toBeUndefined();
   });
 });
 

@@ -54,6 +54,15 @@ describe("a node that only shares records", () => {
     expect(rejection).toEqual(nodeOf(createClusterNode).handle(input, now).rejection);
   });
 
+  it.each<Input>([
+    { type: "open", until: NOW + 1_000 },
+    { type: "move", cluster: clusterOf(operatorOf("other")), records: foundingOf(operatorOf("other"), alice.peerId) },
+    { type: "call", peer: bob.peerId, call: "1", body: "" },
+  ])("refuses the input $type, which a full node takes", (input) => {
+    expect(nodeOf(createRecordsNode).handle(input, now).rejection?.message).toMatch(/only shares records/);
+    expect(nodeOf(createClusterNode).handle(input, now).rejection).toBeUndefined();
+  });
+
   it("refuses a malformed service by the license, too", () => {
     const { rejection } = nodeOf(createRecordsNode).handle(service(serviceIdOf("web"), {}), now);
     expect(rejection?.code).toBe("service_limit_exceeded");
