@@ -1,0 +1,67 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Sites } from "./sites.ts";
+
+/**
+ * Runs a page of the manual. In its `console` blocks, `MACHINE # LINE` is a command, and the lines below it are its output. A command
+ * must exit with 0, or with the code in its comment: `# exits with 2`. `<!-- until MACHINE # LINE -->` repeats a line until it succeeds.
+ */
+
+const BLOCK = /^```console\n([\s\S]*?)^```$|^<!-- until (\S+) # (.+) -->$/gm;
+const TICKET = /\barctic1:[\w-]{100,}/g;
+/** Values that differ between runs: ids, fingerprints and keys. */
+const VARYING = [/\b[a-z]+_[0-9A-Z]{26}\b/g, /\b[0-9a-f]{64}\b/g, /(?<![\w/-])[\w-]{43}(?![\w-])/g];
+const WAIT_LIMIT_MS = 90_000;
+
+/** Returns the page with this run's output, under each command that shows any. Throws if an exit code differs. */
+export async function followPage(sites: Sites, page: string): Promise<string> {
+  /** What this run has printed in place of the page's values. */
+  const realByShown = new Map<string, string>();
+  const parts: string[] = [];
+  let end = 0;
+  for (const { 0: whole, 1: session, 2: machine = "", 3: condition = "", index } of page.matchAll(BLOCK)) {
+    if (session === undefined) {
+      await until(sites, machine, condition);
+      continue;
+    }
+    parts.push(page.slice(end, index), "```console\n");
+    for (const step of session.split(/^(?=[\w-]+ # )/m)) parts.push(await runStep(sites, step, realByShown));
+    parts.push("```");
+    end = index + whole.length;
+  }
+  return [...parts, page.slice(end)].join("");
+}
+
+async function runStep(sites: Sites, step: string, realByShown: Map<string, string>): Promise<string> {
+  const [, machine, written = "", shown = ""] = /^([\w-]+) # (.+)\n([\s\S]*)$/.exec(step) ?? [];
+  if (machine === undefined) throw new Error(`a console block must begin with MACHINE # COMMAND:\n${step}`);
+  const line = [...realByShown].reduce((text, [from, to]) => text.replaceAll(from, to), written);
+  const { code, output } = await sites.run(machine, line);
+  if (code !== Number(/# exits with (\d+)$/.exec(line)?.[1] ?? 0))
+    throw new Error(`${machine} # ${written}\nexited with ${code}:\n${output}`);
+  for (const ticket of output.match(TICKET) ?? []) realByShown.set("arctic1:…", ticket);
+  for (const pattern of VARYING) {
+    const real = output.match(pattern) ?? [];
+    for (const [at, value] of (shown.match(pattern) ?? []).entries()) realByShown.set(value, real[at] ?? value);
+  }
+  return withoutSecrets(`${machine} # ${line}\n${shown === "" ? "" : `${output.trimEnd()}\n`}`);
+}
+
+async function until(sites: Sites, machine: string, line: string): Promise<void> {
+  const endsAt = performance.now() + WAIT_LIMIT_MS;
+  for (;;) {
+    const { code, output } = await sites.run(machine, line);
+    if (code === 0) return;
+    if (performance.now() > endsAt) throw new Error(`${machine} # ${line}\nnever succeeded:\n${output}`);
+    await sleep(500);
+  }
+}
+
+const withoutSecrets = (text: string): string => text.replace(TICKET, "arctic1:…").replace(/\bsec_[\w-]{43}/g, "sec_…");
+
+/** The words of a page, without the ids, numbers and padding that differ between runs. */
+export function wordsOf(page: string): string {
+  return VARYING.reduce((text, pattern) => text.replace(pattern, "ID"), page)
+    .replace(/\b\d+s ago\b/g, "now")
+    .replace(/\d+(?:\.\d+)?/g, "0")
+    .replace(/ +/g, " ");
+}

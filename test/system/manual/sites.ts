@@ -1,0 +1,112 @@
+import { execFile } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { launcher } from "../../../packages/cli/test/support/arctic.ts";
+import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { baseEnvironment } from "../../support/programs.ts";
+
+/**
+ * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands run as they are written.
+ *
+ *     client ── site-a ──┬── site-b ── server      uplinks: 203.0.113.1 to 3
+ *     laptop ────────────┴── site-c ── printer     LANs: 192.168.1.0/24 to 192.168.3.0/24
+ */
+
+const LANS = { "site-a": "client", "site-b": "server", "site-c": "printer" } as const;
+const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 9 } as const;
+const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
+const RUNS_ARCTIC = /^site-|^new-host$/;
+
+export interface Ran {
+  readonly code: number;
+  /** Standard output and standard error. */
+  readonly output: string;
+}
+
+export interface Sites {
+  /** Runs a line as root. A machine boots when it is first used. */
+  run(machine: string, line: string): Promise<Ran>;
+  destroy(): Promise<void>;
+}
+
+export async function makeSites(): Promise<Sites> {
+  const world = await makeHosts(MACHINES);
+  const shells = new Map<string, Promise<Shell>>();
+  const run = async (machine: string, line: string): Promise<Ran> => {
+    if (!MACHINES.includes(machine)) throw new Error(`there is no machine ${machine}, only ${MACHINES.join(", ")}`);
+    const shell = shells.get(machine) ?? boot(world, machine);
+    shells.set(machine, shell);
+    return (await shell)(line);
+  };
+  try {
+    mkdirSync(`${world.folder}/bin`);
+    for (const name of ["arctic", "arctic-agent", "arctic-dataplane"] as const) launcher(`${world.folder}/bin`, name);
+    await wire(world);
+    await world.file("index.html", "Hello from site B\n");
+    world.start("server", "busybox", "httpd", "-f", "-h", world.folder);
+  } catch (error) {
+    await world.destroy();
+    throw error;
+  }
+  return { run, destroy: world.destroy };
+}
+
+async function wire(world: World<string>): Promise<void> {
+  const shell = (machine: string, script: string) => world.inside(machine, "sh", "-ec", `ip link set lo up; ${script}`);
+  const cable = (link: string, machine: string, end: string) =>
+    `ip link add ${link} up type veth peer name ${end} netns ${world.name(machine)}`;
+  const connect = (link: string, address: string, gateway: string) =>
+    `ip link set ${link} up; ip address add ${address}/24 dev ${link}; ip route add default via ${gateway}`;
+  await shell("internet", "ip link add br0 up type bridge; ip address add 203.0.113.254/24 dev br0");
+  for (const [machine, number] of Object.entries(UPLINKS)) {
+    await shell("internet", `${cable(machine, machine, "wan0")}; ip link set ${machine} master br0`);
+    await shell(machine, connect("wan0", `203.0.113.${number}`, "203.0.113.254"));
+  }
+  for (const [index, [gateway, machine]] of Object.entries(LANS).entries()) {
+    const lan = `192.168.${index + 1}`;
+    const forward = "sysctl -qw net.ipv4.ip_forward=1";
+    await shell(gateway, `${cable("lan0", machine, "eth0")}; ip address add ${lan}.1/24 dev lan0; ${forward}`);
+    await shell(machine, connect("eth0", `${lan}.10`, `${lan}.1`));
+  }
+}
+
+type Shell = (line: string) => Promise<Ran>;
+
+const PRIVATE_FILES = `mount -t tmpfs tmpfs /run
+for dir in /etc /var/lib; do
+  mkdir -p /run/upper$dir /run/work$dir
+  mount -t overlay -o lowerdir=$dir,upperdir=/run/upper$dir,workdir=/run/work$dir overlay $dir
+  mkdir -p $dir/arctic
+  mount -t tmpfs -o mode=755 tmpfs $dir/arctic
+done
+mkdir /run/arctic /run/root`;
+
+async function boot(world: World<string>, machine: string): Promise<Shell> {
+  const script = `${PRIVATE_FILES}; hostname ${machine}; echo booted; exec sleep infinity`;
+  const init = world.start(machine, "unshare", "--uts", "sh", "-ec", script);
+  await init.waitFor(/booted/);
+  const env = { ...baseEnvironment(), PATH: `${world.folder}/bin:${process.env.PATH}`, HOME: "/run/root" };
+  const enter = ["--target", String(init.process.pid), "--mount", "--net", "--uts", "bash", "-c"];
+  const shell: Shell = (line) =>
+    new Promise((resolve) => {
+      const argv = [...enter, `exec 2>&1 </dev/null; cd; ${line}`];
+      execFile("nsenter", argv, { env, timeout: 100_000 }, (error, stdout) =>
+        resolve({
+          code: error === null ? 0 : Number(error.code ?? -1),
+          output: stdout.replaceAll("/run/root", "/root"),
+        }),
+      );
+    });
+  if (!RUNS_ARCTIC.test(machine)) return shell;
+  for (const [program, isReady] of [
+    ["arctic-dataplane", "dataplane_started"],
+    ["arctic-agent", "agent.listening"],
+  ]) {
+    const log = `/run/${program}.log`;
+    const { code, output } = await shell(
+      `${program} >${log} 2>&1 & echo $! >/run/${program}.pid
+      until grep -qs ${isReady} ${log}; do kill -0 $! || { cat ${log}; exit 1; }; sleep 0.1; done`,
+    );
+    if (code !== 0) throw new Error(`${program} did not start on ${machine}:\n${output}`);
+  }
+  return shell;
+}
