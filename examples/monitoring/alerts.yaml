@@ -1,6 +1,20 @@
 groups:
   - name: arctic
     rules:
+      - alert: ArcticScrapeFails
+        expr: up{job=~"arctic.*"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}: check that the host and arctic-agent are up. The page /targets shows the error."
+      - alert: ArcticNotScraped
+        expr: absent(up{job=~"arctic.*"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus has no job whose name begins with arctic, so a dead host would go unnoticed: check prometheus.yaml."
       - alert: ArcticEquivocation
         expr: increase(arctic_equivocations_total[1h]) > 0
         for: 0m
@@ -21,14 +35,14 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes no writes, so nothing can be changed there: free some space."
+          summary: "The disk of {{ $labels.instance }} refuses writes, so nothing can be changed there: free some space."
       - alert: ArcticDataplaneAbsent
         expr: arctic_dataplane_connected == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "The agent of {{ $labels.instance }} does not reach its data plane: systemctl status arctic-dataplane"
+          summary: "The agent of {{ $labels.instance }} cannot reach its data plane: systemctl status arctic-dataplane"
       - alert: ArcticDuplicateIdentity
         expr: time() - arctic_identity_duplicate_seen_timestamp_seconds < 3600
         for: 0m
@@ -42,7 +56,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No peer reaches {{ $labels.peer_id }}: arctic doctor says more."
+          summary: "No peer can reach {{ $labels.peer_id }}: run arctic doctor for details."
       - alert: ArcticPathLosesPackets
         expr: rate(arctic_peer_segments_resent_total[10m]) / rate(arctic_peer_segments_sent_total[10m]) > 0.05
         for: 10m

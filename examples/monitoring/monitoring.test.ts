@@ -4,6 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, it } from "vitest";
+import { fetchCertificate } from "../../packages/agent/src/api/client/index.ts";
+import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
+import { startChild } from "../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../test/support/needs.ts";
 import { alertRules, grafanaDashboard } from "./monitoring.ts";
 
@@ -19,15 +22,15 @@ const folder = mkdtempSync(join(tmpdir(), "arctic-monitoring-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Debian's package would also start a server, so it is only unpacked. */
-function unpackedPromtool(): string {
+function unpackedPrograms(): string {
   const unpack = "apt-get download prometheus && dpkg-deb --extract prometheus_*.deb .";
   spawnSync("sh", ["-c", unpack], { cwd: folder });
-  return join(folder, "usr/bin/promtool");
+  return join(folder, "usr/bin/");
 }
 const isThere = (path: string) => spawnSync(path, ["--version"]).error === undefined;
-const path = isThere("promtool") ? "promtool" : unpackedPromtool();
-const promtool = (...args: string[]) => spawnSync(path, args, { encoding: "utf8" });
-const missing = isThere(path) ? undefined : "there is no promtool: install Debian's package prometheus";
+const bin = isThere("promtool") && isThere("prometheus") ? "" : unpackedPrograms();
+const promtool = (...args: string[]) => spawnSync(`${bin}promtool`, args, { encoding: "utf8" });
+const missing = isThere(`${bin}promtool`) ? undefined : "there is no promtool: install Debian's package prometheus";
 
 describeUnlessMissing(missing, "promtool", () => {
   it("accepts the alert rules", () => {
@@ -46,3 +49,56 @@ describeUnlessMissing(missing, "promtool", () => {
     expect([status, stderr]).toEqual([0, ""]);
   });
 });
+
+describeUnlessMissing(missing, "a real Prometheus", () => {
+  // Prometheus keeps a token for an hour. It starts after the host has died, so that it has to ask for new ones.
+  it.concurrent.for([0, 1, 2])("alerts if host %i is dead, and still scrapes the others", async (index, { expect }) => {
+    const cluster = await startCluster(3);
+    try {
+      const config = await configure(cluster);
+      const dead = cluster.at(index).agent;
+      await dead.agent.stop();
+      const flags = [
+        `--config.file=${config}`,
+        `--storage.tsdb.path=${config}.data`,
+        "--web.listen-address=127.0.0.1:0",
+      ];
+      const prometheus = startChild(`${bin}prometheus`, flags);
+      try {
+        const [address] = /127\S+\d/.exec(await prometheus.waitFor(/Listening on.*127\.0\.0\.1:\d+/)) ?? [];
+        const instances = async (query: string): Promise<string[]> => {
+          const reply = await fetch(`http://${address}/api/v1/query?${new URLSearchParams({ query })}`);
+          const { data } = (await reply.json()) as { data: { result: { metric: { instance: string } }[] } };
+          return data.result.map(({ metric }) => metric.instance);
+        };
+        const firing = 'ALERTS{alertname="ArcticScrapeFails",alertstate="firing"}';
+        await expect.poll(() => instances(firing), { interval: 500 }).toEqual([dead.address()]);
+        await expect.poll(() => instances("arctic_storage_ok"), { interval: 500 }).toHaveLength(2);
+      } finally {
+        await prometheus.end("SIGKILL");
+      }
+    } finally {
+      await cluster.remove();
+    }
+  });
+});
+
+/** Sets the example up as its README says, with shorter times. Returns the path of the configuration. */
+async function configure({ members, at, settle }: TestCluster): Promise<string> {
+  const place = mkdtempSync(join(folder, "config-"));
+  const write = (name: string, text: string) => writeFileSync(join(place, name), text);
+  const { client_id, client_secret } = await at(0).client.createCredential({ scopes: ["peers.read"] });
+  await settle();
+  const certificates = await Promise.all(members.map(({ agent }) => fetchCertificate(agent.address(), 60_000)));
+  write("ca.pem", certificates.map(({ pem }) => pem).join(""));
+  write("arctic.secret", client_secret);
+  write("alerts.yaml", textOf("alerts.yaml").replace(/for: \w+/g, "for: 1s"));
+  write(
+    "prometheus.yaml",
+    textOf("prometheus.yaml")
+      .replace("cli_…", client_id)
+      .replaceAll("15s", "1s")
+      .replace(/203\.0\.113\.(\d):8080/g, (_, number) => at(Number(number) - 1).agent.address()),
+  );
+  return join(place, "prometheus.yaml");
+}

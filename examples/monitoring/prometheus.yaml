@@ -1,14 +1,33 @@
-# Scrapes the agents. Create the client with: arctic credentials create --scopes peers.read
+# One job for each host, because a job has only one token_url. So no host's scrape depends on another host.
+global: { scrape_interval: 15s, evaluation_interval: 15s }
 rule_files: [alerts.yaml]
 scrape_configs:
-  - job_name: arctic
+  - job_name: arctic-site-a
     scheme: https
-    # Each agent has its own certificate. ca.pem has those of all: arctic cluster certificates > ca.pem
-    tls_config: { ca_file: ca.pem, server_name: arctic-agent }
+    tls_config: &tls { ca_file: ca.pem, server_name: arctic-agent }
+    static_configs: [{ targets: ["203.0.113.1:8080"] }]
     oauth2:
-      client_id: cli_…
+      token_url: https://203.0.113.1:8080/v1/oauth/token
+      client_id: &client cli_…
       client_secret_file: arctic.secret
-      token_url: https://10.0.0.1:8080/v1/oauth/token
-      tls_config: { ca_file: ca.pem, server_name: arctic-agent }
-    static_configs:
-      - targets: ["10.0.0.1:8080", "10.0.0.2:8080"]
+      tls_config: *tls
+
+  - job_name: arctic-site-b
+    scheme: https
+    tls_config: *tls
+    static_configs: [{ targets: ["203.0.113.2:8080"] }]
+    oauth2:
+      token_url: https://203.0.113.2:8080/v1/oauth/token
+      client_id: *client
+      client_secret_file: arctic.secret
+      tls_config: *tls
+
+  - job_name: arctic-site-c
+    scheme: https
+    tls_config: *tls
+    static_configs: [{ targets: ["203.0.113.3:8080"] }]
+    oauth2:
+      token_url: https://203.0.113.3:8080/v1/oauth/token
+      client_id: *client
+      client_secret_file: arctic.secret
+      tls_config: *tls

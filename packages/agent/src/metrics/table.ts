@@ -96,7 +96,7 @@ export const METRICS = {
       when: "METRIC == 0",
       pendingFor: "1m",
       severity: "critical",
-      text: `The disk of ${AT} takes no writes, so nothing can be changed there: free some space.`,
+      text: `The disk of ${AT} refuses writes, so nothing can be changed there: free some space.`,
     },
   }),
   storage_failures_total: counter("Changes that could not be stored"),
@@ -107,7 +107,7 @@ export const METRICS = {
       when: "METRIC == 0",
       pendingFor: "5m",
       severity: "critical",
-      text: `The agent of ${AT} does not reach its data plane: systemctl status arctic-dataplane`,
+      text: `The agent of ${AT} cannot reach its data plane: systemctl status arctic-dataplane`,
     },
   }),
   identity_duplicate_seen_timestamp_seconds: gauge(
@@ -141,7 +141,7 @@ export const METRICS = {
       when: 'min by (peer_id) (METRIC{state="unreachable"}) == 1',
       pendingFor: "5m",
       severity: "critical",
-      text: "No peer reaches {{ $labels.peer_id }}: arctic doctor says more.",
+      text: "No peer can reach {{ $labels.peer_id }}: run arctic doctor for details.",
     },
   }),
   peer_rtt_seconds: gauge("Round trip over the link", PEER, {
