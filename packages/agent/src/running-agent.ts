@@ -12,6 +12,8 @@ import {
 import { connectDataplane } from "@arctic/dataplane";
 import { DashboardSessions } from "./api/access/dashboard-sessions.ts";
 import { hashSecret } from "./api/access/secret.ts";
+import { reportStates } from "./api/events/state-reporter.ts";
+import { recordHistory } from "./api/history/recorder.ts";
 import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
@@ -21,6 +23,7 @@ import type { Join } from "./api/schema/ticket.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
 import type { AgentConfig } from "./config/settings.ts";
+import { HistoryStore } from "./history/history-store.ts";
 import type { Clock } from "./host/clock.ts";
 import type { Log } from "./host/log.ts";
 import { AGENT_VERSION } from "./host/version.ts";
@@ -29,7 +32,7 @@ import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
 import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
-import { ticketsPath } from "./state/agent-files.ts";
+import { historyPath, ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
 import { openState } from "./state/open-state.ts";
@@ -79,6 +82,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const dependencies = { clock, log, crypto };
   const store = createJournalingStore(state.store);
   const tickets = new Tickets(ticketsPath(fixed.stateDir), log);
+  const history = new HistoryStore(historyPath(fixed.stateDir), log);
   const { tlsFingerprint } = state.tls;
   const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
   let server: ApiServer | undefined;
@@ -106,6 +110,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan?.stop();
     loopWatch.stop();
     await server?.stop(STOP_GRACE_MS);
+    history.close();
     store.close();
   };
 
@@ -132,6 +137,8 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       if (notice.type === "peer_linked") tickets.forgetPeer(notice.peer);
     });
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
+    recordHistory(peer, history, dependencies);
+    reportStates(peer, dependencies);
     peer.start();
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
   };
@@ -175,6 +182,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     bootstrap,
     join,
     tickets,
+    history,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,
     resolve,

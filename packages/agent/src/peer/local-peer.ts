@@ -34,6 +34,7 @@ import type { Transport } from "../transport/websocket-transport.ts";
 import { logNotice } from "./log-notice.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
 import { Pending } from "./pending.ts";
+import { stateReportKind } from "./state-report.ts";
 
 export interface LocalPeerOptions {
   readonly identity: Identity;
@@ -171,13 +172,14 @@ export class LocalPeer {
     return this.#driver.feed(input).rejection;
   }
 
-  /** Writes one of this peer's own records. Throws StoreError. */
+  /** Writes one of this peer's own records. `by` is the caller that asked for it. Throws StoreError. */
   write(
     kind: string,
     id: string,
     body: JsonObject,
+    by?: string,
   ): { readonly record?: SignedRecord; readonly rejection?: Rejection } {
-    return this.#driver.feed({ type: "write", kind, id, body });
+    return this.#driver.feed({ type: "write", kind, id, body, by });
   }
 
   /** Dials the address and waits until the peer there is linked, or fails to be. A new member needs an `admission`. */
@@ -367,6 +369,7 @@ function createNode(options: LocalPeerOptions, stored: Snapshot, startedAt: Now)
     license,
     bootId: base64urlFromBytes(crypto.randomBytes(16)),
     stored,
+    kinds: [stateReportKind],
     heartbeatEveryMs,
     cluster: metadata.cluster_id,
     ...(metadata.open_until === undefined

@@ -93,7 +93,8 @@ describe("three agents on loopback", () => {
       routes: [{ route_id: 1, priority: 10, dest_cidr: "10.9.0.0/16" }],
     });
     const atB = await until("the service on B", () => clients[1].getService(serviceId).catch(() => undefined));
-    expect(atB).toMatchObject({ local_role: "none", state: "unknown" });
+    expect(atB.local_role).toBe("none");
+    await expect.poll(async () => (await clients[1].getService(serviceId)).state).toBe("inactive");
   });
 
   it("relays a write to the service's owner", async () => {

@@ -22,9 +22,13 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
 }
 
 /** Whether the peer can carry traffic, and the path that the answering peer's services use. */
-function trafficText({ state, has_dataplane, path, relay_id, udp_over_tcp }: Peer, peers: readonly Peer[]): string {
+function trafficText(
+  { state, is_down, has_dataplane, path, relay_id, udp_over_tcp }: Peer,
+  peers: readonly Peer[],
+): string {
   if (!has_dataplane) return "no data plane";
-  if (state !== "connected" && state !== "idle") return state === "unreachable" ? "unknown" : "no";
+  if (is_down === true || (state !== "connected" && state !== "idle"))
+    return state === "unreachable" && is_down !== true ? "unknown" : "no";
   const way = path === "relayed" ? `via ${peers.find(({ id }) => id === relay_id)?.name ?? relay_id}` : (path ?? "yes");
   return udp_over_tcp === true ? `${way}, UDP over TCP` : way;
 }
@@ -42,6 +46,7 @@ export function peerFields(peer: Peer, now: number): string {
     ["name", peer.name],
     ["description", peer.description],
     ["state", peer.is_local ? `${peer.state} (the answering peer)` : peer.state],
+    ["down", peer.is_down === true ? "yes: no member reaches it" : undefined],
     ["last seen", peer.is_local ? undefined : agoText(peer.last_seen_at, now)],
     ["address", peer.address],
     ["addresses", peer.addresses.join(", ")],

@@ -17,7 +17,7 @@ export function servicesTable(services: readonly Service[], names: NameById, pai
       { head: "name", cell: (service) => service.name },
       { head: "from", cell: (service) => nameOf(service.source_peer_id, names) },
       { head: "to", cell: (service) => nameOf(service.target_peer_id, names) },
-      { head: "state", cell: stateText, color: colorOfState },
+      { head: "state", cell: (service) => service.state, color: colorOfState },
       { head: "interface", cell: interfaceText },
       { head: "routes", cell: (service) => String(service.routes.length), align: "right" },
       { head: "limit", cell: limitText, align: "right" },
@@ -34,7 +34,7 @@ export function serviceText(service: Service, names: NameById): string {
     ["name", service.name],
     ["from", `${nameOf(service.source_peer_id, names)} (${service.source_peer_id})`],
     ["to", `${nameOf(service.target_peer_id, names)} (${service.target_peer_id})`],
-    ["state", stateText(service)],
+    ["state", service.state],
     ["reason", service.reason],
     ["probe", service.probed_at && agoText(service.probed_at, Date.now())],
     ["answering peer", roleText(service)],
@@ -81,10 +81,6 @@ function nameOf(peerId: string, names: NameById): string {
   return names.get(peerId) ?? peerId;
 }
 
-function stateText(service: Service): string {
-  return service.local_role === "none" ? "not here" : service.state;
-}
-
 function roleText(service: Service): string {
   switch (service.local_role) {
     case "entry":
@@ -92,7 +88,7 @@ function roleText(service: Service): string {
     case "exit":
       return "target: traffic leaves here";
     case "none":
-      return "neither source nor target: use --peer to ask one of them";
+      return "neither source nor target: use --peer to see the traffic at one of them";
   }
 }
 

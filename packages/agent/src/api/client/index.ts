@@ -29,6 +29,7 @@ import { ApiError } from "./error.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
+export { differencesOf } from "../../history/describe.ts";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
 export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
@@ -41,7 +42,7 @@ export type {
   Rotated,
   Token,
 } from "../schema/credential.ts";
-export type { ClusterEvent } from "../schema/event.ts";
+export type { Change, ClusterEvent, History } from "../schema/event.ts";
 export { readBy } from "../schema/fields.ts";
 export type { Readiness } from "../schema/health.ts";
 export type { LicenseReply } from "../schema/license.ts";
@@ -240,6 +241,9 @@ function clientOver(session: Session, extra: CallHeaders) {
       };
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
     },
+
+    /** One page of changes, the newest first. */
+    getHistory: (query: QueryOf<"getHistory"> = {}) => call("getHistory", { query }),
 
     getIdentity: () => call("getIdentity"),
     getStatus: () => call("getStatus"),

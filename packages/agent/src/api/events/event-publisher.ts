@@ -1,7 +1,8 @@
 import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } from "@arctic/core";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
+import { isDown, STATE_REPORT } from "../../peer/state-report.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
-import { liveServices, liveState } from "../resources/service-records.ts";
+import { liveServices, serviceStates } from "../resources/service-records.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 
 type Subscriber = (event: ClusterEvent) => void;
@@ -63,7 +64,9 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
   switch (notice.type) {
     case "applied": {
       const { records, dropped } = notice;
-      const changes: ClusterEvent[] = records.map((record) => ({ type: "record", record }));
+      const changes: ClusterEvent[] = records.flatMap((record) =>
+        record.kind === STATE_REPORT ? [] : { type: "record", record },
+      );
       // A change of a peer can change the state of services that use it.
       const isAboutPeers = dropped.length > 0 || records.some(({ kind }) => PEER_KINDS.has(kind));
       const states = isAboutPeers
@@ -76,9 +79,9 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
     case "peer_unreachable":
     case "peer_reachability":
     case "peer_ended":
-      return peerEvents(peer, notice.peer);
+      return [...peerEvents(peer, notice.peer), ...serviceEvents(peer)];
     case "services_observed":
-      return serviceEvents(peer);
+      return [...peerEvents(peer), ...serviceEvents(peer)];
     case "license_changed":
     case "license_state": {
       const { license, licenseState } = peer.node.cluster;
@@ -102,7 +105,14 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
   }
 }
 
-const PEER_KINDS: ReadonlySet<string> = new Set(["peer", "admission", "revocation", "credential", "rotation"]);
+const PEER_KINDS: ReadonlySet<string> = new Set([
+  "peer",
+  "admission",
+  "revocation",
+  "credential",
+  "rotation",
+  STATE_REPORT,
+]);
 
 /** The states of one other peer, or of all. */
 function peerEvents(peer: LocalPeer, only?: PeerId): ClusterEvent[] {
@@ -110,15 +120,24 @@ function peerEvents(peer: LocalPeer, only?: PeerId): ClusterEvent[] {
   return views.flatMap((view) =>
     view === undefined
       ? []
-      : [{ type: "peer_state", peer_id: view.peerId, name: peer.nameOf(view.peerId), state: stateOfPeer(view) }],
+      : [
+          {
+            type: "peer_state",
+            peer_id: view.peerId,
+            name: peer.nameOf(view.peerId),
+            state: stateOfPeer(view),
+            ...(isDown(view) ? { is_down: true } : {}),
+          },
+        ],
   );
 }
 
 /** The states of the services with these ids, or of all. */
 function serviceEvents(peer: LocalPeer, only?: ReadonlySet<string>): ClusterEvent[] {
   const records = liveServices(peer).filter(({ id }) => only === undefined || only.has(id));
+  const stateOf = serviceStates(peer);
   return records.map((record) => {
-    const { local_role, state, reason } = liveState(peer, record);
+    const { local_role, state, reason } = stateOf(record);
     const service_id = record.id as ServiceId;
     return { type: "service_state", service_id, local_role, state, ...(reason === undefined ? {} : { reason }) };
   });
@@ -127,5 +146,7 @@ function serviceEvents(peer: LocalPeer, only?: ReadonlySet<string>): ClusterEven
 /** A registry key is `kind|owner|id`. */
 function droppedEvent(key: string): ClusterEvent[] {
   const [kind = "", owner, ...id] = key.split("|");
-  return owner !== undefined ? [{ type: "record_dropped", kind, owner, id: id.join("|") }] : [];
+  return owner !== undefined && kind !== STATE_REPORT
+    ? [{ type: "record_dropped", kind, owner, id: id.join("|") }]
+    : [];
 }

@@ -4,6 +4,7 @@ import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
 import { createRequestId } from "../access/sign-token.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
+import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
@@ -49,6 +50,7 @@ const HANDLERS: Handlers = {
   ...sharedClientHandlers,
   ...reportHandlers,
   ...dashboardHandlers,
+  ...historyHandlers,
 };
 
 /** State that all requests share. */

@@ -1,5 +1,6 @@
 import type { Crypto, PeerId, RecordKey, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
+import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
 import type { HashWatch } from "../../metrics/hash-watch.ts";
@@ -32,6 +33,7 @@ export interface ApiContext {
   /** Makes this host a member of the cluster that invited it. Throws Problem. */
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
+  readonly history: HistoryStore;
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;
@@ -100,6 +102,11 @@ export type Handlers = { readonly [N in Exclude<OperationName, "getEvents">]: Ha
 /** `notes` go into the audit log. They hold the ids of what a write created. */
 export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {}): HandlerResult<R> {
   return { type: "reply", body, notes };
+}
+
+/** The caller as records name it: a client's id, or `root` for the recovery token. */
+export function authorOf({ caller }: Pick<Call<OperationName>, "caller">): string {
+  return caller?.clientId ?? "root";
 }
 
 export function relayTo<R>(to: PeerId): HandlerResult<R> {

@@ -9,13 +9,14 @@ import {
 } from "@arctic/core";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { isDown } from "../../peer/state-report.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import type { Peer } from "../schema/peer.ts";
-import { type Call, type Handlers, relayTo, reply } from "./context.ts";
+import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
 import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
@@ -158,7 +159,7 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
     addresses: announced.length === 0 ? peer.defaultAddresses() : announced,
     ...(entry === undefined ? {} : { entry: { role: entry.role, claimed_at: claimedAt } }),
   };
-  const { rejection } = peer.write("peer", peer.identity.peerId, jsonFromBody(next));
+  const { rejection } = peer.write("peer", peer.identity.peerId, jsonFromBody(next), authorOf(call));
   throwIfRejected(rejection);
   if (addresses !== undefined) peer.announce(addresses.length === 0 ? undefined : addresses);
   return peerOrProblem(peer, peer.identity.peerId);
@@ -196,7 +197,7 @@ function otherPeer(peer: LocalPeer, view: PeerView): Peer {
     id: view.peerId,
     ...(view.publicKey === undefined ? {} : { public_key: view.publicKey }),
     is_local: false,
-    ...peer.dataplane.pathTo(view.peerId),
+    ...(isDown(view) ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
     state: stateOfPeer(view),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),

@@ -1,5 +1,13 @@
-import { canonicalJson, type LiveRecord, type PeerId, type ServiceBody, type ServiceId } from "@arctic/core";
+import {
+  canonicalJson,
+  isTombstone,
+  type LiveRecord,
+  type PeerId,
+  type ServiceBody,
+  type ServiceId,
+} from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
 import { etagOf } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
 import type { Service } from "../schema/service.ts";
@@ -34,7 +42,49 @@ export function serviceEtag(record: LiveRecord): string {
   return etagOf(canonicalJson(record.body));
 }
 
-/** The state of the service's end on this peer. Each peer knows only its own end. */
+type StateFields = Pick<Service, "local_role" | "state" | "local_state" | "reason" | "probed_at" | "traffic">;
+
+/** Returns a function for the state of a whole service, which is the same on every peer. It looks at each peer once. */
+export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => StateFields {
+  const self = peer.identity.peerId;
+  const hosts = new Map<PeerId, Host>();
+  const hostOf = (id: PeerId): Host => {
+    const host = hosts.get(id) ?? readHost(peer, id);
+    hosts.set(id, host);
+    return host;
+  };
+  let isCutOff: boolean | undefined;
+  return (record) => {
+    const { state: local_state, reason: localReason, ...local } = liveState(peer, record);
+    const endAt = (id: PeerId): End => {
+      const { name, isDown, report } = hostOf(id);
+      const state = id === self ? { state: local_state, reason: localReason } : report && stateIn(report, record.id);
+      return { id, name, isDown, state, withoutAgent: report?.without_agent ?? [] };
+    };
+    const whole = stateOfEnds(endAt(record.owner), endAt(bodyOf(record).target_peer_id as PeerId));
+    if (local.local_role !== "none") return { ...local, ...whole, local_state };
+    isCutOff ??= peer.otherMembers().every(({ link }) => link === undefined);
+    return { ...local, ...(isCutOff ? CUT_OFF : whole) };
+  };
+}
+
+const CUT_OFF = { state: "unknown", reason: "the answering peer reaches no other member" } as const;
+
+type Host = Pick<End, "name" | "isDown"> & { readonly report: StateReport | undefined };
+
+function readHost(peer: LocalPeer, id: PeerId): Host {
+  const view = peer.node.peers.get(id);
+  const record = peer.node.registry.get(STATE_REPORT, id, id);
+  // Under a read-only license, peers cannot update their reports.
+  const isCurrent = record !== undefined && !isTombstone(record) && peer.licenseState !== "read_only";
+  return {
+    name: peer.nameOf(id) || id,
+    isDown: view !== undefined && isDown(view),
+    report: isCurrent ? (record.body as unknown as StateReport) : undefined,
+  };
+}
+
+/** The state of the service's end on this peer. */
 export function liveState(
   peer: LocalPeer,
   record: LiveRecord,

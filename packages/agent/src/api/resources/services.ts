@@ -6,8 +6,15 @@ import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
 import { compact, newBody, sizeProblemOf } from "../service-body.ts";
-import { type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { bodyOf, liveServices, liveState, type ServiceRecord, serviceEtag, serviceRecord } from "./service-records.ts";
+import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
+import {
+  bodyOf,
+  liveServices,
+  type ServiceRecord,
+  serviceEtag,
+  serviceRecord,
+  serviceStates,
+} from "./service-records.ts";
 
 export const serviceHandlers: Pick<
   Handlers,
@@ -22,8 +29,9 @@ export const serviceHandlers: Pick<
   | "deleteRoute"
 > = {
   listServices: ({ peer, query }) => {
+    const stateOf = serviceStates(peer());
     const wanted = liveServices(peer())
-      .map((record) => serviceFrom(peer(), record))
+      .map((record) => serviceFrom(peer(), record, stateOf))
       .filter((service) => isWanted(service, query))
       .sort((a, b) => (a.id < b.id ? -1 : 1));
     const { items, ...next } = pageOf(wanted, (item) => item.id, query);
@@ -39,11 +47,11 @@ export const serviceHandlers: Pick<
   updateService: (call) =>
     onOwner(call, (peer, body) => {
       if (call.body.target_peer_id !== undefined) requireTarget(peer, call.body.target_peer_id);
-      return serviceFrom(peer, writeService(peer, call.params.service_id, merged(body, call.body)));
+      return serviceFrom(peer, writeService(call, call.params.service_id, merged(body, call.body)));
     }),
   deleteService: (call) =>
     onOwner(call, (peer) => {
-      throwIfRejected(peer.feed({ type: "delete", kind: "service", id: call.params.service_id }));
+      throwIfRejected(peer.feed({ type: "delete", kind: "service", id: call.params.service_id, by: authorOf(call) }));
       return undefined;
     }),
   listRoutes: ({ peer, params, query }) => {
@@ -56,26 +64,26 @@ export const serviceHandlers: Pick<
     return reply({ routes: items, ...next });
   },
   addRoutes: (call) =>
-    onOwner(call, (peer, body) => {
+    onOwner(call, (_, body) => {
       const first = nextRouteId(body.routes);
       const added = call.body.routes.map((route, index) => ({ route_id: first + index, ...compact(route) }));
-      writeService(peer, call.params.service_id, { ...body, routes: [...body.routes, ...added] });
+      writeService(call, call.params.service_id, { ...body, routes: [...body.routes, ...added] });
       return { route_ids: added.map((route) => route.route_id), count: added.length };
     }),
   updateRoute: (call) =>
-    onOwner(call, (peer, body) => {
+    onOwner(call, (_, body) => {
       const { service_id, route_id } = call.params;
       requireRoute(body, route_id);
       const route = { route_id, ...compact(call.body) };
       const routes = body.routes.map((current) => (current.route_id === route_id ? route : current));
-      writeService(peer, service_id, { ...body, routes });
+      writeService(call, service_id, { ...body, routes });
       return route;
     }),
   deleteRoute: (call) =>
-    onOwner(call, (peer, body) => {
+    onOwner(call, (_, body) => {
       const { service_id, route_id } = call.params;
       requireRoute(body, route_id);
-      writeService(peer, service_id, {
+      writeService(call, service_id, {
         ...body,
         routes: body.routes.filter((current) => current.route_id !== route_id),
       });
@@ -112,7 +120,7 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   requireTarget(peer, call.body.target_peer_id);
   const now = call.context.clock.now();
   const id = createId("svc", call.context.crypto, now);
-  return serviceFrom(peer, writeService(peer, id, newBody(call.body, id, rfc3339FromMs(now))));
+  return serviceFrom(peer, writeService(call, id, newBody(call.body, id, rfc3339FromMs(now))));
 }
 
 /** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address or the parent link. */
@@ -177,7 +185,12 @@ function requireMember(peer: LocalPeer, id: PeerId, field: string): void {
   throw new Problem("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
 }
 
-function writeService(peer: LocalPeer, id: ServiceId, body: ServiceBody): ServiceRecord {
+function writeService(
+  call: Pick<Call<"getService">, "peer" | "caller">,
+  id: ServiceId,
+  body: ServiceBody,
+): ServiceRecord {
+  const peer = call.peer();
   if (body.fully_transparent && !body.requires_interface) {
     throw new Problem(
       "INVALID_REQUEST",
@@ -186,7 +199,7 @@ function writeService(peer: LocalPeer, id: ServiceId, body: ServiceBody): Servic
   }
   const problem = sizeProblemOf(body);
   if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the service ${body.name} ${problem}`);
-  const { record, rejection } = peer.write("service", id, jsonFromBody(body));
+  const { record, rejection } = peer.write("service", id, jsonFromBody(body), authorOf(call));
   throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");
   return { ...record, owner: peer.identity.peerId };
@@ -202,7 +215,7 @@ function isWanted(service: Service, query: Filter): boolean {
   );
 }
 
-function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
+function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = serviceStates(peer)): Service {
   const body = bodyOf(record);
   return {
     id: record.id as ServiceId,
@@ -219,7 +232,7 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord): Service {
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,
     etag: serviceEtag(record),
-    ...liveState(peer, record),
+    ...stateOf(record),
   };
 }
 

@@ -1,8 +1,9 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
 import { OLD_FIELDS } from "../deprecated/fields.ts";
-import { clusterId, instant, licenseId, peerId, serviceId } from "./fields.ts";
+import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, serviceId } from "./fields.ts";
 import { licenseStateSchema } from "./license.ts";
+import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { localRoleSchema, serviceStateSchema } from "./service.ts";
 
@@ -25,7 +26,13 @@ export const eventSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("record"), record: signedRecord }),
   /** This peer no longer holds the record, because its owner has left or was revoked, or because the record is too old. */
   z.object({ type: z.literal("record_dropped"), kind: z.string(), owner: z.string(), id: z.string() }),
-  z.object({ type: z.literal("peer_state"), peer_id: peerId, name: z.string(), state: peerStateSchema }),
+  z.object({
+    type: z.literal("peer_state"),
+    peer_id: peerId,
+    name: z.string(),
+    state: peerStateSchema,
+    is_down: z.boolean().optional(),
+  }),
   /** Needs `services.read`. */
   z.object({
     type: z.literal("service_state"),
@@ -40,3 +47,50 @@ export const eventSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("closed"), code: z.string(), error: z.string() }),
 ]);
 export type ClusterEvent = z.infer<typeof eventSchema>;
+
+const settingsSchema = z.record(z.string(), z.unknown());
+
+const changeSchema = z.object({
+  /** The same on every peer. */
+  id: z.string(),
+  at: instant,
+  /** The client that made the change, or `root` for a host's recovery token. Absent if no record says so. */
+  by: z.string().optional(),
+  /** For a person: the client's name, or its id if it has none. */
+  by_name: z.string(),
+  /** `peer`, `service`, `network`, `rule`, `client` or `license`. */
+  type: z.string(),
+  subject_id: z.string(),
+  name: z.string(),
+  action: z.enum(["created", "changed", "deleted"]),
+  /** The change in one line. */
+  summary: z.string(),
+  /** The subject's settings, under the names that the API has for them. */
+  before: settingsSchema.optional(),
+  after: settingsSchema.optional(),
+  /** The peer or client whose revocation caused the change. */
+  revoked: z.string().optional(),
+});
+export type Change = z.infer<typeof changeSchema>;
+
+const historySchema = z.object({
+  /** The newest first, and only those whose subject the caller may read. */
+  changes: z.array(changeSchema),
+  /** The answering peer knows no change from before this time. */
+  since: instant,
+  next_cursor: nextCursor,
+});
+export type History = z.infer<typeof historySchema>;
+
+/** Operations on past changes. */
+export const historyOperations = {
+  getHistory: {
+    ...base,
+    method: "GET",
+    path: "/v1/history",
+    access: "any_token",
+    summary: "Changes of the cluster's configuration, with their authors",
+    query: z.strictObject(pageQuery),
+    reply: historySchema,
+  },
+} as const satisfies Record<string, Operation>;

@@ -1,6 +1,7 @@
 import type * as z from "zod";
 import { clusterOperations } from "./cluster.ts";
 import { credentialOperations } from "./credential.ts";
+import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
 import type { Operation } from "./operation.ts";
 import { peerOperations } from "./peer.ts";
@@ -15,6 +16,7 @@ export const OPERATIONS = {
   ...serviceOperations,
   ...credentialOperations,
   ...reportOperations,
+  ...historyOperations,
 } as const satisfies Record<string, Operation>;
 
 export type OperationName = keyof typeof OPERATIONS;

@@ -45,6 +45,8 @@ const peerSchema = z.object({
   /** Whether the links carry UDP and other protocols to the peer, too, because UDP does not pass between the hosts. */
   udp_over_tcp: z.boolean().optional(),
   state: peerStateSchema,
+  /** Present if no member reaches the peer. One that is only `unreachable` is up, but has no line to the answering peer. */
+  is_down: z.boolean().optional(),
   last_seen_at: instant.optional(),
   /** The client that revoked it, or `license`. */
   revoked_by: z.string().optional(),

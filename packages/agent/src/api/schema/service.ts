@@ -57,7 +57,7 @@ export type Traffic = z.infer<typeof trafficSchema>;
 
 /** The end of the service on the answering peer. `none`: the service connects two other peers. */
 export const localRoleSchema = z.enum(["entry", "exit", "none"]);
-/** The state of the end on the answering peer. `unknown` if the service has no end there. */
+/** `unknown`: nothing was observed. */
 export const serviceStateSchema = z.enum(["active", "degraded", "inactive", "unknown"]);
 
 const serviceSchema = z.object({
@@ -79,7 +79,10 @@ const serviceSchema = z.object({
   /** For `If-Match`, with its quotes. It changes with the settings and the routes. Absent before 0.3. */
   etag: z.string().optional(),
   local_role: localRoleSchema,
+  /** The same on every peer: that of the worse end, and `inactive` if the host of an end is down. */
   state: serviceStateSchema,
+  /** The state of the end on the answering peer, if there is one. */
+  local_state: serviceStateSchema.optional(),
   /** The problem and its remedy. Absent if the service is active. */
   reason: z.string().optional(),
   /** When a probe last crossed the tunnel and came back, as the answering peer saw it. */

@@ -6,7 +6,7 @@ import { namesOf, serviceText } from "../../view/services.ts";
 export default class ServicesGet extends ClusterCommand {
   static override summary = "Show a service with its routes, state and traffic.";
   static override description =
-    "The source peer and the target peer each report their own side. Use --peer to ask the other one.";
+    "The source peer and the target peer each count their own traffic. Use --peer to ask one of them.";
   static override examples = ["arctic services get web", "arctic services get web --peer gamma --json"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),

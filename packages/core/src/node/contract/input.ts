@@ -38,8 +38,8 @@ export type Input =
   | { readonly type: "received"; readonly link: LinkId; readonly text: string }
   | { readonly type: "closed"; readonly link: LinkId }
   /** A local write: the node signs it as the owner, with the next version. */
-  | { readonly type: "write"; readonly kind: string; readonly id: string; readonly body: JsonObject }
-  | { readonly type: "delete"; readonly kind: string; readonly id: string }
+  | ({ readonly type: "write"; readonly kind: string; readonly id: string; readonly body: JsonObject } & Authored)
+  | ({ readonly type: "delete"; readonly kind: string; readonly id: string } & Authored)
   /** Decisions that an operator signed. */
   | { readonly type: "decide"; readonly records: readonly SignedRecord[] }
   /**
@@ -71,3 +71,8 @@ export type Input =
 
 /** Names one attempt to open a connection. */
 export type DialId = string;
+
+interface Authored {
+  /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
+  readonly by?: string | undefined;
+}

@@ -57,7 +57,7 @@ export class OwnRecords {
     return this.#writesFrom === 0 ? 0 : this.#state.wallTimeOf(this.#writesFrom);
   }
 
-  write(kind: string, id: string, body: JsonObject): Result<SignedRecord> {
+  write(kind: string, id: string, body: JsonObject, by?: string): Result<SignedRecord> {
     const { kinds, registry, self, cluster } = this.#state;
     const definition = kinds.get(kind);
     if (definition === undefined) return err("write_refused", `${kind} is not a known kind of record`);
@@ -72,17 +72,17 @@ export class OwnRecords {
     if (!open.ok) return open;
     const held = registry.get(kind, self, id);
     if (held !== undefined && isTombstone(held))
-      return err("write_refused", `${kind} ${id} was deleted, and a deleted id cannot be used again`);
+      return err("write_refused", `${kind} ${id} was deleted, and its id cannot be used again`);
     if (held === undefined && registry.countOf(kind, self, false) >= definition.limitPerOwner)
       return err("record_quota", `${kind}: ${definition.limitPerOwner}`);
     const quota = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : ok(undefined);
     if (!quota.ok) return quota;
-    const issued = this.#issue(kind, id, { body: content });
+    const issued = this.#issue(kind, id, { body: content, ...(by && { by }) });
     if (issued.ok) this.#written.add(recordKey(issued.value));
     return issued;
   }
 
-  delete(kind: string, id: string): Result<SignedRecord> {
+  delete(kind: string, id: string, by?: string): Result<SignedRecord> {
     const { kinds, registry, self } = this.#state;
     const open = this.#checkOpen(kind);
     if (!open.ok) return open;
@@ -93,7 +93,7 @@ export class OwnRecords {
     const limit = limitOf(kinds.get(kind) ?? this.#state.unknownKinds, true);
     if (registry.countOf(kind, self, true) >= limit)
       return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
-    return this.#issue(kind, id, { deleted: true });
+    return this.#issue(kind, id, { deleted: true, ...(by && { by }) });
   }
 
   /** The peer's own live `peer` record. */

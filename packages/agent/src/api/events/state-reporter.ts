@@ -1,0 +1,69 @@
+import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
+import { StoreError } from "@arctic/core/host";
+import type { Clock } from "../../host/clock.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { jsonFromBody } from "../../peer/own-record.ts";
+import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
+import { bodyOf, liveServices, liveState } from "../resources/service-records.ts";
+
+const DEBOUNCE_MS = 200;
+/** A token bucket, because every peer stores every report, and a flapping line must not wear out their disks. */
+const BURST = 12;
+const REFILL_MS = 5_000;
+/** A data plane that answers this long after its agent was last seen has outlived it. */
+const OUTLIVED_MS = 2_000;
+
+/** Keeps this peer's state report up to date until the peer stops. A peer that never had a service writes none. */
+export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }): void {
+  const self = peer.identity.peerId;
+  let fullAtMs = 0;
+  let cancel: (() => void) | undefined;
+
+  const update = () => {
+    cancel = undefined;
+    const report = currentReport(peer);
+    const held = peer.node.registry.get(STATE_REPORT, self, self);
+    const body = jsonFromBody(report);
+    if (
+      held === undefined || isTombstone(held) ? report.newest === "" : canonicalJson(held.body) === canonicalJson(body)
+    )
+      return;
+    if (peer.storageError !== undefined) return;
+    try {
+      // A write that is refused, for example just after the start, is tried again after the next observation.
+      if (peer.write(STATE_REPORT, self, body).rejection === undefined)
+        fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
+  };
+
+  const unsubscribe = peer.subscribe((notice) => {
+    if (notice.type === "stopped") {
+      unsubscribe();
+      return cancel?.();
+    }
+    // With a data plane, an observation follows each change.
+    const isChange = notice.type === "applied" && peer.dataplane.status.type === "absent";
+    if (notice.type !== "services_observed" && !isChange) return;
+    cancel ??= clock.after(Math.max(DEBOUNCE_MS, fullAtMs - BURST * REFILL_MS - clock.elapsedMs()), update);
+  });
+}
+
+function currentReport(peer: LocalPeer): StateReport {
+  const stateById = new Map<string, EndState>();
+  const probedAtByPeer = new Map<PeerId, string>();
+  for (const record of liveServices(peer)) {
+    const { local_role, state, reason, probed_at } = liveState(peer, record);
+    if (local_role === "none") continue;
+    stateById.set(record.id, { state, reason });
+    const other = local_role === "exit" ? record.owner : (bodyOf(record).target_peer_id as PeerId);
+    if (state === "active" && probed_at !== undefined) probedAtByPeer.set(other, probed_at);
+  }
+  const withoutAgent = [...probedAtByPeer].filter(([id, probedAt]) => {
+    const view = peer.node.peers.get(id);
+    if (view?.lastSeenAt === undefined || !isDown(view)) return false;
+    return (msFromRfc3339(probedAt) ?? 0) > view.lastSeenAt + OUTLIVED_MS;
+  });
+  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort());
+}

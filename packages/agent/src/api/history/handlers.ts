@@ -1,0 +1,49 @@
+import { includesScope, rfc3339FromMs } from "@arctic/core";
+import type { Position } from "../../history/history-store.ts";
+import { messageOf } from "../../host/log.ts";
+import { Problem } from "../http/problem.ts";
+import { type Call, type Handlers, reply } from "../resources/context.ts";
+import type { History } from "../schema/event.ts";
+import { SCOPE_BY_TYPE } from "./subjects.ts";
+
+const DEFAULT_PAGE = 100;
+/** A page has to fit into a relayed answer. */
+const MAX_PAGE_CHARS = 300_000;
+
+export const historyHandlers: Pick<Handlers, "getHistory"> = {
+  getHistory: (call) => {
+    const before = positionFrom(call.query.cursor);
+    try {
+      return reply(pageBefore(call, before));
+    } catch (error) {
+      throw new Problem("CONFLICT", `this peer cannot read its history (${messageOf(error)}): ask another peer`);
+    }
+  },
+};
+
+function pageBefore({ context, caller, query }: Call<"getHistory">, before: Position | undefined): History {
+  const { limit = DEFAULT_PAGE } = query;
+  const types = Object.entries(SCOPE_BY_TYPE).filter(([, scope]) => includesScope(caller?.scopes ?? [], scope));
+  const found = context.history.read(
+    types.map(([type]) => type),
+    before,
+    limit + 1,
+  );
+  let chars = 0;
+  const page = found.slice(0, limit).filter(({ change }) => {
+    chars += JSON.stringify(change).length;
+    return chars <= MAX_PAGE_CHARS;
+  });
+  return {
+    changes: page.map(({ change }) => change),
+    since: rfc3339FromMs(context.history.since() ?? context.clock.now()),
+    next_cursor: page.length < found.length ? page.at(-1)?.position.join("-") : undefined,
+  };
+}
+
+function positionFrom(cursor: string | undefined): Position | undefined {
+  if (cursor === undefined) return undefined;
+  const [, at, sequence] = /^(\d{1,15})-(\d{1,15})$/.exec(cursor) ?? [];
+  if (at === undefined) throw new Problem("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
+  return [Number(at), Number(sequence)];
+}

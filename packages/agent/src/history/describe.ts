@@ -1,0 +1,44 @@
+/** Puts changes of settings into words. */
+
+/** The settings of a peer, a service or another subject, under the names that the API has for them. */
+export type Settings = Readonly<Record<string, unknown>>;
+
+/** One text for each setting that differs, such as `routes: +10.0.0.0/24`. `nameOf` turns ids into names. */
+export function differencesOf(before: Settings, after: Settings, nameOf: (id: string) => string): string[] {
+  const textOf = (value: unknown) => (typeof value === "string" ? nameOf(value) : plainText(value)) || "none";
+  return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((field) => {
+    const [old, next] = [before[field], after[field]];
+    if (JSON.stringify(old) === JSON.stringify(next)) return [];
+    const label = field.replace(/_id$/, "");
+    if (!Array.isArray(old ?? next) || !Array.isArray(next ?? old)) return `${label}: ${textOf(old)} → ${textOf(next)}`;
+    const [had = [], has = []] = [old, next].map((list) => ((list ?? []) as unknown[]).map(textOf));
+    const removed = had.filter((text) => !has.includes(text)).map((text) => `-${text}`);
+    const added = has.filter((text) => !had.includes(text)).map((text) => `+${text}`);
+    return removed.length + added.length === 0 ? [] : `${label}: ${shortList([...removed, ...added])}`;
+  });
+}
+
+/** The settings that say something, such as `target_peer: lyon`. */
+export function settingsText(settings: Settings, nameOf: (id: string) => string): string[] {
+  return Object.entries(settings).flatMap(([field, value]) => {
+    const texts = [value].flat().filter(Boolean);
+    if (field === "name" || texts.length === 0) return [];
+    const list = texts.map((one) => (typeof one === "string" ? nameOf(one) : plainText(one)));
+    return `${field.replace(/_id$/, "")}: ${shortList(list)}`;
+  });
+}
+
+const MAX_LISTED = 8;
+
+function shortList(texts: readonly string[]): string {
+  const more = texts.length - MAX_LISTED;
+  return texts.slice(0, MAX_LISTED).join(" ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+function plainText(value: unknown): string {
+  if (!(value instanceof Object)) return String(value ?? "");
+  const { source_cidr, dest_cidr = "any", priority, weight } = value as Settings;
+  if (priority === undefined) return JSON.stringify(value);
+  const source = source_cidr === undefined ? "" : `${source_cidr}>`;
+  return `${source}${dest_cidr}${priority === 0 ? "" : `@${priority}`}${weight === undefined ? "" : `*${weight}`}`;
+}

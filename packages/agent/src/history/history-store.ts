@@ -1,0 +1,176 @@
+/** The changes that this peer has seen, in a SQLite file of their own. The agent runs without it if it has to. */
+
+import type { DatabaseSync } from "node:sqlite";
+import type { Millis } from "@arctic/core";
+import type { Change } from "../api/schema/event.ts";
+import { type Log, messageOf } from "../host/log.ts";
+import { removeFile } from "../host/secret-file.ts";
+import { setAside } from "../state/agent-files.ts";
+import { openDatabaseFile } from "../store/database-file.ts";
+import type { Migration } from "../store/migrations.ts";
+
+/** The oldest changes are deleted when all together have more than this. */
+export const HISTORY_BYTES = 16 * 1024 * 1024;
+
+/** What the next changes are compared with. */
+export interface Baseline {
+  /** The JSON text of each subject's settings, by its key. */
+  readonly settingsByKey: ReadonlyMap<string, string>;
+  readonly since: Millis;
+}
+
+export interface HistoryUpdate {
+  /** `undefined` deletes a subject. */
+  readonly settingsByKey: ReadonlyMap<string, string | undefined>;
+  readonly changes: readonly Change[];
+}
+
+/** A change's place in the history. */
+export type Position = readonly [at: Millis, sequence: number];
+
+const MIGRATIONS: readonly Migration[] = [
+  {
+    to: 1,
+    sql: `
+      CREATE TABLE schema_version (version INTEGER NOT NULL) STRICT;
+      INSERT INTO schema_version VALUES (0);
+      CREATE TABLE origin (cluster TEXT NOT NULL, since INTEGER NOT NULL, bytes INTEGER NOT NULL) STRICT;
+      CREATE TABLE subject (key TEXT PRIMARY KEY, settings TEXT NOT NULL) STRICT;
+      CREATE TABLE change (
+        sequence INTEGER PRIMARY KEY,
+        at INTEGER NOT NULL,
+        type TEXT NOT NULL,
+        subject TEXT NOT NULL,
+        document TEXT NOT NULL
+      ) STRICT;
+      CREATE INDEX change_by_time ON change (at);
+      CREATE INDEX change_by_subject ON change (subject, at);
+    `,
+  },
+];
+
+/** Each method throws if the disk fails, and the next call tries again. */
+export class HistoryStore {
+  readonly #path: string;
+  readonly #log: Log;
+  readonly #limitBytes: number;
+  #opened: DatabaseSync | undefined;
+
+  constructor(path: string, log: Log, limitBytes: number = HISTORY_BYTES) {
+    this.#path = path;
+    this.#log = log;
+    this.#limitBytes = limitBytes;
+  }
+
+  /** `undefined` if the history is empty or belongs to another cluster. */
+  baseline(cluster: string): Baseline | undefined {
+    const origin = this.#database.prepare("SELECT since FROM origin WHERE cluster = ?").get(cluster);
+    if (origin === undefined) return undefined;
+    const rows = this.#database.prepare("SELECT * FROM subject").all();
+    const settingsByKey = new Map(rows.map(({ key, settings }) => [String(key), String(settings)]));
+    return { settingsByKey, since: Number(origin.since) };
+  }
+
+  /** Forgets everything, and begins the history of a cluster. */
+  begin(cluster: string, { settingsByKey, since }: Baseline): void {
+    this.#transaction((database) => {
+      database.exec("DELETE FROM origin; DELETE FROM subject; DELETE FROM change");
+      database.prepare("INSERT INTO origin VALUES (?, ?, 0)").run(cluster, since);
+      putSettings(database, settingsByKey);
+    });
+  }
+
+  add({ settingsByKey, changes }: HistoryUpdate): void {
+    this.#transaction((database) => {
+      putSettings(database, settingsByKey);
+      const latestOf = database.prepare("SELECT max(at) AS at FROM change WHERE subject = ?");
+      const insert = database.prepare("INSERT INTO change (at, type, subject, document) VALUES (?, ?, ?, ?)");
+      let bytes = Number(database.prepare("SELECT bytes FROM origin").get()?.bytes);
+      for (const change of changes) {
+        // The changes of one subject keep their order, whatever the clocks said.
+        const at = Math.max(Date.parse(change.at), Number(latestOf.get(change.subject_id)?.at));
+        const document = JSON.stringify(change);
+        insert.run(at, change.type, change.subject_id, document);
+        bytes += Buffer.byteLength(document);
+      }
+      while (bytes > this.#limitBytes) bytes -= deleteOldest(database);
+      database.prepare("UPDATE origin SET bytes = ?").run(bytes);
+    });
+  }
+
+  /** Up to `limit` changes of these types from before a position, the newest first. */
+  read(
+    types: readonly string[],
+    before: Position | undefined,
+    limit: number,
+  ): { change: Change; position: Position }[] {
+    return this.#database
+      .prepare(
+        `SELECT * FROM change WHERE (at, sequence) < (?, ?) AND type IN (SELECT value FROM json_each(?))
+         ORDER BY at DESC, sequence DESC LIMIT ?`,
+      )
+      .all(...(before ?? [Number.MAX_SAFE_INTEGER, 0]), JSON.stringify(types), limit)
+      .map((row) => ({ change: JSON.parse(String(row.document)), position: [Number(row.at), Number(row.sequence)] }));
+  }
+
+  since(): Millis | undefined {
+    const origin = this.#database.prepare("SELECT since FROM origin").get();
+    return origin && Number(origin.since);
+  }
+
+  close(): void {
+    this.#opened?.close();
+    this.#opened = undefined;
+  }
+
+  get #database(): DatabaseSync {
+    this.#opened ??= this.#open();
+    return this.#opened;
+  }
+
+  #open(): DatabaseSync {
+    try {
+      return openDatabaseFile(this.#path, MIGRATIONS);
+    } catch (error) {
+      if (!/is damaged|is missing or empty/.test(messageOf(error))) throw error;
+      for (const ending of ["-wal", "-shm"]) removeFile(this.#path + ending);
+      if (/is damaged/.test(messageOf(error)))
+        setAside(this.#path, "this peer's history begins anew; the other peers still have theirs", this.#log);
+      return openDatabaseFile(this.#path, MIGRATIONS);
+    }
+  }
+
+  #transaction(work: (database: DatabaseSync) => void): void {
+    const database = this.#database;
+    database.exec("BEGIN IMMEDIATE");
+    try {
+      work(database);
+      database.exec("COMMIT");
+    } catch (error) {
+      if (database.isTransaction) database.exec("ROLLBACK");
+      throw error;
+    }
+  }
+}
+
+function putSettings(database: DatabaseSync, settingsByKey: HistoryUpdate["settingsByKey"]): void {
+  const put = database.prepare("INSERT OR REPLACE INTO subject VALUES (?, ?)");
+  const drop = database.prepare("DELETE FROM subject WHERE key = ?");
+  for (const [key, settings] of settingsByKey) {
+    if (settings === undefined) drop.run(key);
+    else put.run(key, settings);
+  }
+}
+
+/** Returns the size of the deleted change. */
+function deleteOldest(database: DatabaseSync): number {
+  const deleted = database
+    .prepare(
+      `DELETE FROM change WHERE sequence = (SELECT sequence FROM change ORDER BY at, sequence LIMIT 1)
+       RETURNING at, octet_length(document) AS bytes`,
+    )
+    .get();
+  if (deleted === undefined) throw new Error("the history counts more bytes than it has");
+  database.prepare("UPDATE origin SET since = max(since, ?)").run(Number(deleted.at) + 1);
+  return Number(deleted.bytes);
+}

@@ -1,0 +1,111 @@
+/** The record in which a peer tells all others the state of its ends of services, and the state of a service that follows from it. */
+
+import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
+import * as z from "zod";
+
+export const STATE_REPORT = "app.states";
+
+const endStateSchema = z.object({
+  state: z.enum(["active", "degraded", "inactive", "unknown"]),
+  reason: z.string().optional(),
+});
+export type EndState = z.infer<typeof endStateSchema>;
+
+const stateReportSchema = z.object({
+  /** The report says nothing about services with a higher id. */
+  newest: z.string(),
+  /** The state of all services that are not among the exceptions. */
+  usual: endStateSchema,
+  /** Services are named by the last 8 characters of their ids. */
+  exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
+  /** Peers whose agent is down while their data plane still answers. */
+  without_agent: z.array(z.string()),
+});
+export type StateReport = z.infer<typeof stateReportSchema>;
+
+export const stateReportKind: KindDefinition = {
+  name: STATE_REPORT,
+  group: "others",
+  retention: "window",
+  isDeletable: false,
+  limitPerOwner: 1,
+  checkId: (id, owner) => (id === owner ? undefined : "not the owner's peer id"),
+  checkBody: (body) => stateReportSchema.safeParse(body).error?.issues[0]?.message,
+};
+
+/** One end of a service, as any peer knows it. */
+export interface End {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly isDown: boolean;
+  /** Absent if the peer has not reported on the service. Agents before 0.3 never do. */
+  readonly state: EndState | undefined;
+  readonly withoutAgent: readonly string[];
+}
+
+const WORST_FIRST = ["inactive", "degraded", "active"] as const;
+const MAX_REPORT_BYTES = 7500;
+const MAX_REASON_CHARS = 600;
+const MAX_WITHOUT_AGENT = 32;
+
+/** Whether no member reaches the peer. A member that does reach it refutes the suspicions of the others within a second or two. */
+export function isDown({ standing, reachability, reachedBy, unreachedBy }: PeerView): boolean {
+  if (standing !== "member" || reachability === "connected") return false;
+  const isSuspected = unreachedBy.length > 0;
+  return reachability === "unreachable" ? isSuspected || reachedBy === 0 : isSuspected && reachedBy === 0;
+}
+
+/** The state of a whole service. Its reason names the host where the fault is. */
+export function stateOfEnds(entry: End, exit: End): EndState {
+  const states = [seenFromOutside(entry, exit, "source"), seenFromOutside(exit, entry, "target")];
+  // A host that is down explains the faults at the other end.
+  if (exit.isDown && !entry.isDown) states.reverse();
+  for (const state of WORST_FIRST) {
+    const found = states.filter((one) => one?.state === state);
+    const reason = found.find((one) => one?.reason !== undefined)?.reason;
+    if (found.length > 0) return reason === undefined ? { state } : { state, reason };
+  }
+  return { state: "unknown", reason: `neither ${entry.name} nor ${exit.name} has reported on it` };
+}
+
+function seenFromOutside({ id, name, isDown, state }: End, other: End, role: string): EndState | undefined {
+  if (!isDown) return state?.reason === undefined ? state : { ...state, reason: `at ${name}: ${state.reason}` };
+  if (!other.isDown && other.withoutAgent.includes(id))
+    return { state: "degraded", reason: `${name} carries traffic, but its agent is down: start arctic-agent there` };
+  return { state: "inactive", reason: `the ${role} peer ${name} is down: no member reaches it` };
+}
+
+/** Makes a report that fits into a record. If there is no room, it leaves out the reasons, and then calls all services degraded. */
+export function stateReportOf(stateById: ReadonlyMap<string, EndState>, withoutAgent: readonly string[]): StateReport {
+  const ids = [...stateById.keys()].sort();
+  const reportWith = (stateOf: (state: EndState) => EndState): StateReport => {
+    const groups = Map.groupBy(ids, (id) => JSON.stringify(stateOf(stateById.get(id) as EndState)));
+    const [usual, ...others] = [...groups].sort(([, a], [, b]) => b.length - a.length);
+    return {
+      newest: ids.at(-1) ?? "",
+      usual: usual === undefined ? { state: "unknown" } : JSON.parse(usual[0]),
+      exceptions: others.map(([state, group]) => ({ ...JSON.parse(state), services: group.map(shortId) })),
+      without_agent: withoutAgent.slice(0, MAX_WITHOUT_AGENT),
+    };
+  };
+  const fits = (report: StateReport) => Buffer.byteLength(JSON.stringify(report)) <= MAX_REPORT_BYTES;
+  const whole = reportWith(({ state, reason }) => ({
+    state,
+    reason: reason?.slice(0, MAX_REASON_CHARS).toWellFormed(),
+  }));
+  if (fits(whole)) return whole;
+  const reason = "too many services have faults: arctic doctor lists them";
+  const short = reportWith(({ state }) => (state === "active" ? { state } : { state, reason }));
+  return fits(short) ? short : reportWith(() => ({ state: "degraded", reason }));
+}
+
+/** The state that a report gives to a service with an end on its peer. */
+export function stateIn({ newest, usual, exceptions }: StateReport, serviceId: string): EndState | undefined {
+  if (serviceId > newest) return undefined;
+  const { state, reason } = exceptions.find(({ services }) => services.includes(shortId(serviceId))) ?? usual;
+  return reason === undefined ? { state } : { state, reason };
+}
+
+function shortId(serviceId: string): string {
+  return serviceId.slice(-8);
+}
