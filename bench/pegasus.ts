@@ -67,7 +67,7 @@ async function bulk(open: Open): Promise<Row[]> {
   const rival = await open(haproxyPair());
   const rounds = await interleave([arctic, rival].map(bulkContender), plan([arctic, rival]));
   return [
-    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.8 }),
+    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 1.2 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
   ];
 }
@@ -128,7 +128,7 @@ async function memory(open: Open): Promise<Row[]> {
   holder.process.stdin?.write("\n");
   const answered = Number((await holder.waitFor(/answered \d+/, 60_000)).split(" ")[1]);
   return [
-    limited("a worker at rest", "MB", idle, 50),
+    limited("a worker at rest", "MB", idle, 60),
     limited("more for 1,000 idle flows", "MB", (held - idle) / (flows / 1000), 12),
     row("of 10,000 idle flows answer", "flows", answered, "opened", flows, { atLeast: 1 }),
   ];

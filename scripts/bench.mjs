@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
@@ -7,10 +7,11 @@ import { withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run bench -- NAME [FLAGS]`: runs bench/NAME.ts. Without a name it lists the benchmarks. */
+/** `npm run bench -- NAME [FLAGS]`: runs bench/NAME.ts or bench/NAME/main.ts. Without a name it lists the benchmarks. */
 await main(async () => {
   const [name, ...flags] = process.argv.slice(2);
-  const names = benches();
+  const fileByName = benches();
+  const names = [...fileByName.keys()].sort();
   if (name === undefined) {
     process.stdout.write(`npm run bench -- NAME [--json]\n\n${names.map((one) => `  ${one}\n`).join("")}`);
     return 0;
@@ -20,7 +21,7 @@ await main(async () => {
   const args = name === "release" ? await withBuiltRelease(flags) : flags;
   const output = [];
   const code = await step(`bench ${name}`, () =>
-    runPinnedNode(["--conditions=arctic-source", "--expose-gc", `bench/${name}.ts`, ...args], {
+    runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {
       onOutput: (part) => output.push(part),
     }),
   );
@@ -29,9 +30,8 @@ await main(async () => {
 });
 
 function benches() {
-  const folder = join(root, "bench");
-  return readdirSync(folder)
-    .filter((file) => file.endsWith(".ts"))
-    .map((file) => file.slice(0, -3))
-    .sort();
+  const found = readdirSync(join(root, "bench")).map((entry) =>
+    entry.endsWith(".ts") ? [entry.slice(0, -3), `bench/${entry}`] : [entry, `bench/${entry}/main.ts`],
+  );
+  return new Map(found.filter(([, file]) => existsSync(join(root, file))));
 }

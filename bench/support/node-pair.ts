@@ -26,11 +26,6 @@ export class NodePair {
     this.#link();
   }
 
-  /** Passes a frame to b as if a had sent it, and discards b's answers. */
-  receive(text: string): void {
-    this.b.handle({ type: "received", link: LINK, text }, atBoth(NOW));
-  }
-
   /** Passes an input to one node, and the resulting frames to both. */
   deliver(side: Side, input: Input, now = NOW): void {
     const queue = [{ side, input }];

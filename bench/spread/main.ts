@@ -1,8 +1,8 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { falseAlarms, idleBytes, settledCluster, spreadRow, worstDeath, worstSpread } from "./spread/measures.ts";
-import { limited, type Row, report } from "./support/report.ts";
+import { limited, type Row, report } from "../support/report.ts";
+import { falseAlarms, idleBytes, settledCluster, spreadRow, worstDeath, worstSpread } from "./measures.ts";
 
 /** The measurements. Each runs in its own process with its own hosts. */
 const PARTS: Readonly<Record<string, (peerHours: number) => Row[]>> = {

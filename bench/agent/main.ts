@@ -1,12 +1,11 @@
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { AgentCluster } from "./agent/cluster.ts";
-import { runMemberlist } from "./agent/memberlist.ts";
-import { merging } from "./agent/merging.ts";
-import { asProcess } from "./agent/process.ts";
-import { tokens } from "./agent/tokens.ts";
-import { watched } from "./agent/watched.ts";
-import { limited, median, type Row, report, row } from "./support/report.ts";
+import { limited, median, type Row, report, row } from "../support/report.ts";
+import { AgentCluster } from "./cluster.ts";
+import { runMemberlist } from "./memberlist.ts";
+import { merging } from "./merging.ts";
+import { asProcess } from "./process.ts";
+import { watched } from "./watched.ts";
 
 const { values } = parseArgs({
   options: {
@@ -98,7 +97,6 @@ async function gossip(): Promise<Row[]> {
 const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   gossip,
   merging,
-  tokens,
   process: () => asProcess(seconds * 1000),
   watched: () => watched(minutes * 60_000),
 };
