@@ -8,7 +8,8 @@ import {
   uplinkOf,
 } from "../packages/dataplane/test/system/support/nat-world.ts";
 import { withCleanup } from "../test/support/cleanup.ts";
-import { BUILT, NODE, program } from "./dataplane/testbeds.ts";
+import { BUILT } from "./dataplane/testbeds.ts";
+import { download, mbitOf, serveDownloads } from "./dataplane/traffic.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
@@ -27,7 +28,6 @@ const { values } = parseArgs({
   },
 });
 
-const PORT = "9600";
 const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance.ts", import.meta.url));
 
 async function main(): Promise<void> {
@@ -36,8 +36,7 @@ async function main(): Promise<void> {
     const [[from, openFrom], [to, openTo]] = [sites.entries, sites.exits];
     if (from === undefined || openFrom === undefined || to === undefined || openTo === undefined) return;
     const lines = [await insertLongPath(sites, from), await insertLongPath(sites, to)];
-    for (const site of sites.exits)
-      await sites.world.start(`lan${site.number}`, ...NODE, program("transfer"), "serve", PORT).waitFor(/listening/);
+    for (const site of sites.exits) await serveDownloads(sites.world, `lan${site.number}`);
     const rows: Row[] = [];
     for (const distance of values.distance) {
       for (const line of lines) line.process.stdin?.write(`${Number(distance) / 2} 0 ${values.rate}\n`);
@@ -70,8 +69,8 @@ async function insertLongPath({ world }: NatWorld, site: Site) {
 async function rateOf(sites: NatWorld, from: Site, to: Site, streams: string): Promise<number> {
   await sites.connect(from, to);
   await sites.answered("tcp", from, to);
-  const argv = ["bulk", `${lanOf(to)}.10`, PORT, streams, values.seconds];
-  return Number(await sites.world.inside(`lan${from.number}`, ...NODE, program("transfer"), ...argv));
+  const server = `${lanOf(to)}.10`;
+  return mbitOf(await download(sites.world, `lan${from.number}`, server, Number(values.seconds), Number(streams)));
 }
 
 await main();

@@ -4,8 +4,9 @@ import { releaseCheckout } from "../test/support/programs.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import { bulkContender, bulkRow, connectionContender, connectionRow } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { type WanTestbed, wanTestbed } from "./dataplane/wan-testbed.ts";
+import { download, mbitOf } from "./dataplane/traffic.ts";
 import { type Row, report } from "./support/report.ts";
+import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
 /** Compares this checkout's data planes with those of the last release (`--from COMMIT`): on a LAN, and on the paths of `wan`. */
 
@@ -37,17 +38,17 @@ async function lan(open: Open): Promise<Row[]> {
 }
 
 async function wan(open: Open): Promise<Row[]> {
-  const both = [await open(wanTestbed()), { ...(await open(wanTestbed(RELEASE))), name: "release" }];
-  const stream = ({ name, load }: WanTestbed) => ({ name, measure: () => load("arctic", "bulk", "1", "6") });
+  const stream = ({ name, world }: Testbed) => ({
+    name,
+    measure: async () => mbitOf(await download(world, "client", SERVERS.arctic, 6)),
+  });
   const rows: Row[] = [];
   for (const [roundTripMs, lossPercent] of [
     [10, 0],
     [100, 1],
   ] as const) {
-    for (const { set, load } of both) {
-      await set({ roundTripMs, lossPercent, rateMbit: 300 });
-      await load("arctic", "fetch", "1", "3");
-    }
+    const line = { roundTripMs, lossPercent, downMbit: 300, upMbit: 300, queueMs: 100 };
+    const both = [await open(wanTestbed(line)), { ...(await open(wanTestbed(line, RELEASE))), name: "release" }];
     const row = {
       name: `${roundTripMs} ms, ${lossPercent} %: one stream`,
       unit: "Mbit/s",

@@ -246,12 +246,12 @@ export function namespacesOf(testbed: Testbed): string[] {
 
 /** Opens testbeds on demand and destroys them all at the end, also after a signal. */
 export async function withTestbeds<T>(
-  use: (open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>) => Promise<T>,
+  use: (open: <C extends Pick<Testbed, "destroy">>(testbed: Promise<C>) => Promise<C>) => Promise<T>,
 ): Promise<T> {
-  const opening: Promise<Testbed>[] = [];
+  const opening: Promise<Pick<Testbed, "destroy">>[] = [];
   const destroy = async (): Promise<void> => {
-    for (const testbed of await Promise.allSettled(opening))
-      if (testbed.status === "fulfilled") await testbed.value.destroy();
+    // After a signal, `use` may open more meanwhile.
+    for (const testbed of opening) await (await testbed.catch(() => undefined))?.destroy();
   };
   return withCleanup(destroy, () =>
     use((testbed) => {

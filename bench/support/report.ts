@@ -1,5 +1,3 @@
-import { table } from "../../examples/quickstart/view/table.ts";
-
 /** One measured value and its rival's, from the same run. */
 export interface Row {
   readonly name: string;
@@ -33,22 +31,29 @@ export function limited(name: string, unit: string, value: number, limit: number
   return row(name, unit, value, "limit", limit, { atMost: 1 });
 }
 
-/** Prints a table, or JSON lines with `--json`. Sets exit code 1 if a target was missed. */
-export function report(rows: readonly Row[]): void {
-  if (process.argv.includes("--json")) {
-    for (const item of rows) process.stdout.write(`${JSON.stringify(item)}\n`);
-  } else {
-    const cells = rows.map((item) => [
-      item.name,
-      `${figure(item.value)} ${item.unit}`,
-      `${item.rival}: ${figure(item.rival_value)} ${item.unit}`,
-      item.ratio.toFixed(2),
-      item.target,
-      item.ok ? "ok" : "MISSED",
-    ]);
-    process.stdout.write(`${table([["what", "Arctic", "beside it", "ratio", "target", ""], ...cells])}\n`);
-  }
+/** Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a target was missed. */
+export function report(rows: readonly Row[], text: string = tableOf(rows)): void {
+  const lines = process.argv.includes("--json") ? rows.map((item) => JSON.stringify(item)) : [text];
+  process.stdout.write(`${lines.join("\n")}\n`);
   process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
+}
+
+/** The rows as they stand in RESULTS.md. */
+export function tableOf(rows: readonly Row[]): string {
+  const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
+    const [ours, theirs] = [`${figure(value)} ${unit}`, `${figure(rival_value)} ${unit}`];
+    const mark = ok ? "" : ", missed";
+    if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];
+    return [name, ours, `${rival}: ${theirs}`, ratio.toFixed(2), `${target === ">= 0" ? "" : target}${mark}`];
+  });
+  return markdownTable(["what", "Arctic", "beside it", "ratio", "target"], cells);
+}
+
+export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {
+  const widths = head.map((title, at) => Math.max(3, title.length, ...body.map((cells) => cells[at]?.length ?? 0)));
+  return [head, widths.map((width) => "-".repeat(width)), ...body]
+    .map((cells) => `| ${widths.map((width, at) => (cells[at] ?? "").padEnd(width)).join(" | ")} |`)
+    .join("\n");
 }
 
 /** The median. Runs on a shared machine have outliers, which would distort a mean. */
@@ -65,6 +70,8 @@ export function mediansOf(rounds: number, ...jobs: readonly (() => number)[]): n
   return results.map(median);
 }
 
-function figure(value: number): string {
-  return value >= 100 ? Math.round(value).toLocaleString("en-US") : value.toPrecision(3);
+/** Whole numbers from 100 on, three digits below. */
+export function figure(value: number): string {
+  if (Number.isNaN(value)) return "none";
+  return value >= 100 ? Math.round(value).toLocaleString("en-US") : String(Number(value.toPrecision(3)));
 }

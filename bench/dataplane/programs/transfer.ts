@@ -1,43 +1,31 @@
-import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Download } from "../traffic.ts";
 
 /**
- * `serve PORT` sends as many bytes as it is asked for, again and again on one connection. `bulk HOST PORT STREAMS SECONDS`
- * prints how many Mbit/s all streams together received; `fetch HOST PORT BYTES COUNT` the median time in ms of a request by
- * a new connection; `ask HOST PORT BYTES COUNT` the same on one open connection.
+ * `serve PORT` sends as many bytes as it is asked for, again and again on one connection. `bulk HOST PORT SECONDS STREAMS`
+ * prints a {@link Download} of all streams together. `ask HOST PORT SECONDS BYTES` prints the times of requests on one
+ * connection, in ms.
  */
 
-const [role = "", host = "", portText = "0", amount = "0", more = "0"] = process.argv.slice(2);
-const port = Number(portText);
+const [role = "", host = "", port = "0", seconds = "0", amount = "0"] = process.argv.slice(2);
 const PIECE = Buffer.alloc(256 * 1024, 7);
-const PAUSE_MS = 200;
+const STEP_MS = 10;
+const PAUSE_MS = 100;
 
 switch (role) {
   case "serve":
     createServer({ noDelay: true }, (socket) => {
       socket.on("error", () => {});
       socket.on("data", (request) => void send(socket, Number(request.toString())));
-    }).listen(Number(host), () => process.stdout.write("listening\n"));
+    }).listen(Number(host), "0.0.0.0", () => process.stdout.write("listening\n"));
     break;
   case "bulk":
-    print(await bulk(Number(amount), Number(more)));
+    print(await bulk(Number(amount)));
     break;
-  case "fetch":
-    print(
-      await median(Number(more), async () => {
-        const socket = await open();
-        await ask(socket, Number(amount));
-        socket.destroy();
-      }),
-    );
+  case "ask":
+    print(await ask(Number(amount)));
     break;
-  case "ask": {
-    const socket = await open();
-    await ask(socket, Number(amount));
-    print(await median(Number(more), () => ask(socket, Number(amount))));
-    break;
-  }
 }
 
 async function send(socket: Socket, bytes: number): Promise<void> {
@@ -46,55 +34,46 @@ async function send(socket: Socket, bytes: number): Promise<void> {
   }
 }
 
-async function bulk(streams: number, seconds: number): Promise<number> {
-  let received = 0;
+async function bulk(streams: number): Promise<Download> {
+  const bytes = new Array<number>(Math.ceil((Number(seconds) * 1000) / STEP_MS)).fill(0);
+  const startedAt = performance.now();
+  const callback = (length: number): boolean => {
+    const step = Math.floor((performance.now() - startedAt) / STEP_MS);
+    if (step < bytes.length) bytes[step] = (bytes[step] ?? 0) + length;
+    return true;
+  };
   const sockets = Array.from({ length: streams }, () => {
-    const socket = connect({ host, port });
-    socket.on("error", () => {});
-    socket.on("data", (piece) => {
-      received += piece.length;
-    });
+    const socket = connect({ host, port: Number(port), onread: { buffer: PIECE, callback } });
     socket.write(String(Number.MAX_SAFE_INTEGER));
     return socket;
   });
-  await sleep(seconds * 1000);
-  const mbits = (received * 8) / seconds / 1e6;
+  await sleep(Number(seconds) * 1000);
   for (const socket of sockets) socket.resetAndDestroy();
-  return mbits;
+  return { step_ms: STEP_MS, bytes };
 }
 
-async function median(count: number, work: () => Promise<void>): Promise<number> {
+/** The first request also opens the connection, and does not count. If no other is answered, the time waited counts. */
+async function ask(bytes: number): Promise<number[]> {
+  const socket = connect({ host, port: Number(port), noDelay: true });
   const times: number[] = [];
-  while (times.length < count) {
-    const startedAt = performance.now();
-    await work();
-    times.push(performance.now() - startedAt);
-    await sleep(PAUSE_MS);
-  }
-  return times.sort((a, b) => a - b)[Math.floor(count / 2)] ?? Number.NaN;
-}
-
-async function open(): Promise<Socket> {
-  const socket = connect({ host, port, noDelay: true });
-  await once(socket, "connect");
-  return socket;
-}
-
-function ask(socket: Socket, bytes: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let left = bytes;
-    const read = (piece: Buffer): void => {
-      left -= piece.length;
-      if (left > 0) return;
-      socket.off("data", read);
-      resolve();
-    };
-    socket.on("data", read);
-    socket.once("close", () => reject(new Error("cut off")));
+  let askedAt: number | undefined;
+  let received = 0;
+  const request = () => {
+    askedAt = performance.now();
     socket.write(String(bytes));
+  };
+  socket.on("data", (piece) => {
+    received += piece.length;
+    if (received % bytes !== 0 || askedAt === undefined) return;
+    if (received > bytes) times.push(performance.now() - askedAt);
+    askedAt = undefined;
+    setTimeout(request, PAUSE_MS);
   });
+  request();
+  await sleep(Number(seconds) * 1000);
+  return times.length === 0 && askedAt !== undefined ? [performance.now() - askedAt] : times;
 }
 
-function print(value: number): void {
-  process.stdout.write(`${value}\n`, () => process.exit(0));
+function print(value: unknown): void {
+  process.stdout.write(`${JSON.stringify(value)}\n`, () => process.exit(0));
 }

@@ -3,9 +3,10 @@ import { readFileSync, readSync } from "node:fs";
 import koffi from "koffi";
 
 /**
- * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT`: connects two network interfaces by an emulated
+ * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS]`: connects two network interfaces by an emulated
  * long-distance link. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most
- * RATE_MBIT. A line `DELAY_MS LOSS_PERCENT RATE_MBIT` on standard input changes these values.
+ * RATE_MBIT. It drops packets that would wait longer than QUEUE_MS (100). Four more numbers set the direction from right
+ * to left apart. A line of such numbers on standard input changes the link.
  */
 
 const [leftName = "", rightName = "", ...given] = process.argv.slice(2);
@@ -17,16 +18,12 @@ const [SOL_PACKET, PACKET_VNET_HDR, PACKET_QDISC_BYPASS, PACKET_IGNORE_OUTGOING]
 const MSG_DONTWAIT = 0x40;
 const POLLIN = 1;
 
-const SLOTS = 16_384;
+const SLOTS = 32_768;
 /** Holds an Ethernet frame and its virtio_net header, with which the kernel completes checksums. */
 const SLOT_BYTES = 1_600;
 const MMSGHDR_BYTES = 64;
 const IOVEC_BYTES = 16;
 const BATCH = 64;
-/**
- * The longest time that a packet waits in the emulated router's queue. The router drops packets that would wait longer.
- */
-const QUEUE_MS = 100;
 const VNET_BYTES = 10;
 
 const library = koffi.load(null);
@@ -37,10 +34,10 @@ const recvmmsg = library.func("int recvmmsg(int fd, uintptr_t messages, uint32_t
 const sendmmsg = library.func("int sendmmsg(int fd, uintptr_t messages, uint32_t count, int flags)");
 const ppoll = library.func("int ppoll(void *fds, unsigned long count, const void *timeout, void *mask)");
 
-let [delayMs = 0, lossPercent = 0, rateMbit = 1_000] = given.map(Number);
-
 /** One direction: a ring of packets that the kernel writes into and reads from. */
 class Direction {
+  /** Delay, loss, rate and queue. */
+  settings: readonly number[] = [];
   readonly #from: number;
   readonly #to: number;
   readonly #packets = Buffer.allocUnsafeSlow(SLOTS * SLOT_BYTES);
@@ -76,11 +73,12 @@ class Direction {
     if (room === 0) return;
     const count = recvmmsg(this.#from, this.#messagesAt + slot * MMSGHDR_BYTES, room, MSG_DONTWAIT, null);
     const now = performance.now();
+    const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100] = this.settings;
     for (let at = slot; at < slot + count; at += 1) {
       const bytes = this.#messages.readUInt32LE(at * MMSGHDR_BYTES + 56);
       this.#setLength(at, bytes);
       const startsAt = Math.max(now, this.#busyUntil);
-      const isLost = Math.random() * 100 < lossPercent || startsAt - now > QUEUE_MS;
+      const isLost = Math.random() * 100 < lossPercent || startsAt - now > queueMs;
       if (!isLost) this.#busyUntil = startsAt + ((bytes - VNET_BYTES) * 8) / (rateMbit * 1000);
       this.#dueAt[at] = isLost ? 0 : this.#busyUntil + delayMs;
     }
@@ -148,15 +146,21 @@ function segmentPackets(name: string): string {
   return end;
 }
 
+function configure(words: readonly string[]): void {
+  for (const [at, direction] of directions.entries())
+    direction.settings = words.slice(words.length > 4 ? at * 4 : 0).map(Number);
+}
+
 const [left, right] = [open(segmentPackets(leftName)), open(segmentPackets(rightName))];
 const directions = [new Direction(left, right), new Direction(right, left)];
+configure(given);
 const polled = Buffer.alloc(24);
 for (const [at, fd] of [left, right, 0].entries()) {
   polled.writeInt32LE(fd, at * 8);
   polled.writeInt16LE(POLLIN, at * 8 + 4);
 }
 const timeout = Buffer.alloc(16);
-const line = Buffer.alloc(200);
+const line = Buffer.alloc(65_536);
 process.stdout.write("ready\n");
 
 for (;;) {
@@ -177,5 +181,5 @@ for (;;) {
     polled.writeInt32LE(-1, 2 * 8);
     continue;
   }
-  [delayMs = 0, lossPercent = 0, rateMbit = 1_000] = line.toString("latin1", 0, length).trim().split(" ").map(Number);
+  for (const text of line.toString("latin1", 0, length).trim().split("\n")) configure(text.split(" "));
 }

@@ -1,0 +1,71 @@
+import { fileURLToPath } from "node:url";
+import type { Call } from "../../examples/quickstart/call.ts";
+import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+import { median } from "../support/report.ts";
+import { NODE, program } from "./testbeds.ts";
+
+/** Downloads, requests and calls between the hosts of a testbed. */
+
+/** The bytes that arrived in each step of time. */
+export interface Download {
+  readonly step_ms: number;
+  readonly bytes: readonly number[];
+}
+
+/** Of TCP and of UDP. */
+export const PORT = "9600";
+const TRANSFER = [...NODE, program("transfer")];
+const CALL = [...NODE, fileURLToPath(new URL("../../examples/quickstart/programs/call.ts", import.meta.url))];
+
+/** `wrapper` starts the program. */
+export async function serveDownloads<H extends string>(world: World<H>, host: H, wrapper: readonly string[] = []) {
+  await world.start(host, ...wrapper, ...TRANSFER, "serve", PORT).waitFor(/listening/);
+}
+
+export async function serveCalls(world: World): Promise<void> {
+  await world.start("server", ...CALL, "echo", PORT).waitFor(/listening/);
+}
+
+/** Throws if a connection fails. */
+export function download<H extends string>(
+  world: World<H>,
+  host: H,
+  server: string,
+  seconds: number,
+  streams = 1,
+  wrapper: readonly string[] = [],
+): Promise<Download> {
+  return reportOf(world, host, [...wrapper, ...TRANSFER, "bulk", server, PORT, String(seconds), String(streams)]);
+}
+
+/** The median time in which the client gets that many bytes on an open connection. */
+export async function requestMs(world: World, server: string, seconds: number, bytes: number): Promise<number> {
+  return median(await reportOf(world, "client", [...TRANSFER, "ask", server, PORT, String(seconds), String(bytes)]));
+}
+
+export function call(world: World, server: string, seconds: number, calls = 1): Promise<Call> {
+  return reportOf(world, "client", [...CALL, server, PORT, String(seconds), String(calls)]);
+}
+
+async function reportOf<H extends string, T>(world: World<H>, host: H, argv: readonly string[]): Promise<T> {
+  const child = world.start(host, ...argv);
+  await child.ended;
+  if (child.process.exitCode !== 0) throw new Error(`${argv.join(" ")} failed:\n${child.output()}`);
+  return JSON.parse(child.output());
+}
+
+/** The mean rate, from that second on. */
+export function mbitOf({ step_ms, bytes }: Download, fromSecond = 0): number {
+  const steps = bytes.slice((fromSecond * 1000) / step_ms);
+  return (steps.reduce((sum, one) => sum + one, 0) * 8) / (steps.length * step_ms * 1000);
+}
+
+/** The longest time in which no byte arrived, from that second on. */
+export function longestPauseMs({ step_ms, bytes }: Download, fromSecond: number): number {
+  let [longest, current] = [0, 0];
+  for (const count of bytes.slice((fromSecond * 1000) / step_ms)) {
+    current = count === 0 ? current + step_ms : 0;
+    longest = Math.max(longest, current);
+  }
+  return longest;
+}

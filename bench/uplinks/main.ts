@@ -1,0 +1,46 @@
+import { parseArgs } from "node:util";
+import { startTwoUplinks } from "../../test/support/two-uplinks.ts";
+import { BUILT, withTestbeds } from "../dataplane/testbeds.ts";
+import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
+import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { limited, type Row, report } from "../support/report.ts";
+import { attempt, sideBySide } from "../support/side-by-side.ts";
+import { TRIALS, type Trial, WARM_S } from "./trials.ts";
+
+/** A site with two emulated uplinks: through Arctic, beside the kernel's MPTCP. */
+
+const { values } = parseArgs({
+  options: {
+    /** A name in `TRIALS`. */
+    part: { type: "string", multiple: true },
+    seconds: { type: "string", default: "9" },
+    /** How long the bytes on an idle backup are counted. */
+    "idle-seconds": { type: "string", default: "150" },
+    /** Parts run at the same time while their rates add up to at most this, in Mbit/s. */
+    "side-by-side": { type: "string", default: "120" },
+    json: { type: "boolean" },
+  },
+});
+const parts = choiceFlag("part", values.part, Object.keys(TRIALS) as (keyof typeof TRIALS)[]);
+const sizes = {
+  seconds: numberFlag("seconds", values.seconds, WARM_S + 2),
+  idleSeconds: numberFlag("idle-seconds", values["idle-seconds"], 1),
+};
+const budgetMbit = numberFlag("side-by-side", values["side-by-side"], 0);
+
+const rows = await withTestbeds((open) => {
+  const measure = async ({ lines, setting, measure }: Trial): Promise<Row[]> => {
+    const site = await open(startTwoUplinks(lines, setting, BUILT));
+    await Promise.all([serveDownloads(site.pair.world, "server"), serveCalls(site.pair.world)]);
+    return measure(site, sizes).finally(site.destroy);
+  };
+  const jobs = parts.map((name) => {
+    const trial: Trial = TRIALS[name];
+    return {
+      mbit: trial.isLight === true ? 1 : trial.lines[0].downMbit + trial.lines[1].downMbit,
+      run: async () => (await attempt(name, () => measure(trial))) ?? [limited(`${name} failed`, "", Number.NaN, 0)],
+    };
+  });
+  return sideBySide(jobs, budgetMbit);
+});
+report(rows.flat());

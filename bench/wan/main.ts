@@ -1,0 +1,51 @@
+import { writeFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { withTestbeds } from "../dataplane/testbeds.ts";
+import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { report } from "../support/report.ts";
+import { attempt, sideBySide } from "../support/side-by-side.ts";
+import { chartOf } from "./chart.ts";
+import { DEFAULT_LINES, nameOf, parseLine, type WanLine } from "./lines.ts";
+import { tablesOf } from "./tables.ts";
+import { targetsOf } from "./targets.ts";
+import { wanTestbed } from "./testbed.ts";
+import { CALL_AFTER_S, type LineResult, measureLine, WAYS, type Way } from "./ways.ts";
+
+/** Downloads and calls on emulated lines: through Arctic, beside CUBIC, tuned BBR and kcptun. */
+
+const { values } = parseArgs({
+  options: {
+    /** `ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,halves]`, such as `100,1,300,100`. */
+    line: { type: "string", multiple: true, default: DEFAULT_LINES },
+    /** A name in `WAYS`. */
+    way: { type: "string", multiple: true },
+    /** Each download lasts at least this long, and until the calls beside it have sent `packets`. */
+    seconds: { type: "string", default: "12" },
+    packets: { type: "string", default: "2000" },
+    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. */
+    "side-by-side": { type: "string", default: "120" },
+    /** Writes the chart to this SVG file. */
+    chart: { type: "string" },
+    json: { type: "boolean" },
+  },
+});
+const lines = values.line.map(parseLine);
+const ways = choiceFlag("way", values.way, Object.keys(WAYS) as Way[]);
+const sizes = {
+  seconds: numberFlag("seconds", values.seconds, CALL_AFTER_S + 1),
+  packets: numberFlag("packets", values.packets, 0),
+};
+const budgetMbit = numberFlag("side-by-side", values["side-by-side"], 0);
+
+const results = await withTestbeds((open) => {
+  const measure = async (line: WanLine): Promise<LineResult> => {
+    const testbed = await attempt(nameOf(line), () => open(wanTestbed(line)));
+    if (testbed === undefined) return { line, byWay: Object.fromEntries(ways.map((way) => [way, {}])) };
+    return measureLine(testbed, line, ways, sizes).finally(testbed.destroy);
+  };
+  const jobs = lines.map((line) => ({ mbit: line.downMbit, run: () => measure(line) }));
+  return sideBySide(jobs, budgetMbit);
+});
+const targets = results.flatMap(targetsOf);
+report(targets, tablesOf(results, targets));
+if (values.chart !== undefined) writeFileSync(values.chart, chartOf(results));

@@ -1,0 +1,85 @@
+import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
+import { routed } from "../../packages/dataplane/test/system/support/plans.ts";
+import { makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
+import { type EmulatedLine, emulateLine, type Line } from "../../test/support/emulated-line.ts";
+import { BUILT, type Testbed, testbedOf } from "../dataplane/testbeds.ts";
+import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
+
+/** Two data planes at the ends of an emulated line, with plain routes beside their service. */
+export interface WanTestbed extends Testbed, EmulatedLine {}
+
+/** The server's addresses: by the service, and by plain routes with each congestion control. */
+export const SERVERS = { arctic: "10.71.3.2", cubic: "10.72.3.2", bbr: "10.73.3.2" } as const;
+/** The addresses of a and b on the line. */
+export const GATEWAYS = { a: "10.71.2.1", b: "10.71.2.2" } as const;
+
+/** The largest buffers of a TCP socket, for receiving and for sending: Debian 12's, and those of a tuned host. */
+const BUFFERS = { stock: [6 << 20, 4 << 20], tuned: [64 << 20, 64 << 20] } as const;
+
+export async function wanTestbed(line: Line, main: string = BUILT): Promise<WanTestbed> {
+  const pair = await startPair([], main);
+  let outside: World<"line"> | undefined;
+  const destroy = async (): Promise<void> => {
+    await pair.destroy();
+    await outside?.destroy();
+  };
+  try {
+    outside = await makeHosts(["line"]);
+    const { change } = await connect(pair, outside, line);
+    return { ...testbedOf("arctic", pair.world, [/pegasus-worker/], async () => undefined), change, destroy };
+  } catch (error) {
+    await destroy();
+    throw error;
+  }
+}
+
+/** The line stands before the service exists: a connection that has seen a shorter line misleads BBR for a while. */
+async function connect(pair: Pair, outside: World<"line">, line: Line): Promise<EmulatedLine> {
+  const { world } = pair;
+  await world.inside("a", "ip", "link", "del", "wan0");
+  const end = (host: "a" | "b") => ({ namespace: world.name(host), link: "wan0", cidr: `${GATEWAYS[host]}/24` });
+  const emulated = await emulateLine(outside, "line", { site: end("a"), far: end("b") }, line);
+  await addPlainRoutes(world);
+  for (const host of ["client", "a", "b", "server"] as const) {
+    await setBuffers(world, host, "stock");
+    // What the kernel has learnt from one download must not help the next.
+    await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
+  }
+  await Promise.all([serveDownloads(world, "server"), serveCalls(world)]);
+  await pair.apply([routed("entry")], [routed("exit")]);
+  await Promise.all([pair.active("a"), pair.active("b")]);
+  return emulated;
+}
+
+/** The routes of client and server choose the congestion control, whatever this machine's default is. */
+async function addPlainRoutes(world: World): Promise<void> {
+  for (const [host, link, gateway, near, far, farGateway] of [
+    ["client", "c0", "a", 1, 3, GATEWAYS.b],
+    ["server", "s0", "b", 3, 1, GATEWAYS.a],
+  ] as const) {
+    const atHost = [`ip route replace 10.71.${near}.0/24 dev ${link} congctl cubic`];
+    const atGateway = ["sysctl -qw net.ipv4.ip_forward=1"];
+    for (const [net, control] of [
+      ["10.72", "cubic"],
+      ["10.73", "bbr"],
+    ]) {
+      atHost.push(
+        `ip addr add ${net}.${near}.2/24 dev ${link}`,
+        `ip route add ${net}.${far}.0/24 via ${net}.${near}.1 src ${net}.${near}.2 congctl ${control}`,
+      );
+      atGateway.push(`ip addr add ${net}.${near}.1/24 dev lan0`, `ip route add ${net}.${far}.0/24 via ${farGateway}`);
+    }
+    await world.inside(host, "sh", "-ec", atHost.join("; "));
+    await world.inside(gateway, "sh", "-ec", atGateway.join("; "));
+  }
+}
+
+export async function setBuffers<H extends string>(
+  world: World<H>,
+  host: H,
+  kind: keyof typeof BUFFERS,
+): Promise<void> {
+  const [receive, send] = BUFFERS[kind];
+  const settings = [`net.ipv4.tcp_rmem=4096 131072 ${receive}`, `net.ipv4.tcp_wmem=4096 16384 ${send}`];
+  await world.inside(host, "sysctl", "-qw", ...settings);
+}

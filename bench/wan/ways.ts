@@ -1,0 +1,153 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type CallQuality, qualityOf } from "../../examples/quickstart/call.ts";
+import { call, download, mbitOf, PORT, requestMs } from "../dataplane/traffic.ts";
+import { attempt } from "../support/side-by-side.ts";
+import { nameOf, suitsNeighbour, type WanLine } from "./lines.ts";
+import { GATEWAYS, SERVERS, setBuffers, type WanTestbed } from "./testbed.ts";
+
+/** The ways to load a line, and what is measured meanwhile. */
+
+export interface Measured {
+  readonly mbit?: number;
+  readonly call?: CallQuality;
+  /** The median time of a small request. */
+  readonly requestMs?: number;
+  /** The rate of a neighbour's CUBIC download. */
+  readonly neighbourMbit?: number;
+}
+
+export type Way = keyof typeof WAYS;
+
+export interface LineResult {
+  readonly line: WanLine;
+  /** A way that failed has no figures. One that did not run is absent. */
+  readonly byWay: Partial<Record<Way, Measured>>;
+}
+
+export interface Sizes {
+  /** Of each download, at least. */
+  readonly seconds: number;
+  /** Of each call beside a download, at least. */
+  readonly packets: number;
+}
+
+interface Trial {
+  readonly testbed: WanTestbed;
+  readonly line: WanLine;
+  readonly seconds: number;
+  readonly calls: number;
+}
+
+/** The calls begin when the download has found its rate. */
+export const CALL_AFTER_S = 2;
+const CALL_PACKETS_PER_S = 50;
+/** Calls take about 4 % of a line, and at least one runs. */
+const LINE_MBIT_PER_CALL = 2;
+const MOST_CALLS = 5;
+const IDLE_S = 3;
+const REQUEST_BYTES = 1_000;
+
+export const WAYS = {
+  idle: async ({ testbed, calls }) => ({ call: qualityOf(await call(testbed.world, SERVERS.arctic, IDLE_S, calls)) }),
+  arctic: (trial) => besideCall(trial, SERVERS.arctic, SERVERS.arctic),
+  cubic: (trial) => besideCall(trial, SERVERS.cubic, SERVERS.cubic),
+  bbr: tunedBbr,
+  kcptun,
+  "arctic-20": async (trial) => {
+    const asked = sleep(CALL_AFTER_S * 1000).then(() =>
+      requestMs(trial.testbed.world, SERVERS.arctic, trial.seconds - CALL_AFTER_S, REQUEST_BYTES),
+    );
+    const [measured, ms] = await Promise.all([besideCall(trial, SERVERS.arctic, SERVERS.arctic, 20), asked]);
+    return { ...measured, requestMs: ms };
+  },
+  "neighbour-bbr": (trial) => besideNeighbour(trial, SERVERS.bbr),
+  "neighbour-arctic": (trial) => besideNeighbour(trial, SERVERS.arctic),
+} satisfies Record<string, (trial: Trial) => Promise<Measured>>;
+
+/** Runs the ways one after the other. A slow line has room for fewer calls, so its downloads last longer. */
+export async function measureLine(
+  testbed: WanTestbed,
+  line: WanLine,
+  ways: readonly Way[],
+  sizes: Sizes,
+): Promise<LineResult> {
+  const room = Math.floor(Math.min(line.downMbit, line.upMbit) / LINE_MBIT_PER_CALL);
+  const calls = Math.min(MOST_CALLS, Math.max(1, room));
+  const seconds = Math.max(sizes.seconds, CALL_AFTER_S + Math.ceil(sizes.packets / (calls * CALL_PACKETS_PER_S)));
+  const trial = { testbed, line, seconds, calls };
+  const byWay: LineResult["byWay"] = {};
+  for (const way of ways.filter((name) => suitsNeighbour(line) || !name.startsWith("neighbour"))) {
+    await untilQuiet(trial);
+    byWay[way] = (await attempt<Measured>(`${nameOf(line)}, ${way}`, () => WAYS[way](trial))) ?? {};
+  }
+  return { line, byWay };
+}
+
+async function besideCall(trial: Trial, server: string, callee: string, streams = 1): Promise<Measured> {
+  const { testbed, seconds, calls } = trial;
+  const called = sleep(CALL_AFTER_S * 1000).then(() => call(testbed.world, callee, seconds - CALL_AFTER_S, calls));
+  const [mbit, heard] = await Promise.all([rateOf(trial, server, streams), called, halve(trial)]);
+  return { mbit, call: qualityOf(heard) };
+}
+
+async function besideNeighbour(trial: Trial, server: string): Promise<Measured> {
+  const [mbit, neighbourMbit] = await Promise.all([rateOf(trial, server), rateOf(trial, SERVERS.cubic), halve(trial)]);
+  return { mbit, neighbourMbit };
+}
+
+async function rateOf({ testbed, seconds }: Trial, server: string, streams = 1): Promise<number> {
+  return mbitOf(await download(testbed.world, "client", server, seconds, streams));
+}
+
+async function halve({ testbed, line, seconds }: Trial): Promise<void> {
+  if (!line.halves) return;
+  await sleep((seconds * 1000) / 3);
+  testbed.change({ downMbit: line.downMbit / 2, upMbit: line.upMbit / 2 });
+}
+
+async function tunedBbr(trial: Trial): Promise<Measured> {
+  const set = (kind: "stock" | "tuned") =>
+    Promise.all((["client", "server"] as const).map((host) => setBuffers(trial.testbed.world, host, kind)));
+  await set("tuned");
+  try {
+    return await besideCall(trial, SERVERS.bbr, SERVERS.bbr);
+  } finally {
+    await set("stock");
+  }
+}
+
+/** kcptun between the gateways, encrypted like Arctic. Its window is twice the packets that this line has under way. */
+async function kcptun(trial: Trial): Promise<Measured> {
+  const { testbed, line } = trial;
+  const window = Math.ceil((2 * line.downMbit * line.roundTripMs * 1000) / (1_350 * 8)) + 32;
+  const flags = `--mode fast --crypt aes-128 --nocomp --datashard 0 --parityshard 0 --smuxbuf ${32 << 20}`;
+  const start = (host: "a" | "b", command: string) =>
+    testbed.world.start(host, ...`${command} ${flags} --sndwnd ${window} --rcvwnd ${window}`.split(" "));
+  const [entry, exit] = ["10.72.1.1", `${GATEWAYS.b}:29900`];
+  const ends = [
+    start("b", `kcptun-server --listen ${exit} --target ${SERVERS.cubic}:${PORT}`),
+    start("a", `kcptun-client --localaddr ${entry}:${PORT} --remoteaddr ${exit}`),
+  ];
+  try {
+    for (const end of ends) await end.waitFor(/key derivation done/);
+    return await besideCall(trial, entry, SERVERS.cubic);
+  } finally {
+    for (const end of ends) await end.end("SIGKILL");
+  }
+}
+
+const QUIET_BYTES = 10_000;
+const QUIET_TRIES = 30;
+
+/** Restores the line's rate, and waits until the rest of the last download has crossed it. */
+async function untilQuiet({ testbed, line }: Trial): Promise<void> {
+  testbed.change({});
+  const received = async () =>
+    Number(await testbed.world.inside("a", "cat", "/sys/class/net/wan0/statistics/rx_bytes"));
+  for (let tries = 0; tries < QUIET_TRIES; tries += 1) {
+    const before = await received();
+    await sleep(line.roundTripMs + 400);
+    if ((await received()) - before < QUIET_BYTES) return;
+  }
+  process.stderr.write(`${nameOf(line)}: the line is still busy after a download, which disturbs the next one\n`);
+}

@@ -1,0 +1,59 @@
+import { fileURLToPath } from "node:url";
+import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+
+/** A site's line. Down is the direction toward the site. */
+export interface Line {
+  readonly roundTripMs: number;
+  /** In each direction. */
+  readonly lossPercent: number;
+  readonly downMbit: number;
+  readonly upMbit: number;
+  /** The line drops packets that would wait longer. */
+  readonly queueMs: number;
+}
+
+/** The directions in which a line drops every packet, while its links stay up. */
+export type Cut = "up" | "down" | "both";
+
+export interface EmulatedLine {
+  /** From now on, the line differs from its first properties by `changes` alone. */
+  change(changes: Partial<Line> & { readonly cut?: Cut }): void;
+}
+
+/** A link that a line ends in. */
+export interface LineEnd {
+  readonly namespace: string;
+  readonly link: string;
+  readonly cidr: string;
+}
+
+const EMULATOR = fileURLToPath(new URL("../../examples/quickstart/programs/distance.ts", import.meta.url));
+
+/** Makes a link at the site and one at the far end, and joins them by a process in `middle`, which has nothing else. */
+export async function emulateLine<H extends string>(
+  world: World<H>,
+  middle: H,
+  ends: { readonly site: LineEnd; readonly far: LineEnd },
+  line: Line,
+): Promise<EmulatedLine> {
+  for (const [side, { namespace, link, cidr }] of Object.entries(ends)) {
+    const ip = (words: string) => world.inside(middle, "ip", ...words.split(" "));
+    await ip(`link add ${side} type veth peer name ${link} netns ${namespace}`);
+    await ip(`-n ${namespace} addr add ${cidr} dev ${link}`);
+    await ip(`-n ${namespace} link set ${link} up`);
+  }
+  // With real-time priority: late packets would make the line worse than it should be.
+  const argv = ["chrt", "--rr", "10", process.execPath, EMULATOR, "site", "far", ...settingsOf(line)];
+  const emulator = world.start(middle, ...argv);
+  await emulator.waitFor(/ready/);
+  return {
+    change: ({ cut, ...changes }) =>
+      emulator.process.stdin?.write(`${settingsOf({ ...line, ...changes }, cut).join(" ")}\n`),
+  };
+}
+
+function settingsOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs }: Line, cut?: Cut): string[] {
+  const direction = (name: Cut, mbit: number) =>
+    [roundTripMs / 2, cut === name || cut === "both" ? 100 : lossPercent, mbit, queueMs].map(String);
+  return [...direction("up", upMbit), ...direction("down", downMbit)];
+}

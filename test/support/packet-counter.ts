@@ -1,0 +1,27 @@
+import type { Host, World } from "../../packages/dataplane/test/system/support/world.ts";
+
+export interface Counted {
+  readonly packets: number;
+  readonly bytes: number;
+}
+
+/**
+ * Counts the packets that match one of the nftables expressions, before a host's other rules on their way in and after them on
+ * their way out. Returns a function that reads the sums. A host has one such counter.
+ */
+export async function countPackets(
+  world: World,
+  host: Host,
+  matches: readonly string[],
+): Promise<() => Promise<Counted>> {
+  const rules = matches.map((match) => `${match} counter;`).join(" ");
+  const chain = (hook: string, priority: number) =>
+    `chain ${hook} { type filter hook ${hook} priority ${priority}; ${rules} };`;
+  await world.inside(host, "nft", `table inet counted { ${chain("prerouting", -500)} ${chain("postrouting", 500)} }`);
+  return async () => {
+    const text = await world.inside(host, "nft", "list", "table", "inet", "counted");
+    const counters = [...text.matchAll(/packets (\d+) bytes (\d+)/g)];
+    const sum = (at: number) => counters.reduce((total, counter) => total + Number(counter[at]), 0);
+    return { packets: sum(1), bytes: sum(2) };
+  };
+}
