@@ -1,9 +1,10 @@
 import { fileURLToPath } from "node:url";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+import { type Counted, countPackets } from "../support/packet-counter.ts";
 
 /** A client that sends requests all the time, on a network that would route them unencrypted without the data plane. */
 export interface LeakProbe {
-  /** The number of packets that reached the server with the client's own address, so unencrypted. */
+  /** The number of packets that travelled unencrypted. */
   leaked(): Promise<number>;
   /** The number of requests that the client has sent. */
   tried(): Promise<number>;
@@ -18,23 +19,18 @@ export async function startLeakProbe(world: World): Promise<LeakProbe> {
   await world.inside("b", "ip", "route", "add", "10.71.1.0/24", "via", "10.71.2.1");
   await world.inside("b", "ip", "-6", "route", "add", "fd71:1::/64", "via", "fd71:2::1");
   await world.inside("b", "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
-  await world.inside("server", "nft", "-f", await world.file("seen.nft", SEEN));
+  return probeFor(world, [await countPackets(world, "server", ["ip saddr 10.71.1.0/24", "ip6 saddr fd71:1::/64"])]);
+}
+
+/** Starts the client. `counters` count the packets that must not exist. */
+export async function probeFor(world: World, counters: readonly (() => Promise<Counted>)[]): Promise<LeakProbe> {
   const client = world.start("client", process.execPath, CLIENT);
   await client.waitFor(/probing/);
   return {
     leaked: async () => {
-      const text = await world.inside("server", "nft", "list", "table", "inet", "seen");
-      return [...text.matchAll(/packets (\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+      const counts = await Promise.all(counters.map((read) => read()));
+      return counts.reduce((sum, { packets }) => sum + packets, 0);
     },
     tried: async () => Number([...client.output().matchAll(/tried (\d+)/g)].at(-1)?.[1] ?? 0),
   };
 }
-
-const SEEN = `table inet seen {
-  chain input {
-    type filter hook input priority filter; policy accept;
-    ip saddr 10.71.1.0/24 counter
-    ip6 saddr fd71:1::/64 counter
-  }
-}
-`;

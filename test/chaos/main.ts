@@ -5,11 +5,13 @@ import { killDataplane } from "./dataplane.ts";
 import { silenceExits } from "./exits.ts";
 import type { ChaosOptions } from "./options.ts";
 import { cutPath, type Outage, restartDataplanes, runOutages } from "./outage.ts";
+import { type Cuts, cutUplinks } from "./uplinks.ts";
 
 const HELP = `npm run chaos -- dataplane [--only dataplane|agent] [--kills N] [--seed N]
 npm run chaos -- outage [--seconds N]... [--flows N]
 npm run chaos -- exits [--kills N] [--seed N]
 npm run chaos -- restart [--flows N]
+npm run chaos -- uplinks [--cuts N] [--flows N] [--seed N]
 
 Needs root.
 
@@ -34,6 +36,13 @@ lose a byte.
 
   --flows N    the number of flows (1000)
 
+uplinks: cuts the two uplinks of a host at random moments while TCP flows are busy: one or both, silently or by pulling
+the cable, in one direction or both. No flow may end or lose a byte, and no packet may leave unencrypted.
+
+  --cuts N     the number of cuts (200)
+  --flows N    the number of flows (100)
+  --seed N     the seed of the cuts (1)
+
 Exit codes: 0 no findings, 1 findings, 2 wrong arguments.
 `;
 
@@ -54,15 +63,16 @@ async function main(args: readonly string[]): Promise<number> {
   const progress = (text: string): void => void process.stderr.write(text);
   const findings = await run(asked, progress);
   for (const finding of findings) process.stdout.write(`${finding}\n`);
-  const done =
-    asked.type === "outages"
-      ? asked.outages.map(({ name }) => name).join(", ")
-      : `${asked.kills} kills, seed ${asked.seed}`;
-  process.stdout.write(`${done}: ${findings.length === 0 ? "no findings" : `${findings.length} findings`}\n`);
+  process.stdout.write(`${nameOf(asked)}: ${findings.length === 0 ? "no findings" : `${findings.length} findings`}\n`);
   return findings.length === 0 ? 0 : 1;
 }
 
-function run(asked: Kills | Outages | Deaths, progress: (text: string) => void): Promise<string[]> {
+function nameOf(asked: Chaos): string {
+  if (asked.type === "outages") return asked.outages.map(({ name }) => name).join(", ");
+  return `${asked.type === "uplinks" ? `${asked.cuts} cuts` : `${asked.kills} kills`}, seed ${asked.seed}`;
+}
+
+function run(asked: Chaos, progress: (text: string) => void): Promise<string[]> {
   switch (asked.type) {
     case "dataplane":
       return killAll(asked, progress);
@@ -70,6 +80,8 @@ function run(asked: Kills | Outages | Deaths, progress: (text: string) => void):
       return runOutages(asked.outages, asked.flows, progress);
     case "exits":
       return silenceExits(asked, progress);
+    case "uplinks":
+      return cutUplinks(asked, progress);
   }
 }
 
@@ -97,13 +109,16 @@ interface Deaths extends ChaosOptions {
   readonly type: "exits";
 }
 
-function read(args: readonly string[]): Kills | Outages | Deaths | string {
+type Chaos = Kills | Outages | Deaths | (Cuts & { readonly type: "uplinks" });
+
+function read(args: readonly string[]): Chaos | string {
   try {
     const { values, positionals } = parseArgs({
       args: [...args],
       allowPositionals: true,
       options: {
         kills: { type: "string", default: "20" },
+        cuts: { type: "string", default: "200" },
         seed: { type: "string", default: "1" },
         only: { type: "string", default: "both" },
         seconds: { type: "string", multiple: true, default: ["10", "60", "300"] },
@@ -112,11 +127,13 @@ function read(args: readonly string[]): Kills | Outages | Deaths | string {
       },
     });
     if (values.help || positionals.length === 0) return "help";
-    const [type] = positionals;
-    if (positionals.length > 1 || (type !== "dataplane" && type !== "outage" && type !== "exits" && type !== "restart"))
-      return `There is no chaos named "${positionals.join(" ")}".`;
+    const type = (["dataplane", "outage", "exits", "restart", "uplinks"] as const).find(
+      (one) => one === positionals[0],
+    );
+    if (positionals.length > 1 || type === undefined) return `There is no chaos named "${positionals.join(" ")}".`;
     for (const [flag, texts, least] of [
       ["kills", [values.kills], 1],
+      ["cuts", [values.cuts], 1],
       ["seed", [values.seed], 0],
       ["seconds", values.seconds, 1],
       ["flows", values.flows === undefined ? [] : [values.flows], 1],
@@ -125,6 +142,8 @@ function read(args: readonly string[]): Kills | Outages | Deaths | string {
       if (wrong !== undefined) return `--${flag}: ${wrong} is not a whole number of at least ${least}.`;
     }
     if (type === "exits") return { type, kills: Number(values.kills), seed: Number(values.seed) };
+    if (type === "uplinks")
+      return { type, cuts: Number(values.cuts), flows: Number(values.flows ?? 100), seed: Number(values.seed) };
     if (type === "outage") {
       const outages = values.seconds.map((seconds) => cutPath(Number(seconds)));
       return { type: "outages", outages, flows: Number(values.flows ?? 100) };

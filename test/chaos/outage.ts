@@ -48,24 +48,32 @@ export async function runOutages(
   progress: (text: string) => void,
 ): Promise<string[]> {
   const pair = await startCarryingPair();
+  return withCleanup(pair.destroy, () => underFlows(pair, outages, flows, progress));
+}
+
+/** Lets the outages hit a pair that carries the routed service. Returns one line for each finding. */
+export async function underFlows(
+  pair: Pair,
+  outages: readonly Outage[],
+  flows: number,
+  progress: (text: string) => void,
+): Promise<string[]> {
   const program = (host: "client" | "server", ...args: string[]) =>
     pair.world.start(host, process.execPath, "--no-warnings", FLOWS, ...args);
   const findings: string[] = [];
-  await withCleanup(pair.destroy, async () => {
-    await program("server", "serve", String(PORT)).waitFor(/listening/);
-    for (const { name, happen } of outages) {
-      progress(`${flows} flows, ${name}\n`);
-      const holder = program("client", "hold", SERVER, String(PORT), String(flows));
-      await holder.waitFor(/holding/, 60_000);
-      await sleep(STEADY_MS);
-      await happen(pair);
-      await sleep(STEADY_MS);
-      holder.process.stdin?.write("\n");
-      const text = await holder.waitFor(/totals .*\n/, 120_000);
-      const totals: Totals = JSON.parse(/totals (.*)\n/.exec(text)?.[1] ?? "");
-      for (const [what, count] of Object.entries(totals))
-        if (count > 0) findings.push(`${name}: ${count} of ${flows} flows ${what}`);
-    }
-  });
+  await program("server", "serve", String(PORT)).waitFor(/listening/);
+  for (const { name, happen } of outages) {
+    progress(`${flows} flows, ${name}\n`);
+    const holder = program("client", "hold", SERVER, String(PORT), String(flows));
+    await holder.waitFor(/holding/, 60_000);
+    await sleep(STEADY_MS);
+    await happen(pair);
+    await sleep(STEADY_MS);
+    holder.process.stdin?.write("\n");
+    const text = await holder.waitFor(/totals .*\n/, 120_000);
+    const totals: Totals = JSON.parse(/totals (.*)\n/.exec(text)?.[1] ?? "");
+    for (const [what, count] of Object.entries(totals))
+      if (count > 0) findings.push(`${name}: ${count} of ${flows} flows ${what}`);
+  }
   return findings;
 }
