@@ -1,12 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { until } from "../../packages/agent/test/helpers/agents.ts";
+import { startTestAgent, type TestAgent, until } from "../../packages/agent/test/helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
+import { spawnArctic } from "../../packages/cli/test/support/arctic.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let cluster: TestCluster;
+  let newcomer: TestAgent;
   let browser: Browser;
   let context: BrowserContext;
   let page: Page;
@@ -26,6 +28,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
 
   beforeAll(async () => {
     [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
+    newcomer = await startTestAgent(cluster.authority.rootsPath);
     context = await openContext();
     page = await context.newPage();
     page.on("console", (message) => message.type() === "error" && pageErrors.push(message.text()));
@@ -34,6 +37,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   });
   afterAll(async () => {
     await browser?.close();
+    await newcomer?.remove();
     await cluster?.remove();
   });
 
@@ -118,6 +122,17 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByText("192.168.4.0/24").waitFor();
   });
 
+  it("does not delete a service that a colleague changes while the question is open", async () => {
+    const { client } = cluster.at(1);
+    await press("Delete");
+    for (const { id } of await client.allServices()) await client.updateService(id, { bandwidth_limit_mbps: 7 });
+    await page.getByText("7 Mbit/s in each direction").waitFor();
+    await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+    await page.getByText("has changed since it was read").waitFor();
+    await press("Keep it");
+    expect(await client.allServices()).toHaveLength(1);
+  });
+
   it("changes and deletes it with the keyboard alone", async () => {
     await page.getByRole("link", { name: "Edit" }).focus();
     await page.keyboard.press("Enter");
@@ -131,12 +146,34 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await until("the peers agree", async () => (await cluster.at(1).client.allServices()).length === 0);
   });
 
+  it("says why it cannot trace a connection", async () => {
+    await follow("Trace");
+    await page.getByLabel("Server").fill("192.168.2.10");
+    await page.getByLabel("Port").fill("70000");
+    await press("Trace");
+    await page.locator(".wrong", { hasText: "Port" }).waitFor();
+    await page.getByLabel("Port").fill("443");
+    await press("Trace");
+    await page.getByRole("alert").getByText("the data plane of this host did not answer").waitFor();
+  });
+
+  it("invites a host, and shows when it has joined", async () => {
+    await follow("Peers");
+    await follow("Invite a host");
+    await press("Create a ticket");
+    const [, ...join] = String(await page.locator("pre").textContent()).split(" ");
+    const token = `${newcomer.config.stateDir}/recovery.token`;
+    const onNewcomer = ["--url", `https://${newcomer.address()}`, "--recovery-token-file", token];
+    expect(await spawnArctic([...join, "--name", "newcomer", ...onNewcomer])).toMatchObject({ code: 0 });
+    await page.getByText("newcomer has joined the cluster").waitFor();
+  });
+
   it("shows what a peer says about itself, and fits a phone", async () => {
     await follow("Peers");
     await follow("peer-1");
     await page.getByText("start arctic-dataplane").waitFor();
     await page.setViewportSize({ width: 360, height: 740 });
-    for (const path of ["#/", "#/services", "#/services/new", "#/peers", "#/changes"]) {
+    for (const path of ["#/", "#/services", "#/services/new", "#/peers", "#/peers/invite", "#/trace", "#/changes"]) {
       await page.evaluate((hash) => location.assign(hash), path);
       await page.locator("main :is(h1, h2)").first().waitFor();
       expect([path, await page.evaluate(() => document.documentElement.scrollWidth)]).toEqual([path, 360]);
@@ -161,7 +198,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
 
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(pageErrors.filter((text) => !/status of (400|401|404|412)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404|409|412)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

@@ -12,6 +12,11 @@ export class RequestError extends Error {
     this.code = code;
     this.issues = issues;
   }
+
+  /** What is wrong with a field of the body, such as `routes.0.dest_cidr`. */
+  problemOf(field: string): string | undefined {
+    return this.issues.find(({ path }) => path === `body.${field}`)?.message;
+  }
 }
 
 interface Options {

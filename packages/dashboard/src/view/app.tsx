@@ -1,21 +1,26 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { signOut } from "../state/live.ts";
+import { hasScope } from "../state/rights.ts";
 import { type State, useCluster } from "../state/store.ts";
 import { Changes } from "./changes.tsx";
+import { Invite } from "./invite.tsx";
 import { Overview } from "./overview.tsx";
 import { PeerPage } from "./peer.tsx";
 import { Peers } from "./peers.tsx";
 import { ServicePage } from "./service.tsx";
 import { ServiceForm } from "./service-form.tsx";
 import { Services } from "./services.tsx";
+import { TracePage } from "./trace.tsx";
 
-const NAVIGATION = [
+/** Each link's address and text, and the scope that its page needs. */
+const NAVIGATION: readonly (readonly [string, string, string?])[] = [
   ["#/", "Overview"],
   ["#/services", "Services"],
   ["#/peers", "Peers"],
+  ["#/trace", "Trace", "services.write"],
   ["#/changes", "Changes"],
-] as const;
+];
 
 export function App() {
   const state = useCluster();
@@ -41,7 +46,7 @@ export function App() {
           Arctic
         </a>
         <nav aria-label="Pages">
-          {NAVIGATION.map(([href, text]) => (
+          {NAVIGATION.filter(([, , scope]) => scope === undefined || hasScope(state, scope)).map(([href, text]) => (
             <a key={href} href={href} aria-current={isWithin(path, href) ? "page" : undefined}>
               {text}
             </a>
@@ -86,9 +91,11 @@ function pageAt(path: string, state: State): Page {
   if (topic === "peers" && peer !== undefined)
     return { title: peer.name, content: <PeerPage key={id} state={state} peer={peer} /> };
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
+  if (topic === "peers" && id === "invite") return { title: "Invite a host", content: <Invite state={state} /> };
+  if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
   if (topic === "changes") return { title: "Changes", content: <Changes state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };
-  return { title: "Not here", content: <p class="empty">This peer or service does not exist.</p> };
+  return { title: "Not found", content: <p class="empty">This peer or service does not exist.</p> };
 }
 
 /** The part of the address after `#`. */

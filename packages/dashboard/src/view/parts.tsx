@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import type { RequestError } from "../api/request.ts";
 
 const TONES: Readonly<Record<string, string>> = {
   active: "good",
@@ -7,6 +8,7 @@ const TONES: Readonly<Record<string, string>> = {
   ok: "good",
   idle: "calm",
   unknown: "calm",
+  "not tested": "calm",
   degraded: "warn",
   warning: "warn",
   grace: "warn",
@@ -102,5 +104,30 @@ export function Table<Row>({
         </tbody>
       </table>
     </div>
+  );
+}
+
+export function Field(props: {
+  label: string;
+  problem?: string | undefined;
+  hint?: string | undefined;
+  children: ComponentChildren;
+}) {
+  return (
+    // biome-ignore lint/a11y/noLabelWithoutControl: the control is among the children.
+    <label class={props.problem === undefined ? "field" : "field wrong"}>
+      <span>{props.label}</span>
+      {props.children}
+      {props.problem !== undefined && <em role="alert">{props.problem}</em>}
+      {props.hint !== undefined && <small>{props.hint}</small>}
+    </label>
+  );
+}
+
+export function Refusal({ error }: { readonly error: RequestError | undefined }) {
+  return error === undefined ? null : (
+    <p class="trouble" role="alert">
+      {error.message}
+    </p>
   );
 }

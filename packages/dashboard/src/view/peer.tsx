@@ -1,10 +1,10 @@
 import type { Peer, Report } from "@arctic/agent/client";
-import { useState } from "preact/hooks";
-import { RequestError, request } from "../api/request.ts";
+import { request } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
 import { nameOf, rateOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 import { lossText, millisText, rateText } from "./format.ts";
-import { Card, DescriptionList, StateBadge, Table } from "./parts.tsx";
+import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
 import { ServiceTable } from "./services.tsx";
 
 export function PeerPage({ state, peer }: { readonly state: State; readonly peer: Peer }) {
@@ -74,23 +74,16 @@ function Checks({ checks }: Pick<Report, "checks">) {
 
 /** Asks the peer to check its host for settings that block services. */
 function HostCheck({ peer }: { readonly peer: Peer }) {
-  const [result, setResult] = useState<Report["findings"] | "checking" | RequestError>();
-  const check = async () => {
-    setResult("checking");
-    try {
-      setResult((await request<Report>("GET", "/v1/report?detail=host", { peer: peer.id })).findings ?? []);
-    } catch (error) {
-      if (error instanceof RequestError) setResult(error);
-    }
-  };
+  const { isRunning, result, refusal, run } = useAction<NonNullable<Report["findings"]>>();
+  const check = async () => (await request<Report>("GET", "/v1/report?detail=host", { peer: peer.id })).findings ?? [];
   return (
     <div class="stack" aria-live="polite">
-      <button type="button" disabled={result === "checking"} onClick={() => void check()}>
-        {result === "checking" ? "Checking…" : "Check the host"}
+      <button type="button" disabled={isRunning} onClick={() => run(check)}>
+        {isRunning ? "Checking…" : "Check the host"}
       </button>
-      {result instanceof RequestError && <p class="reason">{result.message}</p>}
-      {Array.isArray(result) && result.length === 0 && <p>Nothing on the host blocks its services.</p>}
-      {Array.isArray(result) && result.length > 0 && (
+      <Refusal error={refusal} />
+      {result?.length === 0 && <p>Nothing on the host blocks its services.</p>}
+      {result !== undefined && result.length > 0 && (
         <ul class="problems">
           {result.map(({ part, text }) => (
             <li key={text} class={part === "nothing" || part === "speed" ? "warning" : "failing"}>

@@ -1,4 +1,5 @@
 import type { Peer } from "@arctic/agent/client";
+import { hasScope } from "../state/rights.ts";
 import type { ReportPair, State } from "../state/store.ts";
 import { millisText } from "./format.ts";
 import { StateBadge, Table } from "./parts.tsx";
@@ -12,6 +13,11 @@ export function Peers({ state }: { readonly state: State }) {
     <>
       <div class="page-head">
         <h1>Peers</h1>
+        {hasScope(state, "peers.write") && (
+          <a class="button" href="#/peers/invite">
+            Invite a host
+          </a>
+        )}
       </div>
       <Table
         caption="Peers"
@@ -30,9 +36,6 @@ export function Peers({ state }: { readonly state: State }) {
           { head: "Version", cell: ({ agent_version }) => agent_version, isExtra: true },
         ]}
       />
-      <p class="hint">
-        To add a host, run <code>arctic peers invite</code>.
-      </p>
     </>
   );
 }

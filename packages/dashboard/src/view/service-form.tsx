@@ -1,10 +1,9 @@
 import type { Peer, RouteInput, Service } from "@arctic/agent/client";
-import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
 import { setService } from "../state/live.ts";
 import type { State } from "../state/store.ts";
-import { Card } from "./parts.tsx";
+import { Card, Field } from "./parts.tsx";
 
 /** The values of the fields. Empty texts stand for absent values. */
 interface Draft {
@@ -37,7 +36,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
   const change = (next: Partial<Draft>) => setDraft({ ...draft, ...next });
   const changeRoute = (key: number, next: Partial<Draft["routes"][number]>) =>
     change({ routes: draft.routes.map((route) => (route.key === key ? { ...route, ...next } : route)) });
-  const problemOf = (field: string) => refusal?.issues.find(({ path }) => path === `body.${field}`)?.message;
+  const problemOf = (field: string) => refusal?.problemOf(field);
   const hasFieldError = refusal?.issues.some(({ path }) => FIELDS.test(path)) === true;
 
   const save = async (event: Event) => {
@@ -184,7 +183,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
           {refusal.message.includes("Unrecognized key") && ". The source peer does not know this setting: upgrade it."}
-          {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit its present state."}
+          {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit it again."}
         </p>
       )}
       <div class="actions">
@@ -256,23 +255,6 @@ function bodyFrom(draft: Draft, service?: Service) {
     ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),
     ...given("interface_parent", parent, service?.interface_parent),
   };
-}
-
-function Field(props: {
-  label: string;
-  problem: string | undefined;
-  hint?: string | undefined;
-  children: ComponentChildren;
-}) {
-  return (
-    // biome-ignore lint/a11y/noLabelWithoutControl: the control is among the children.
-    <label class={props.problem === undefined ? "field" : "field wrong"}>
-      <span>{props.label}</span>
-      {props.children}
-      {props.problem !== undefined && <em role="alert">{props.problem}</em>}
-      {props.hint !== undefined && <small>{props.hint}</small>}
-    </label>
-  );
 }
 
 function Check({ label, isOn, onChange }: { label: string; isOn: boolean; onChange: (isOn: boolean) => void }) {

@@ -1,13 +1,14 @@
 import type { Service } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { RequestError, request } from "../api/request.ts";
+import { request } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
 import { nameOf, serviceState } from "../state/findings.ts";
 import { setService } from "../state/live.ts";
-import { mayWrite } from "../state/rights.ts";
+import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { type Sample, TrafficChart } from "./chart.tsx";
 import { bytesText } from "./format.ts";
-import { Card, DescriptionList, StateBadge, Table } from "./parts.tsx";
+import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
 
 const READ_EVERY_MS = 2_000;
 const KEPT_SAMPLES = 150;
@@ -22,7 +23,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
     <>
       <div class="page-head">
         <h1>{service.name}</h1>
-        {mayWrite(state, "services.write") && (
+        {hasScope(state, "services.write") && (
           <div class="actions">
             <a class="button" href={`#/services/${service.id}/edit`}>
               Edit
@@ -116,30 +117,32 @@ function useTraffic({ id, source_peer_id }: Service) {
 
 function DeleteButton({ service }: { readonly service: Service }) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [errorText, setErrorText] = useState<string>();
-  const remove = async () => {
-    try {
-      await request("DELETE", `/v1/services/${service.id}`);
-      location.hash = "#/services";
-      setService(service.id, undefined);
-    } catch (error) {
-      setErrorText(error instanceof RequestError ? error.message : String(error));
-    }
+  const { refusal, run } = useAction<void>();
+  // Of the service as it was when the dialog opened. Events replace `service` when a colleague changes it.
+  const etag = useRef("*");
+  const ask = (): void => {
+    etag.current = service.etag ?? "*";
+    run(async () => dialog.current?.showModal());
+  };
+  const remove = async (): Promise<void> => {
+    await request("DELETE", `/v1/services/${service.id}`, { headers: { "if-match": etag.current } });
+    location.hash = "#/services";
+    setService(service.id, undefined);
   };
   return (
     <>
-      <button type="button" class="danger" onClick={() => dialog.current?.showModal()}>
+      <button type="button" class="danger" onClick={ask}>
         Delete
       </button>
       <dialog ref={dialog} aria-labelledby="delete-title">
         <h2 id="delete-title">Delete {service.name}?</h2>
         <p>Its connections end at once, and its clients no longer reach the other network.</p>
-        {errorText !== undefined && <p role="alert">{errorText}</p>}
+        <Refusal error={refusal} />
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
             Keep it
           </button>
-          <button type="button" class="danger" onClick={() => void remove()}>
+          <button type="button" class="danger" onClick={() => run(remove)}>
             Delete
           </button>
         </div>

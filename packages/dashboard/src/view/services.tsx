@@ -1,7 +1,7 @@
 import type { Service } from "@arctic/agent/client";
 import { useState } from "preact/hooks";
 import { nameOf, serviceState } from "../state/findings.ts";
-import { mayWrite } from "../state/rights.ts";
+import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { countText } from "./format.ts";
 import { StateBadge, Table } from "./parts.tsx";
@@ -30,7 +30,7 @@ export function Services({ state }: { readonly state: State }) {
     <>
       <div class="page-head">
         <h1>Services</h1>
-        {mayWrite(state, "services.write") && (
+        {hasScope(state, "services.write") && (
           <a class="button" href="#/services/new">
             New service
           </a>

@@ -1,0 +1,75 @@
+import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable";
+import { useState } from "preact/hooks";
+import { request } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import type { State } from "../state/store.ts";
+import { Card, Refusal } from "./parts.tsx";
+
+/** Creates a ticket. Its secret is drawn in the browser, so the agent never sees it. */
+export function Invite({ state }: { readonly state: State }) {
+  const { isRunning, result, refusal, run } = useAction<IssuedTicket>();
+  const create = (event: Event): void => {
+    event.preventDefault();
+    run(async () => {
+      const { body, issue } = prepareTicket(Date.now());
+      return issue(await request("POST", "/v1/tickets", { body }));
+    });
+  };
+  const own = state.peers.find(({ is_local }) => is_local);
+  return (
+    <>
+      <div class="page-head">
+        <h1>Invite a host</h1>
+      </div>
+      {result === undefined ? (
+        <form onSubmit={create}>
+          <p>
+            A ticket admits one host, within an hour. That host must be able to reach {own?.name} at one of these
+            addresses: {own?.addresses.join(", ")}.
+          </p>
+          <Refusal error={refusal} />
+          <div class="actions">
+            <button type="submit" class="primary" disabled={isRunning}>
+              Create a ticket
+            </button>
+          </div>
+        </form>
+      ) : (
+        <Instructions state={state} issued={result} />
+      )}
+    </>
+  );
+}
+
+function Instructions({ state, issued }: { readonly state: State; readonly issued: IssuedTicket }) {
+  const [isCopied, setCopied] = useState(false);
+  const command = `arctic join ${issued.ticket}`;
+  const joined = state.peers.find(({ id, name }) => id === issued.peer_id && name !== "");
+  return (
+    <div aria-live="polite">
+      {joined === undefined ? (
+        <Card title="Install Arctic on the new host, and run this there as root">
+          <pre class="ticket">{command}</pre>
+          <div class="actions">
+            <button
+              type="button"
+              onClick={() => void navigator.clipboard.writeText(command).then(() => setCopied(true))}
+            >
+              {isCopied ? "Copied" : "Copy"}
+            </button>
+          </div>
+          <p class="hint">
+            Keep it secret: it admits whichever host uses it first. It expires at{" "}
+            {new Date(issued.expires_at).toLocaleTimeString()}, and is not shown again. Waiting for the host…
+          </p>
+        </Card>
+      ) : (
+        <Card title="Done">
+          <p>
+            <a href={`#/peers/${joined.id}`}>{joined.name}</a> has joined the cluster.
+          </p>
+        </Card>
+      )}
+    </div>
+  );
+}

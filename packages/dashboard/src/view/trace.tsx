@@ -1,0 +1,111 @@
+import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
+import { entryFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { request } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import { nameOf } from "../state/findings.ts";
+import type { State } from "../state/store.ts";
+import { Card, Field, Refusal, StateBadge, Table } from "./parts.tsx";
+
+interface Traced extends Trace {
+  readonly entry: Peer;
+  readonly asked: TraceRequest;
+}
+
+const STATUS_TEXT = { ok: "ok", failing: "failing", unknown: "not tested" } as const;
+
+/** Follows one connection through the cluster, as `arctic trace` does. */
+export function TracePage({ state }: { readonly state: State }) {
+  const { isRunning, result, refusal, run } = useAction<Traced>();
+  const start = (event: Event): void => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget as HTMLFormElement);
+    run(() => traced(state, (name) => String(form.get(name)).trim() || undefined));
+  };
+  return (
+    <>
+      <div class="page-head">
+        <h1>Trace a connection</h1>
+      </div>
+      <form onSubmit={start}>
+        <div class="card fields">
+          <Field label="Client" problem={refusal?.problemOf("source")}>
+            <input name="source" placeholder="any address" />
+          </Field>
+          <Field label="At the site">
+            <select name="entry">
+              <option value="">automatic</option>
+              {state.peers.map(({ id, name }) => (
+                <option key={id} value={id}>
+                  {name}
+                </option>
+              ))}
+            </select>
+          </Field>
+          <Field label="Server" problem={refusal?.problemOf("destination")}>
+            <input name="destination" required placeholder="192.168.2.10" />
+          </Field>
+          <Field label="Port" problem={refusal?.problemOf("port")}>
+            <input name="port" inputMode="numeric" placeholder="none: ping" />
+          </Field>
+          <Field label="Protocol">
+            <select name="protocol">
+              <option value="">automatic</option>
+              <option value="tcp">TCP</option>
+              <option value="udp">UDP</option>
+              <option value="icmp">ICMP</option>
+            </select>
+          </Field>
+        </div>
+        <div class="actions">
+          <button type="submit" class="primary" disabled={isRunning}>
+            {isRunning ? "Tracing…" : "Trace"}
+          </button>
+        </div>
+      </form>
+      <Refusal error={refusal} />
+      <div aria-live="polite">{result !== undefined && <Hops traced={result} />}</div>
+    </>
+  );
+}
+
+function Hops({ traced: { entry, asked, source, hops } }: { readonly traced: Traced }) {
+  const to = asked.port === undefined ? asked.destination : `${asked.destination} port ${asked.port}`;
+  return (
+    <Card title={`${source ?? "A client"} → ${to}, via ${entry.name}`}>
+      <Table
+        caption="Hops"
+        rows={hops}
+        keyOf={({ name }) => name}
+        columns={[
+          { head: "Hop", cell: ({ name }) => name },
+          { head: "Result", cell: ({ status }) => <StateBadge state={STATUS_TEXT[status]} /> },
+          { head: "Finding", cell: ({ text }) => text },
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** The agent checks the values, so they are sent as they were typed. */
+async function traced({ peers, reportByPeer }: State, typed: (field: string) => string | undefined): Promise<Traced> {
+  const [source, destination, port] = ["source", "destination", "port"].map(typed);
+  const protocol = typed("protocol") ?? (port === undefined ? "icmp" : "tcp");
+  const asked = { source, destination, port, protocol } as TraceRequest;
+  const networks = peers.map((peer) => ({
+    peer,
+    cidrs: reportByPeer.get(peer.id)?.report.networks.map(({ cidr }) => cidr) ?? [],
+  }));
+  const entry =
+    peers.find(({ id }) => id === typed("entry")) ??
+    entryFor(source ?? "", networks) ??
+    peers.find(({ is_local }) => is_local);
+  if (entry === undefined) throw new Error("this peer is no longer a member of the cluster");
+  const tracer = {
+    trace: (peer: string, body: TraceRequest) => request<Trace>("POST", "/v1/trace", { peer, body }),
+    exitOf: async (service: string) => {
+      const { target_peer_id: id } = await request<Service>("GET", `/v1/services/${service}`);
+      return { id, name: nameOf(peers, id) };
+    },
+  };
+  return { ...(await traceBothEnds(tracer, entry.id, asked)), entry, asked };
+}
