@@ -49,7 +49,7 @@ export function changesBetween(desired: DesiredObjects, observed: ObservedKernel
   const unrouted = new Set([...lost, ...readdressed.map(nameOf)]);
   const routes = observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link));
   const neighbours = observed.neighbours.filter((neighbour) => !lost.has(neighbour.link));
-  const missingRoutes = without(desired.routes, routes, routeKey);
+  const missingRoutes = routesWithout(desired.routes, routes, isSameRoute);
   const missingNeighbours = without(desired.neighbours, neighbours, neighbourKey);
   const ofLinks = desired.links.map((link) => ({
     link: link.name,
@@ -74,7 +74,7 @@ export function changesBetween(desired: DesiredObjects, observed: ObservedKernel
     removals: [
       ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleLine("delete", rule)),
       // A route in the same place was replaced already.
-      ...without(routes, desired.routes, routePlace).map(deleteRoute),
+      ...routesWithout(routes, desired.routes, isSamePlace).map(deleteRoute),
     ].map(ofHost),
   };
 }
@@ -193,19 +193,37 @@ function addNeighbour({ link, address, mac, owner }: DesiredNeighbour): Change {
 /** The kernel's default metrics. */
 const DEFAULT_METRIC = { 4: 0, 6: 1024 } as const;
 
-function routeKey(route: DesiredRoute | ObservedRoute): string {
-  const { family, table = "main", type, destination, gateway, metric = DEFAULT_METRIC[family] } = route;
-  // The kernel reports `lo` for unreachable IPv6 routes.
-  const link = type === "unreachable" || type === "throw" ? undefined : route.link;
-  return [family, table, type, destination, link, gateway, metric].join(" ");
+type Route = DesiredRoute | ObservedRoute;
+
+/** Like {@link without}. A plan has thousands of routes, and a text key for each would take most of the comparison's time. */
+function routesWithout<R extends Route>(
+  routes: readonly R[],
+  others: readonly Route[],
+  isSame: (one: Route, other: Route) => boolean,
+): R[] {
+  const byTable = new Map(
+    [...Map.groupBy(others, tableOf)].map(([table, own]) => [
+      table,
+      Map.groupBy(own, ({ destination }) => destination),
+    ]),
+  );
+  return routes.filter((route) => {
+    const near = byTable.get(tableOf(route))?.get(route.destination) ?? [];
+    return !near.some((other) => isSame(route, other));
+  });
 }
 
-const routePlace = ({
-  family,
-  table = "main",
-  destination,
-  metric = DEFAULT_METRIC[family],
-}: DesiredRoute | ObservedRoute): string => [family, table, destination, metric].join(" ");
+const tableOf = ({ table = "main" }: Route): string => String(table);
+const metricOf = ({ family, metric = DEFAULT_METRIC[family] }: Route): number => metric;
+/** The kernel reports `lo` for unreachable IPv6 routes. */
+const linkOf = ({ type, link }: Route): string | undefined =>
+  type === "unreachable" || type === "throw" ? undefined : link;
+
+/** Both compare routes of one table and destination. */
+const isSamePlace = (one: Route, other: Route): boolean =>
+  one.family === other.family && metricOf(one) === metricOf(other);
+const isSameRoute = (one: Route, other: Route): boolean =>
+  isSamePlace(one, other) && one.type === other.type && one.gateway === other.gateway && linkOf(one) === linkOf(other);
 
 function addRoute(route: DesiredRoute): Change {
   const { type, destination, gateway, link, metric, table, owner } = route;
@@ -224,14 +242,14 @@ function addRoute(route: DesiredRoute): Change {
 }
 
 function deleteRoute(route: ObservedRoute): string {
-  const { type, destination, gateway, link, metric, table } = route;
-  const hasLink = link !== undefined && type !== "unreachable" && type !== "throw";
+  const { type, destination, gateway, metric, table } = route;
+  const link = linkOf(route);
   return [
     `-${route.family} route delete`,
     ...(type === "unicast" ? [] : [type]),
     destination,
     ...(gateway === undefined ? [] : [`via ${gateway}`]),
-    ...(hasLink ? [`dev ${link}`] : []),
+    ...(link === undefined ? [] : [`dev ${link}`]),
     ...(metric === 0 ? [] : [`metric ${metric}`]),
     `table ${table}`,
     `proto ${ROUTE_PROTOCOL}`,
