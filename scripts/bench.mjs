@@ -18,7 +18,7 @@ await main(async () => {
   }
   if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
-  const args = name === "release" ? await withBuiltRelease(flags) : flags;
+  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags) : flags;
   const output = [];
   const code = await step(`bench ${name}`, () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {
