@@ -146,6 +146,20 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await until("the peers agree", async () => (await cluster.at(1).client.allServices()).length === 0);
   });
 
+  it("shows who changed what, also after a reload, and adds new changes", async () => {
+    await follow("History");
+    await page.reload();
+    await page.getByRole("row", { name: /deleted service office 2/ }).waitFor();
+    const { client } = cluster.at(0);
+    const { id } = await client.createService({ name: "brief", target_peer_id: cluster.at(1).made.peer_id });
+    const [{ by_name = "" } = {}] = (await client.getHistory()).changes;
+    await page
+      .getByRole("row", { name: /created service brief/ })
+      .getByRole("cell", { name: by_name })
+      .waitFor();
+    await client.deleteService(id);
+  });
+
   it("says why it cannot trace a connection", async () => {
     await follow("Trace");
     await page.getByLabel("Server").fill("192.168.2.10");
@@ -173,7 +187,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await follow("peer-1");
     await page.getByText("start arctic-dataplane").waitFor();
     await page.setViewportSize({ width: 360, height: 740 });
-    for (const path of ["#/", "#/services", "#/services/new", "#/peers", "#/peers/invite", "#/trace", "#/changes"]) {
+    for (const path of ["#/", "#/services", "#/services/new", "#/peers", "#/peers/invite", "#/trace", "#/history"]) {
       await page.evaluate((hash) => location.assign(hash), path);
       await page.locator("main :is(h1, h2)").first().waitFor();
       expect([path, await page.evaluate(() => document.documentElement.scrollWidth)]).toEqual([path, 360]);
@@ -196,9 +210,25 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await other.close();
   });
 
+  it("shows a dead site as down, and its service in the state that the API gives", async () => {
+    const [{ client }, dead] = [cluster.at(0), cluster.at(1)];
+    const { id } = await dead.client.createService({ name: "orphan", target_peer_id: cluster.at(0).made.peer_id });
+    await follow("Services");
+    await page.getByRole("link", { name: "orphan" }).waitFor();
+    await dead.agent.agent.stop();
+    await follow("Overview");
+    await page.getByRole("link", { name: "peer-1, down" }).waitFor();
+    await page.getByText("down, and so is its service").waitFor();
+    const { state, reason = "" } = await client.getService(id);
+    expect([state, reason]).toEqual(["inactive", expect.stringContaining("peer-1")]);
+    await follow("Services");
+    await page.getByRole("row", { name: "orphan inactive" }).getByRole("link").click();
+    await page.getByText(reason).waitFor();
+  });
+
   it("loads nothing from elsewhere, and is small", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
-    expect(pageErrors.filter((text) => !/status of (400|401|404|409|412)/.test(text))).toEqual([]);
+    expect(pageErrors.filter((text) => !/status of (400|401|404|409|412|422)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
     const sizes = readdirSync(folder).map((name) => readFileSync(new URL(name, folder)).length);
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);

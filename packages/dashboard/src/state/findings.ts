@@ -3,33 +3,14 @@ import type { ReportPair, State } from "./store.ts";
 
 /** Derives findings from the reports of all peers. Pure. */
 
-type Reports = State["reportByPeer"];
-
-/** The state of a service: the worse of its two ends. */
-export interface ServiceState {
-  readonly state: Service["state"];
-  readonly reason: string | undefined;
+/** `down`: no member reaches the peer. One that is only `unreachable` is up, but has no link to this one. */
+export function peerState({ state, is_down }: Peer): Peer["state"] | "down" {
+  return is_down === true ? "down" : state;
 }
 
-const WORST_FIRST: readonly Service["state"][] = ["inactive", "degraded", "unknown", "active"];
-
-/** The answering agent knows its own ends of services. Other peers list their failing ends in their reports. */
-export function serviceState(service: Service, reports: Reports): ServiceState {
-  const ends = [service.source_peer_id, service.target_peer_id].map((peer): ServiceState => {
-    const report = reports.get(peer)?.report;
-    if (report === undefined) return { state: "unknown", reason: undefined };
-    const fault = report.faults.find(({ service_id }) => service_id === service.id);
-    return {
-      state: fault?.state ?? "active",
-      reason: fault === undefined ? undefined : `${report.name}: ${fault.reason}`,
-    };
-  });
-  if (service.local_role !== "none") ends.push({ state: service.state, reason: service.reason });
-  for (const state of WORST_FIRST) {
-    const found = ends.find((end) => end.state === state);
-    if (found !== undefined) return found;
-  }
-  return { state: "unknown", reason: undefined };
+/** Whether the service works only in part, or not at all. */
+export function isFaulty({ state }: Service): boolean {
+  return state === "inactive" || state === "degraded";
 }
 
 /** A path between two peers, from what both report about it. */
@@ -45,14 +26,22 @@ export interface Path {
   readonly flowsOpen: number;
 }
 
+const DEAD_PATH = { state: "unreachable", rttMs: undefined, loss: undefined, bitsPerSecond: 0, flowsOpen: 0 } as const;
+
 type Link = Report["links"][number];
 
-export function pathsBetween(reports: Reports): Path[] {
+export function pathsBetween({ peers, reportByPeer }: State): Path[] {
+  const down = new Set(peers.flatMap(({ id, is_down }) => (is_down === true ? [id] : [])));
   const paths = new Map<string, Path>();
-  for (const { report, previous } of reports.values()) {
+  for (const { report, previous } of reportByPeer.values()) {
     for (const link of report.links) {
       const [a = "", b = ""] = [report.peer_id, link.peer_id].sort();
       const before = paths.get(`${a} ${b}`);
+      // The report may be older than the news that the peer is down.
+      if (down.has(link.peer_id)) {
+        paths.set(`${a} ${b}`, { a, b, ...DEAD_PATH });
+        continue;
+      }
       const rate = sum(rateOf({ report, previous }, link));
       paths.set(`${a} ${b}`, {
         a,
@@ -101,45 +90,41 @@ export interface Problem {
   readonly text: string;
 }
 
-export function problemsIn({ peers, reportByPeer }: Pick<State, "peers" | "reportByPeer">): Problem[] {
-  const unreachable = peers
-    .filter(({ state }) => state === "unreachable")
-    .map(
-      (peer): Problem => ({
+/** The worst first. A peer that is down stands for all its services. */
+export function problemsIn({ peers, services, reportByPeer }: State): Problem[] {
+  const down = peers.filter(({ is_down }) => is_down === true);
+  const endsAt = (service: Service, { id }: Peer): boolean =>
+    service.source_peer_id === id || service.target_peer_id === id;
+  const all: Problem[] = [
+    ...down.map((peer): Problem => {
+      const stopped = services.filter((service) => endsAt(service, peer)).length;
+      return {
         severity: "failing",
         where: peer.name,
         href: `#/peers/${peer.id}`,
-        text: "it cannot be reached: check that the host is up and that arctic-agent runs there",
-      }),
-    );
-  const reported = [...reportByPeer.values()].flatMap(({ report }) => [
-    ...report.checks.flatMap(({ name, status, reason }): Problem[] =>
-      // Each peer would name the same peers that are unreachable.
-      status === "ok" || name === "peers"
-        ? []
-        : [
-            {
-              severity: status,
-              where: report.name,
-              href: `#/peers/${report.peer_id}`,
-              text: reason ?? `${name}: ${status}`,
-            },
-          ],
+        text: `down${stopped === 0 ? "" : `, and so ${stopped === 1 ? "is its service" : `are its ${stopped} services`}`}: check the host, its uplink and arctic-agent`,
+      };
+    }),
+    ...services
+      .filter((service) => isFaulty(service) && !down.some((peer) => endsAt(service, peer)))
+      .map(
+        ({ id, name, state, reason }): Problem => ({
+          severity: state === "inactive" ? "failing" : "warning",
+          where: name,
+          href: `#/services/${id}`,
+          text: reason === undefined ? state : `${state}: ${reason}`,
+        }),
+      ),
+    ...[...reportByPeer.values()].flatMap(({ report }) =>
+      report.checks.flatMap(({ name, status, reason = `${name}: ${status}` }): Problem[] =>
+        // Each peer would name the same peers that are down.
+        status === "ok" || name === "peers"
+          ? []
+          : [{ severity: status, where: report.name, href: `#/peers/${report.peer_id}`, text: reason }],
+      ),
     ),
-    ...report.faults.map(
-      ({ service_id, name, state, reason }): Problem => ({
-        severity: state === "inactive" ? "failing" : "warning",
-        where: name,
-        href: `#/services/${service_id}`,
-        text: `${state} at ${report.name}${reason === undefined ? "" : `: ${reason}`}`,
-      }),
-    ),
-  ]);
-  const all = [...unreachable, ...reported];
-  return [
-    ...all.filter(({ severity }) => severity === "failing"),
-    ...all.filter(({ severity }) => severity === "warning"),
   ];
+  return all.sort((a, b) => Number(b.severity === "failing") - Number(a.severity === "failing"));
 }
 
 export function nameOf(peers: readonly Peer[], id: string): string {

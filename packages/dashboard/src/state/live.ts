@@ -8,7 +8,6 @@ const OWN_REPORT_EVERY_MS = 2_000;
 /** The other peers are asked one after the other, each about this often. */
 const OTHER_REPORTS_EVERY_MS = 10_000;
 const RETRY_MS = 2_000;
-const KEPT_CHANGES = 200;
 
 /** Signs in if the address has a link's code, then follows the cluster as long as the page is open. */
 export async function followCluster(): Promise<void> {
@@ -48,7 +47,7 @@ async function followOnce(): Promise<void> {
     // Events are not replayed, so the stream is open before the lists are read.
     await stream.next();
     await Promise.all([readPeers(), readServices(), readLicense(), readReport(session.peer_id)]);
-    update({ session, errorText: undefined });
+    update({ session, errorText: undefined, revision: currentState().revision + 1 });
     void pollReports(session.peer_id, controller.signal);
     for await (const event of stream) applyEvent(event);
   } finally {
@@ -63,18 +62,21 @@ function showError(error: unknown): void {
 }
 
 /** The data that events have made stale. One reload covers many events. */
-const stale = { peers: false, license: false, services: new Set<string>() };
+const stale = { records: false, peers: false, license: false, services: new Set<string>() };
 let isRefreshing = false;
 const REFRESH_AFTER_MS = 200;
 /** Beyond this many changed services, the whole list is read. */
 const FULL_RELOAD_ABOVE = 10;
 
 function applyEvent(event: ClusterEvent): void {
-  const { changes, peers, services } = currentState();
-  if (event.type !== "opened") update({ changes: [{ at: new Date(), event }, ...changes].slice(0, KEPT_CHANGES) });
+  const { peers, services } = currentState();
   switch (event.type) {
     case "peer_state":
-      update({ peers: peers.map((peer) => (peer.id === event.peer_id ? { ...peer, state: event.state } : peer)) });
+      setPeers(
+        peers.map((peer) =>
+          peer.id === event.peer_id ? { ...peer, state: event.state, is_down: event.is_down } : peer,
+        ),
+      );
       if (!peers.some(({ id }) => id === event.peer_id)) stale.peers = true;
       break;
     case "service_state": {
@@ -92,6 +94,7 @@ function applyEvent(event: ClusterEvent): void {
     case "record_dropped": {
       const { kind, id } = event.type === "record" ? event.record : event;
       const isGone = event.type === "record_dropped" || "deleted" in event.record;
+      stale.records = true;
       if (kind !== "service") stale.peers = true;
       else if (isGone) setService(id, undefined);
       else stale.services.add(id);
@@ -104,16 +107,17 @@ function applyEvent(event: ClusterEvent): void {
       location.reload();
       break;
   }
-  if (!isRefreshing && (stale.peers || stale.license || stale.services.size > 0)) void refresh();
+  if (!isRefreshing && (stale.records || stale.peers || stale.license || stale.services.size > 0)) void refresh();
 }
 
 async function refresh(): Promise<void> {
   isRefreshing = true;
   await sleep(REFRESH_AFTER_MS);
-  const { peers, license, services } = { ...stale, services: [...stale.services] };
-  Object.assign(stale, { peers: false, license: false });
+  const { records, peers, license, services } = { ...stale, services: [...stale.services] };
+  Object.assign(stale, { records: false, peers: false, license: false });
   stale.services.clear();
   isRefreshing = false;
+  if (records) update({ revision: currentState().revision + 1 });
   await Promise.all([
     ...(peers ? [readPeers()] : []),
     ...(license ? [readLicense()] : []),
@@ -123,7 +127,14 @@ async function refresh(): Promise<void> {
 
 async function readPeers(): Promise<void> {
   const { peers } = await request<{ peers: Peer[] }>("GET", "/v1/peers");
-  update({ peers: peers.filter(({ state }) => state !== "left" && state !== "revoked").sort(byName) });
+  setPeers(peers);
+}
+
+/** Forgets the last report of a peer that is down or gone, which would still show its links and traffic. */
+function setPeers(all: readonly Peer[]): void {
+  const peers = all.filter(({ state }) => state !== "left" && state !== "revoked").sort(byName);
+  const up = new Set<string>(peers.flatMap(({ id, is_down }) => (is_down === true ? [] : [id])));
+  update({ peers, reportByPeer: new Map([...currentState().reportByPeer].filter(([id]) => up.has(id))) });
 }
 
 async function readServices(): Promise<void> {
@@ -159,7 +170,8 @@ async function readLicense(): Promise<void> {
 
 async function readReport(peer: string): Promise<void> {
   const report = await request<Report>("GET", "/v1/report", { peer });
-  const { reportByPeer } = currentState();
+  const { peers, reportByPeer } = currentState();
+  if (peers.some(({ id, is_down }) => id === peer && is_down === true)) return;
   const previous = reportByPeer.get(peer)?.report;
   update({ reportByPeer: new Map(reportByPeer).set(peer, { report, previous }) });
 }
@@ -178,7 +190,7 @@ async function pollReports(own: string, signal: AbortSignal): Promise<void> {
   });
   let isFirstRound = true;
   await loop(async () => {
-    const others = currentState().peers.filter(({ id, state }) => id !== own && state !== "unreachable");
+    const others = currentState().peers.filter(({ id, is_down }) => id !== own && is_down !== true);
     for (const { id } of others) {
       await readReport(id).catch(() => undefined);
       if (!isFirstRound) await sleep(OTHER_REPORTS_EVERY_MS / others.length);

@@ -1,4 +1,4 @@
-import type { ClusterEvent, LicenseReply, Peer, Report, Service } from "@arctic/agent/client";
+import type { LicenseReply, Peer, Report, Service } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */
@@ -15,11 +15,6 @@ export interface ReportPair {
   readonly previous: Report | undefined;
 }
 
-export interface Change {
-  readonly at: Date;
-  readonly event: ClusterEvent;
-}
-
 /** Everything that the pages show. */
 export interface State {
   readonly session: Session | "loading" | "signed_out";
@@ -28,9 +23,10 @@ export interface State {
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
   readonly license: LicenseReply | undefined;
+  /** Only of members that are not down. */
   readonly reportByPeer: ReadonlyMap<string, ReportPair>;
-  /** The latest first. */
-  readonly changes: readonly Change[];
+  /** Grows after records have changed. */
+  readonly revision: number;
 }
 
 let state: State = {
@@ -40,7 +36,7 @@ let state: State = {
   services: [],
   license: undefined,
   reportByPeer: new Map(),
-  changes: [],
+  revision: 0,
 };
 const listeners = new Set<() => void>();
 let isRenderScheduled = false;

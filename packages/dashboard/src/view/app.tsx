@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { signOut } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import { type State, useCluster } from "../state/store.ts";
-import { Changes } from "./changes.tsx";
+import { HistoryPage } from "./history.tsx";
 import { Invite } from "./invite.tsx";
 import { Overview } from "./overview.tsx";
 import { PeerPage } from "./peer.tsx";
@@ -19,7 +19,7 @@ const NAVIGATION: readonly (readonly [string, string, string?])[] = [
   ["#/services", "Services"],
   ["#/peers", "Peers"],
   ["#/trace", "Trace", "services.write"],
-  ["#/changes", "Changes"],
+  ["#/history", "History"],
 ];
 
 export function App() {
@@ -93,7 +93,7 @@ function pageAt(path: string, state: State): Page {
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
   if (topic === "peers" && id === "invite") return { title: "Invite a host", content: <Invite state={state} /> };
   if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
-  if (topic === "changes") return { title: "Changes", content: <Changes state={state} /> };
+  if (topic === "history" || topic === "changes") return { title: "History", content: <HistoryPage state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };
   return { title: "Not found", content: <p class="empty">This peer or service does not exist.</p> };
 }

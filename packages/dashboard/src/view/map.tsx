@@ -1,6 +1,6 @@
 import type { Peer } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { nameOf, type Path } from "../state/findings.ts";
+import { nameOf, type Path, peerState } from "../state/findings.ts";
 import { lossText, millisText, rateText } from "./format.ts";
 
 /** With more peers, only paths that services use are drawn, and names turn with the circle. */
@@ -79,9 +79,9 @@ function Site({ position: { peer, x, y, angle }, isDense }: { position: Position
   const anchor = isDense ? (isRight ? "start" : "end") : "middle";
   return (
     <a
-      class={`site ${peer.state}`}
+      class={`site ${peerState(peer)}`}
       href={`#/peers/${peer.id}`}
-      aria-label={`${peer.name}, ${peer.is_local ? "this peer" : peer.state}`}
+      aria-label={`${peer.name}, ${peer.is_local ? "this peer" : peerState(peer)}`}
     >
       <circle cx={x} cy={y} r={isDense ? 5 : 9} />
       <text {...turned} text-anchor={anchor}>
@@ -116,7 +116,7 @@ function textOf({ state, rttMs, loss, bitsPerSecond, flowsOpen }: Path): string 
   const parts = [
     state,
     ...(rttMs === undefined ? [] : [`${millisText(rttMs)} round trip`]),
-    ...(loss === undefined ? [] : [`${lossText(loss)} sent again`]),
+    ...(loss === undefined ? [] : [`${lossText(loss)} retransmitted`]),
     ...(flowsOpen === 0 && bitsPerSecond === 0 ? [] : [`${rateText(bitsPerSecond)}, ${flowsOpen} connections`]),
   ];
   return parts.join(", ");

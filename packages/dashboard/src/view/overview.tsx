@@ -1,4 +1,4 @@
-import { pathsBetween, problemsIn, serviceState } from "../state/findings.ts";
+import { isFaulty, pathsBetween, problemsIn } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 import { countText, rateText } from "./format.ts";
 import { ClusterMap } from "./map.tsx";
@@ -7,11 +7,11 @@ import { Card, StateBadge } from "./parts.tsx";
 const SHOWN_PROBLEMS = 8;
 
 export function Overview({ state }: { readonly state: State }) {
-  const { peers, services, license, reportByPeer } = state;
-  const paths = pathsBetween(reportByPeer);
+  const { peers, services, license } = state;
+  const paths = pathsBetween(state);
   const problems = problemsIn(state);
-  const unreachable = peers.filter((peer) => peer.state === "unreachable").length;
-  const stopped = services.filter((service) => serviceState(service, reportByPeer).state === "inactive").length;
+  const down = peers.filter(({ is_down }) => is_down === true).length;
+  const faulty = services.filter(isFaulty).length;
   const rate = paths.reduce((total, path) => total + path.bitsPerSecond, 0);
   const flows = paths.reduce((total, path) => total + path.flowsOpen, 0);
   return (
@@ -22,15 +22,15 @@ export function Overview({ state }: { readonly state: State }) {
           href="#/peers"
           name={peers.length === 1 ? "peer" : "peers"}
           value={peers.length}
-          note={unreachable === 0 ? "all reachable" : `${unreachable} unreachable`}
-          isBad={unreachable > 0}
+          note={down === 0 ? "all up" : `${down} down`}
+          isBad={down > 0}
         />
         <Tile
           href="#/services"
           name={services.length === 1 ? "service" : "services"}
           value={services.length}
-          note={stopped === 0 ? "none stopped" : `${stopped} inactive`}
-          isBad={stopped > 0}
+          note={faulty === 0 ? "none failing" : `${faulty} inactive or degraded`}
+          isBad={faulty > 0}
         />
         <Tile
           href="#/services"
@@ -50,13 +50,10 @@ export function Overview({ state }: { readonly state: State }) {
           </li>
         )}
       </ul>
-      <Card title="Sites">
-        <ClusterMap peers={peers} paths={paths} />
-      </Card>
-      <Card title={problems.length === 0 ? "Nothing is wrong" : countText(problems.length, "finding")}>
+      <Card title={problems.length === 0 ? "Nothing is wrong" : countText(problems.length, "problem")}>
         {problems.length === 0 ? (
           <p class="empty">
-            Every peer reports that it is healthy. <code>arctic doctor</code> also checks the hosts.
+            No peer reports a problem. <code>arctic doctor</code> also checks the hosts.
           </p>
         ) : (
           <ul class="problems">
@@ -71,6 +68,9 @@ export function Overview({ state }: { readonly state: State }) {
             )}
           </ul>
         )}
+      </Card>
+      <Card title="Sites">
+        <ClusterMap peers={peers} paths={paths} />
       </Card>
     </>
   );

@@ -10,6 +10,7 @@ const TONES: Readonly<Record<string, string>> = {
   unknown: "calm",
   "not tested": "calm",
   degraded: "warn",
+  unreachable: "warn",
   warning: "warn",
   grace: "warn",
 };

@@ -1,7 +1,7 @@
 import type { Peer, Report } from "@arctic/agent/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { nameOf, rateOf } from "../state/findings.ts";
+import { nameOf, peerState, rateOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 import { lossText, millisText, rateText } from "./format.ts";
 import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
@@ -16,19 +16,20 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
       <div class="page-head">
         <h1>{peer.name}</h1>
       </div>
-      <Card title="State" side={<StateBadge state={peer.state} />}>
+      <Card title="State" side={<StateBadge state={peerState(peer)} />}>
         {peer.description !== "" && <p>{peer.description}</p>}
         <DescriptionList
           rows={[
             ["Addresses", peer.addresses.join(", ")],
             ["Networks", reported?.report.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
             ["Agent", peer.agent_version],
-            ["Carries traffic", peer.has_dataplane ? "yes" : "no, it has no data plane"],
+            ["Last seen", peer.is_down === true && peer.last_seen_at && new Date(peer.last_seen_at).toLocaleString()],
+            ["Data plane", !peer.has_dataplane && "none, so it carries no traffic"],
             ["Id", <code>{peer.id}</code>],
           ]}
         />
         {reported !== undefined && <Checks checks={reported.report.checks} />}
-        <HostCheck peer={peer} />
+        {peer.is_down !== true && <HostCheck peer={peer} />}
       </Card>
       {reported !== undefined && reported.report.links.length > 0 && (
         <Card title="Links">
@@ -40,7 +41,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
               { head: "Peer", cell: ({ peer_id }) => <a href={`#/peers/${peer_id}`}>{nameOf(peers, peer_id)}</a> },
               { head: "State", cell: (link) => <StateBadge state={link.state} /> },
               { head: "Round trip", cell: ({ rtt_ms }) => millisText(rtt_ms), isNumber: true },
-              { head: "Sent again", cell: ({ loss }) => lossText(loss), isNumber: true, isExtra: true },
+              { head: "Retransmitted", cell: ({ loss }) => lossText(loss), isNumber: true, isExtra: true },
               { head: "Sends", cell: (link) => rateText(rateOf(reported, link).sent), isNumber: true },
               { head: "Receives", cell: (link) => rateText(rateOf(reported, link).received), isNumber: true },
               { head: "Connections", cell: ({ flows_open }) => flows_open, isNumber: true, isExtra: true },

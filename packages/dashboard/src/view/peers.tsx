@@ -1,4 +1,5 @@
 import type { Peer } from "@arctic/agent/client";
+import { peerState } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { ReportPair, State } from "../state/store.ts";
 import { millisText } from "./format.ts";
@@ -21,11 +22,11 @@ export function Peers({ state }: { readonly state: State }) {
       </div>
       <Table
         caption="Peers"
-        rows={peers}
+        rows={peers.toSorted((a, b) => Number(b.is_down === true) - Number(a.is_down === true))}
         keyOf={({ id }) => id}
         columns={[
           { head: "Name", cell: ({ id, name }) => <a href={`#/peers/${id}`}>{name}</a> },
-          { head: "State", cell: ({ state: seen }) => <StateBadge state={seen} /> },
+          { head: "State", cell: (peer) => <StateBadge state={peerState(peer)} /> },
           { head: "Round trip", cell: (peer) => roundTrip(peer, own), isNumber: true },
           {
             head: "Services",
@@ -40,7 +41,8 @@ export function Peers({ state }: { readonly state: State }) {
   );
 }
 
-function roundTrip({ id, is_local }: Peer, own: ReportPair | undefined): string {
+function roundTrip({ id, is_local, is_down }: Peer, own: ReportPair | undefined): string {
   if (is_local) return "this peer";
+  if (is_down === true) return millisText(undefined);
   return millisText(own?.report.links.find(({ peer_id }) => peer_id === id)?.rtt_ms);
 }

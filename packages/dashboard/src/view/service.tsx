@@ -2,7 +2,7 @@ import type { Service } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { nameOf, serviceState } from "../state/findings.ts";
+import { nameOf } from "../state/findings.ts";
 import { setService } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
@@ -14,8 +14,8 @@ const READ_EVERY_MS = 2_000;
 const KEPT_SAMPLES = 150;
 
 export function ServicePage({ state, service }: { readonly state: State; readonly service: Service }) {
-  const { peers, reportByPeer } = state;
-  const { state: found, reason } = serviceState(service, reportByPeer);
+  const { peers } = state;
+  const { reason } = service;
   const { samples, latest } = useTraffic(service);
   const [source, target] = [service.source_peer_id, service.target_peer_id];
   const { pegasus, tempest } = latest?.traffic ?? {};
@@ -32,7 +32,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
           </div>
         )}
       </div>
-      <Card title="State" side={<StateBadge state={found} />}>
+      <Card title="State" side={<StateBadge state={service.state} />}>
         {reason !== undefined && <p class="reason">{reason}</p>}
         <DescriptionList
           rows={[

@@ -1,6 +1,6 @@
 import type { Service } from "@arctic/agent/client";
 import { useState } from "preact/hooks";
-import { nameOf, serviceState } from "../state/findings.ts";
+import { nameOf } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { countText } from "./format.ts";
@@ -10,7 +10,7 @@ import { StateBadge, Table } from "./parts.tsx";
 const SHOWN = 200;
 
 export function Services({ state }: { readonly state: State }) {
-  const { services, peers, reportByPeer } = state;
+  const { services, peers } = state;
   const [search, setSearch] = useState("");
   const words = search
     .toLowerCase()
@@ -21,7 +21,7 @@ export function Services({ state }: { readonly state: State }) {
       service.name,
       nameOf(peers, service.source_peer_id),
       nameOf(peers, service.target_peer_id),
-      serviceState(service, reportByPeer).state,
+      service.state,
       ...service.routes.flatMap(({ source_cidr, dest_cidr }) => [source_cidr ?? "", dest_cidr ?? ""]),
     ].join(" ");
     return words.every((word) => text.toLowerCase().includes(word));
@@ -56,7 +56,7 @@ export function Services({ state }: { readonly state: State }) {
 }
 
 export function ServiceTable({ state, services }: { readonly state: State; readonly services: readonly Service[] }) {
-  const { peers, reportByPeer } = state;
+  const { peers } = state;
   return (
     <Table
       caption="Services"
@@ -64,7 +64,7 @@ export function ServiceTable({ state, services }: { readonly state: State; reado
       keyOf={({ id }) => id}
       columns={[
         { head: "Name", cell: ({ id, name }) => <a href={`#/services/${id}`}>{name}</a> },
-        { head: "State", cell: (service) => <StateBadge state={serviceState(service, reportByPeer).state} /> },
+        { head: "State", cell: (service) => <StateBadge state={service.state} /> },
         { head: "From", cell: (service) => nameOf(peers, service.source_peer_id) },
         { head: "To", cell: (service) => nameOf(peers, service.target_peer_id) },
         {
