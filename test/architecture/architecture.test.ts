@@ -54,6 +54,11 @@ describe("restricted APIs", () => {
     expect(filesUsing("core", impure)).toEqual([]);
   });
 
+  it("Pegasus' sessions read no clock, set no timer and do no IO", () => {
+    const impure = /\bDate\.now\b|performance\.now|Math\.random|set(Timeout|Interval|Immediate)|from "node:/;
+    expect(filesUsing("dataplane", impure).filter((path) => path.includes("/pegasus/flows/"))).toEqual([]);
+  });
+
   it("the agent's clock and timers are in host/clock.ts", () => {
     const clocks = /\bDate\.now\b|new Date\(\)|\bsetTimeout\(|\bsetInterval\(|performance\.now/;
     expect(filesUsing("agent", clocks)).toEqual(["packages/agent/src/host/clock.ts"]);

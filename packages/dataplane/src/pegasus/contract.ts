@@ -14,6 +14,8 @@ export interface PegasusPeer {
   /** Addresses of the peer's host, in the order to try. */
   readonly addresses: readonly string[];
   readonly port: number;
+  /** Where its agent listens, which passes links on. They are dialled if the link port does not answer. */
+  readonly sharedPorts?: readonly { readonly address: string; readonly port: number }[];
   /** SHA-256 of the peer's DER certificate, in lower-case hex. */
   readonly tlsFingerprint: string;
   /** Whether the peer relays for hosts that cannot reach each other. */
@@ -62,7 +64,15 @@ export function parseServiceKey(key: string): ServiceEnd {
   return { serviceId, role: role === "exit" ? "exit" : "entry" };
 }
 
+/** A line of this host. Packets with one of its addresses leave by it. */
+export interface PegasusUplink {
+  readonly name: string;
+  readonly addresses: readonly string[];
+}
+
 export interface PegasusPlan {
+  /** The lines that TCP may use now, the best one first. Without any, links follow the host's routes. */
+  readonly uplinks?: readonly PegasusUplink[];
   readonly peers: readonly PegasusPeer[];
   readonly services: readonly PegasusService[];
   /** Ports of the cluster on this host. They only make the reason of a refusal more specific. */

@@ -6,8 +6,9 @@ import { afterEach, describe, expect, test } from "vitest";
 import { formatAddress } from "../../src/addresses/cidr.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
+import { encodeSegmentHeader } from "../../src/pegasus/flows/segment.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import { LINK_PROTOCOL } from "../../src/pegasus/link/link.ts";
+import { PROTOCOLS } from "../../src/pegasus/link/link.ts";
 import { LinkServer } from "../../src/pegasus/link/link-server.ts";
 import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
 import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/link/preface.ts";
@@ -67,7 +68,7 @@ const isUpWithin = (links: PeerLinks, waitMs: number) =>
 
 /** Sends a preface with a plain TLS client, and returns the reply and the open socket. */
 async function sendPreface(port: number, { privateKey: key, certificate: cert }: TlsIdentity, preface: Preface) {
-  const options = { key, cert, ALPNProtocols: [LINK_PROTOCOL], rejectUnauthorized: false };
+  const options = { key, cert, ALPNProtocols: [...PROTOCOLS.link], rejectUnauthorized: false };
   const socket = tls.connect({ port, host: "127.0.0.1", ...options });
   cleanUps.push(() => socket.destroy());
   socket.on("error", () => {});
@@ -108,7 +109,7 @@ describe("links", () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint]);
     const links = dial(port, identities.dialler, identities.dialled.tlsFingerprint);
     expect(await isUpWithin(links, 60_000)).toBe(true);
-    await expect.poll(() => [links.openCount, server.links.size], { timeout: 60_000 }).toEqual([4, 4]);
+    await expect.poll(() => [links.openCount, server.links.size], { timeout: 60_000 }).toEqual([2, 2]);
     expect(links.lastError).toBeUndefined();
   });
 
@@ -134,10 +135,10 @@ describe("links", () => {
       {
         key: identities.stranger.privateKey,
         cert: identities.stranger.certificate,
-        ALPNProtocols: [LINK_PROTOCOL],
+        ALPNProtocols: [...PROTOCOLS.link],
       },
     ],
-    ["no certificate", { ALPNProtocols: [LINK_PROTOCOL] }],
+    ["no certificate", { ALPNProtocols: [...PROTOCOLS.link] }],
     ["no ALPN protocol", { key: identities.dialler.privateKey, cert: identities.dialler.certificate }],
     [
       "another ALPN protocol",
@@ -149,7 +150,7 @@ describe("links", () => {
         key: identities.dialler.privateKey,
         cert: identities.dialler.certificate,
         maxVersion: "TLSv1.2",
-        ALPNProtocols: [LINK_PROTOCOL],
+        ALPNProtocols: [...PROTOCOLS.link],
       },
     ],
   ])("close without sending a byte to a client with %s", async (_, options) => {
@@ -163,8 +164,8 @@ describe("links", () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint]);
     const { privateKey: key, certificate: cert } = identities.dialler;
     const preface = encodePreface({ sessionId: "00".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 });
-    const says = Buffer.concat([preface, encodeFin(5, 0)]);
-    const { isTls } = await bareClient(port, { key, cert, ALPNProtocols: [LINK_PROTOCOL] }, says);
+    const says = Buffer.concat([preface, encodeSegmentHeader(0, 0, 17), encodeFin(5, 0)]);
+    const { isTls } = await bareClient(port, { key, cert, ALPNProtocols: [...PROTOCOLS.link] }, says);
     expect(isTls).toBe(true);
     expect(server.links.size).toBe(0);
   });
@@ -175,8 +176,8 @@ describe("links", () => {
     const { server: second } = await serve(known, [], { port, worker: 1, workers: 2 });
     const fingerprint = identities.dialled.tlsFingerprint;
     const dialled = [0, 1, 2].map((worker) => dial(port, identities.dialler, fingerprint, ["127.0.0.1"], worker));
-    await expect.poll(() => dialled.map(({ openCount }) => openCount)).toEqual([4, 4, 4]);
-    expect([first.links.size, second.links.size]).toEqual([8, 4]);
+    await expect.poll(() => dialled.map(({ openCount }) => openCount)).toEqual([2, 2, 2]);
+    expect([first.links.size, second.links.size]).toEqual([4, 2]);
   });
 
   test("resume only sessions of the same peer", async () => {

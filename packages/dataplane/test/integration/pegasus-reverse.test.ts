@@ -56,13 +56,13 @@ test("an exit that cannot be dialled opens the links itself, and again after it 
     serve: (socket, fingerprint, used) => void atExit.server.serve(socket, fingerprint, used),
   });
   cleanUps.push(() => dialer.close());
-  await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(4);
+  await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(2);
   const { mux } = links;
   const offeredBefore = offered;
   for (const link of atExit.server.links) link.close("cut by the test");
-  // All four may be back before the test sees them closed.
-  await expect.poll(() => offered, { timeout: 30_000 }).toBeGreaterThanOrEqual(offeredBefore + 4);
-  await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(4);
+  // Both may be back before the test sees them closed.
+  await expect.poll(() => offered, { timeout: 30_000 }).toBeGreaterThanOrEqual(offeredBefore + 2);
+  await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(2);
   // The session and its flows have survived.
   expect(links.mux).toBe(mux);
 });

@@ -1,10 +1,12 @@
 import { keep, type PooledBuffer } from "./buffer-pool.ts";
 import { type FlowRequest, ProtocolError, type ResetCode, SENT_DATA_BYTES } from "./frame.ts";
-import { ReceiveWindow, SendWindow } from "./window.ts";
+import { ReceiveWindow, SendWindow, type Windows } from "./window.ts";
 
 /** One proxied TCP connection within a session. Each direction ends separately; a reset ends both. */
 export interface Flow<R extends FlowRequest = FlowRequest> {
   readonly request: R;
+  /** The most bytes to read for one `write`. It is small while the worker is short of memory. */
+  readonly readBytes?: number;
   /** Sets the event handler. Call it once, in the turn of the event loop that created the flow. */
   attach(handler: FlowHandler): void;
   /** Tells the entry that the exit has connected to the destination. */
@@ -43,26 +45,23 @@ export interface FlowMux {
   /** The flow may have something to send. */
   wake(flow: MuxFlow): void;
   accept(flow: MuxFlow): void;
-  credit(flow: MuxFlow, bytes: number): void;
+  /** Sends the credit that is due. */
+  credit(flow: MuxFlow, outOfOrderBytes: number): void;
   reset(flow: MuxFlow, code: ResetCode): void;
   /** Adds to the mux's count of queued bytes. Negative if bytes left the queue. */
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
   buffered(bytes: number): void;
-  bufferedBytes(): number;
-  /** Whether the mux has too much queued. Each flow may then queue less. */
+  /** Whether the worker has too much queued. Each flow may then queue less. */
   isBacklogged(): boolean;
-  /** Round-trip time of the path, or 0 if memory is short and receive windows must not grow. */
-  roundTripMs(): number;
   nowMs(): number;
 }
 
-/** Out-of-order data enlarges windows only while the mux buffers less. A stalled link would otherwise inflate them all. */
-const OUT_OF_ORDER_GROWTH_BYTES = 16 * 1024 * 1024;
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
+const BACKLOGGED_READ_BYTES = 8 * 1024;
 /**
- * A flow becomes bulk if a burst exceeds this. The size of a burst shrinks by {@link BULK_BYTES_PER_MS} per millisecond.
+ * A flow becomes bulk if a burst and its queue exceed this. The size of a burst shrinks by {@link BULK_BYTES_PER_MS} per millisecond.
  */
 const BULK_BYTES = 64 * 1024;
 const BULK_BYTES_PER_MS = 100;
@@ -71,8 +70,8 @@ const BULK_BYTES_PER_MS = 100;
 export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   readonly id: number;
   readonly request: R;
-  readonly sendWindow = new SendWindow();
-  readonly #receiveWindow = new ReceiveWindow();
+  readonly sendWindow: SendWindow;
+  readonly receiveWindow: ReceiveWindow;
   readonly #mux: FlowMux;
   #handler: FlowHandler | undefined;
   #queue: PooledBuffer[] = [];
@@ -99,7 +98,9 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #outOfOrderBytes = 0;
 
   /** @param isKnownToPeer whether the other side already knows the flow, because it opened it. */
-  constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean) {
+  constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean, windows?: Windows) {
+    this.sendWindow = new SendWindow(isKnownToPeer ? windows?.toOpener : windows?.fromOpener);
+    this.receiveWindow = new ReceiveWindow(isKnownToPeer ? windows?.fromOpener : windows?.toOpener);
     this.id = id;
     this.request = request;
     this.#mux = mux;
@@ -116,12 +117,16 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   }
 
   get bufferedBytes(): number {
-    return this.#receiveWindow.buffered;
+    return this.receiveWindow.buffered;
   }
 
-  /** Bytes that wait, for the reader or to be sent. */
-  get waitingBytes(): number {
-    return this.bufferedBytes + this.#queuedBytes;
+  /** Received bytes that wait for the reader, and not for earlier ones. */
+  get unreadBytes(): number {
+    return this.receiveWindow.buffered - this.#outOfOrderBytes;
+  }
+
+  get readBytes(): number {
+    return this.#mux.isBacklogged() ? BACKLOGGED_READ_BYTES : QUEUE_HIGH_BYTES;
   }
 
   /** Queued bytes that the send window allows. */
@@ -134,7 +139,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
    * can overtake the OPEN.
    */
   get isBulk(): boolean {
-    return this.#isKnownToPeer && this.#burstBytes > BULK_BYTES;
+    return this.#isKnownToPeer && this.#burstBytes + this.#queuedBytes > BULK_BYTES;
   }
 
   get sentBytes(): number {
@@ -167,7 +172,8 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.#queuedBytes += bytes.length;
     this.#mux.queued(bytes.length);
     this.#mux.wake(this);
-    this.#isWriterWaiting = this.#queuedBytes >= (this.#mux.isBacklogged() ? 1 : QUEUE_HIGH_BYTES);
+    const room = this.#mux.isBacklogged() ? 1 : Math.min(QUEUE_HIGH_BYTES, this.sendWindow.available);
+    this.#isWriterWaiting = this.#queuedBytes >= room;
     return !this.#isWriterWaiting;
   }
 
@@ -189,14 +195,12 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   consume(bytes: number): void {
     if (this.#isReset) return;
     this.#mux.buffered(-bytes);
-    this.#receiveWindow.consume(bytes);
+    this.receiveWindow.consume(bytes);
     this.#sendCredit();
   }
 
   #sendCredit(): void {
-    const outOfOrderBytes = this.#mux.bufferedBytes() < OUT_OF_ORDER_GROWTH_BYTES ? this.#outOfOrderBytes : 0;
-    const credit = this.#receiveWindow.credit(outOfOrderBytes, this.#mux.nowMs(), this.#mux.roundTripMs());
-    if (credit > 0 && this.#receiving === "open") this.#mux.credit(this, credit);
+    if (this.#receiving === "open") this.#mux.credit(this, this.#outOfOrderBytes);
   }
 
   /** Takes `most` bytes from the queue, in their original pieces, and spends credit for them. */
@@ -247,7 +251,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const isNew = offset >= this.#receivedBytes && this.#outOfOrder?.has(offset) !== true;
     if (!isNew || offset + bytes.length > (this.#endsAt ?? Number.POSITIVE_INFINITY))
       throw new ProtocolError("DATA is repeated or follows FIN");
-    this.#receiveWindow.receive(bytes.length);
+    this.receiveWindow.receive(bytes.length);
     if (this.#isReset) return;
     this.#mux.buffered(bytes.length);
     if (offset === this.#receivedBytes) this.#passOn(piece);
@@ -303,7 +307,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Drops the queued and the out-of-order data, and subtracts it from the mux's counts. */
   #drop(): void {
     this.#mux.queued(-this.#queuedBytes);
-    this.#mux.buffered(-this.#receiveWindow.buffered);
+    this.#mux.buffered(-this.receiveWindow.buffered);
     for (const { giveBack } of this.#queue) giveBack();
     this.#queue = [];
     this.#queuedBytes = 0;

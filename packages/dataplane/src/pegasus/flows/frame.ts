@@ -1,47 +1,15 @@
-import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import { buffers, type PooledBuffer } from "./buffer-pool.ts";
+import { ProtocolError } from "./protocol-error.ts";
+import { decodeRequest, encodeRequest, type FlowRequest, SERVICE_ID } from "./request.ts";
+import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type Windows } from "./window.ts";
+
+export { ProtocolError } from "./protocol-error.ts";
+export { type Endpoint, type FlowRequest, formatEndpoint, type OpenRequest, type RelayRequest } from "./request.ts";
 
 /**
  * The frames of a channel: a 10-byte header (type u8, payload length u24, flow id u48, big-endian) and a payload. A
  * malformed frame is a {@link ProtocolError}, and its receiver closes the session.
  */
-
-export interface Endpoint {
-  readonly address: IpAddress;
-  readonly port: number;
-}
-
-/** `192.0.2.1:80` or `[2001:db8::1]:80`. */
-export function formatEndpoint({ address, port }: Endpoint): string {
-  return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
-}
-
-/** The entry's request that the exit carries a flow. */
-export interface OpenRequest {
-  readonly serviceId: string;
-  /** The client. */
-  readonly source: Endpoint;
-  /** The address and port that the client connected to. */
-  readonly destination: Endpoint;
-  readonly transparent: boolean;
-  /** Whether the connection was captured on the service's own interface, and not by a route. */
-  readonly byInterface: boolean;
-}
-
-/** A flow between two hosts that carries no client's connection. Fingerprints are SHA-256 in lower-case hex. */
-export type PeerRequest =
-  | RelayRequest
-  /** Carries the packets of the tunnel between the two hosts if UDP is blocked. */
-  | { readonly type: "packets" };
-
-/** A request to a relay. */
-export type RelayRequest =
-  /** Wait for a peer that asks for this one. */
-  | { readonly type: "relay_listen" }
-  /** Connect to a peer that waits. */
-  | { readonly type: "relay_connect"; readonly fingerprint: string };
-
-export type FlowRequest = OpenRequest | PeerRequest;
 
 /** Why a flow was reset. RESET frames contain these numbers. */
 export const RESET_CODES = {
@@ -67,43 +35,51 @@ export type Frame =
   | { readonly type: "ping" }
   /** Services that end at the sender, and whose networks it cannot reach now. The flow id is 0. */
   | { readonly type: "pong"; readonly lostServiceIds: readonly string[] }
-  | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest }
+  | ({ readonly type: "pool" } & PoolGrant)
+  /** The sender gives up credit of the pool that it has not used. */
+  | { readonly type: "return"; readonly bytes: number }
+  | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows?: Windows }
   | { readonly type: "accept"; readonly flowId: number }
   /**
    * A DATA frame, or a part of one. `offset` is its position in the flow. `bytes` is not empty, and the receiver may
    * keep it until it calls `giveBack`.
    */
   | ({ readonly type: "data"; readonly flowId: number; readonly offset: number } & PooledBuffer)
+  /** The flow's reader has stalled while memory is short: send no DATA until the next CREDIT. */
+  | { readonly type: "hold"; readonly flowId: number }
   | { readonly type: "credit"; readonly flowId: number; readonly bytes: number }
   /** The sender's direction of the flow ends at `offset`. `isBroken`: its TCP connection was reset after these bytes. */
   | { readonly type: "fin"; readonly flowId: number; readonly offset: number; readonly isBroken: boolean }
   | { readonly type: "reset"; readonly flowId: number; readonly code: ResetCode };
 
-/** The other side broke the protocol, by a bug or an attack. */
-export class ProtocolError extends Error {
-  override readonly name = "ProtocolError";
+/** Credit for the DATA of all flows together, and the window with which new flows may start to send. */
+export interface PoolGrant {
+  readonly bytes: number;
+  readonly startWindow: number;
 }
 
 export const HEADER_BYTES = 10;
 const OFFSET_BYTES = 6;
+/** Two windows, the DSCP and the hop limit. */
+const START_BYTES = 8;
+const POOL_BYTES = 7;
 const FIN_BYTES = OFFSET_BYTES + 1;
 /** Limits how long a bulk flow can delay the others on its channel. */
 export const MAX_DATA_BYTES = 64 * 1024;
-/** The data of a frame that is 64 KiB long with its header. So frames fill TLS records. */
-export const SENT_DATA_BYTES = MAX_DATA_BYTES - 16;
+/** Four frames with so much data and a segment's header just fit 256 KiB. So they fill TLS records. */
+export const SENT_DATA_BYTES = MAX_DATA_BYTES - 19;
 const MAX_OPEN_BYTES = 128;
 const SERVICE_ID_BYTES = 30;
 const MAX_PONG_SERVICES = 1000;
 
 const TYPES = {
   ...{ open: 1, accept: 2, data: 3, credit: 4, fin: 5, reset: 6, ack: 7, goaway: 8 },
-  ...{ ping: 9, pong: 10 },
+  ...{ ping: 9, pong: 10, start: 11, pool: 12, return: 13, hold: 14 },
 } as const;
 /** The types of frames that name no flow. */
-const SESSION_TYPES: ReadonlySet<number> = new Set([TYPES.ack, TYPES.goaway, TYPES.ping, TYPES.pong]);
-const FLAG_TRANSPARENT = 1;
-const FLAG_BY_INTERFACE = 2;
-const SERVICE_ID = /^svc_[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
+const SESSION_TYPES: ReadonlySet<number> = new Set(
+  (["ack", "goaway", "ping", "pong", "pool", "return"] as const).map((name) => TYPES[name]),
+);
 const codesByNumber: ReadonlyMap<number, ResetCode> = new Map(
   Object.entries(RESET_CODES).map(([code, number]) => [number, code as ResetCode]),
 );
@@ -133,38 +109,38 @@ export function encodeDataHeader(flowId: number, offset: number, length: number)
   return withOffset(TYPES.data, flowId, offset, length);
 }
 
-/**
- * Payload for a connection: flags u8, family u8, source and destination (address, port u16), service id in ASCII. Payload
- * for a peer's own request: 0, 0, its number u8, and for `relay_connect` the 32 bytes of the fingerprint.
- */
-export function encodeOpen(flowId: number, request: FlowRequest): Buffer {
-  if ("type" in request) return encodePeerRequest(flowId, request);
-  const { source, destination } = request;
-  const flags = (request.transparent ? FLAG_TRANSPARENT : 0) | (request.byInterface ? FLAG_BY_INTERFACE : 0);
-  const endpointBytes = addressLength(source.address.family) + 2;
-  const length = 2 + 2 * endpointBytes + request.serviceId.length;
-  const frame = header(TYPES.open, flowId, length, length);
-  frame[HEADER_BYTES] = flags;
-  frame[HEADER_BYTES + 1] = source.address.family;
-  writeEndpoint(frame, HEADER_BYTES + 2, source);
-  writeEndpoint(frame, HEADER_BYTES + 2 + endpointBytes, destination);
-  frame.write(request.serviceId, HEADER_BYTES + 2 + 2 * endpointBytes, "latin1");
+/** @param windows absent in version 2, whose OPEN holds only the request. */
+export function encodeOpen(flowId: number, request: FlowRequest, windows?: Windows): Buffer {
+  const frame = encodeRequest(request, HEADER_BYTES + (windows === undefined ? 0 : START_BYTES));
+  writeHeader(frame, windows === undefined ? TYPES.open : TYPES.start, flowId, frame.length - HEADER_BYTES);
+  if (windows === undefined) return frame;
+  frame.writeUIntBE(windows.fromOpener, HEADER_BYTES, 3);
+  frame.writeUIntBE(windows.toOpener, HEADER_BYTES + 3, 3);
+  const { dscp = 0, hopLimit = 0 } = "type" in request ? {} : request;
+  frame[HEADER_BYTES + 6] = dscp;
+  frame[HEADER_BYTES + 7] = hopLimit;
   return frame;
 }
 
-const PEER_REQUESTS = ["relay_listen", "relay_connect", "packets"] as const;
-const FINGERPRINT_BYTES = 32;
+export function encodePool({ bytes, startWindow }: PoolGrant): Buffer {
+  const frame = header(TYPES.pool, 0, POOL_BYTES, POOL_BYTES);
+  frame.writeUInt32BE(bytes, HEADER_BYTES);
+  frame.writeUIntBE(startWindow, HEADER_BYTES + 4, 3);
+  return frame;
+}
 
-function encodePeerRequest(flowId: number, request: PeerRequest): Buffer {
-  const length = 3 + (request.type === "relay_connect" ? FINGERPRINT_BYTES : 0);
-  const frame = header(TYPES.open, flowId, length, length);
-  frame.set([0, 0, PEER_REQUESTS.indexOf(request.type)], HEADER_BYTES);
-  if (request.type === "relay_connect") frame.write(request.fingerprint, HEADER_BYTES + 3, "hex");
+export function encodeReturn(bytes: number): Buffer {
+  const frame = header(TYPES.return, 0, 4, 4);
+  frame.writeUInt32BE(bytes, HEADER_BYTES);
   return frame;
 }
 
 export function encodeAccept(flowId: number): Buffer {
   return header(TYPES.accept, flowId, 0, 0);
+}
+
+export function encodeHold(flowId: number): Buffer {
+  return header(TYPES.hold, flowId, 0, 0);
 }
 
 export function encodeCredit(flowId: number, bytes: number): Buffer {
@@ -244,7 +220,10 @@ export class FrameDecoder {
 const EMPTY = Buffer.alloc(0);
 
 function header(type: number, flowId: number, length: number, payloadRoom: number): Buffer {
-  const frame = Buffer.allocUnsafe(HEADER_BYTES + payloadRoom);
+  return writeHeader(Buffer.allocUnsafe(HEADER_BYTES + payloadRoom), type, flowId, length);
+}
+
+function writeHeader(frame: Buffer, type: number, flowId: number, length: number): Buffer {
   frame.writeUInt8(type, 0);
   frame.writeUIntBE(length, 1, 3);
   frame.writeUIntBE(flowId, 4, 6);
@@ -271,13 +250,19 @@ function payloadBounds(type: number): readonly [number, number] {
   switch (type) {
     case TYPES.open:
       return [1, MAX_OPEN_BYTES];
+    case TYPES.start:
+      return [START_BYTES + 1, START_BYTES + MAX_OPEN_BYTES];
     case TYPES.data:
       return [OFFSET_BYTES + 1, OFFSET_BYTES + MAX_DATA_BYTES];
+    case TYPES.pool:
+      return [POOL_BYTES, POOL_BYTES];
     case TYPES.credit:
+    case TYPES.return:
       return [4, 4];
     case TYPES.reset:
       return [1, 1];
     case TYPES.accept:
+    case TYPES.hold:
     case TYPES.goaway:
     case TYPES.ping:
       return [0, 0];
@@ -294,9 +279,20 @@ function payloadBounds(type: number): readonly [number, number] {
 function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
   switch (type) {
     case TYPES.open:
-      return { type: "open", flowId, request: decodeOpen(payload) };
+      return { type: "open", flowId, request: decodeRequest(payload) };
+    case TYPES.start: {
+      const windows = { fromOpener: decodeWindow(payload, 0), toOpener: decodeWindow(payload, 3) };
+      const request = decodeRequest(payload.subarray(START_BYTES), payload[6], payload[7]);
+      return { type: "open", flowId, request, windows };
+    }
+    case TYPES.pool:
+      return { type: "pool", bytes: payload.readUInt32BE(0), startWindow: decodeWindow(payload, 4) };
+    case TYPES.return:
+      return { type: "return", bytes: payload.readUInt32BE(0) };
     case TYPES.accept:
       return { type: "accept", flowId };
+    case TYPES.hold:
+      return { type: "hold", flowId };
     case TYPES.credit:
       return { type: "credit", flowId, bytes: decodeCredit(payload) };
     case TYPES.fin:
@@ -327,46 +323,9 @@ function decodeCredit(payload: Buffer): number {
   return bytes;
 }
 
-function decodeOpen(payload: Buffer): FlowRequest {
-  const flags = payload.readUInt8(0);
-  if (flags === 0 && payload[1] === 0) return decodePeerRequest(payload);
-  if ((flags & ~(FLAG_TRANSPARENT | FLAG_BY_INTERFACE)) !== 0) throw new ProtocolError("an OPEN has unknown flags");
-  const addressBytes = addressLength(payload[1]);
-  const endpointBytes = addressBytes + 2;
-  const serviceId = payload.subarray(2 + 2 * endpointBytes).toString("latin1");
-  if (!SERVICE_ID.test(serviceId)) throw new ProtocolError("an OPEN names no service");
-  return {
-    serviceId,
-    source: decodeEndpoint(payload.subarray(2, 2 + endpointBytes)),
-    destination: decodeEndpoint(payload.subarray(2 + endpointBytes, 2 + 2 * endpointBytes)),
-    transparent: (flags & FLAG_TRANSPARENT) !== 0,
-    byInterface: (flags & FLAG_BY_INTERFACE) !== 0,
-  };
-}
-
-function decodePeerRequest(payload: Buffer): PeerRequest {
-  const type = PEER_REQUESTS[payload[2] ?? PEER_REQUESTS.length];
-  const fingerprint = payload.toString("hex", 3);
-  const isWhole = fingerprint.length === (type === "relay_connect" ? 2 * FINGERPRINT_BYTES : 0);
-  if (type === undefined || !isWhole) throw new ProtocolError("an OPEN has an unknown request");
-  return type === "relay_connect" ? { type, fingerprint } : { type };
-}
-
-function addressLength(family: number | undefined): number {
-  if (family === 4) return 4;
-  if (family === 6) return 16;
-  throw new ProtocolError("an OPEN has an unknown address family");
-}
-
-function writeEndpoint(frame: Buffer, at: number, { address, port }: Endpoint): void {
-  const bytes = addressToBytes(address);
-  frame.set(bytes, at);
-  frame.writeUInt16BE(port, at + bytes.length);
-}
-
-function decodeEndpoint(bytes: Buffer): Endpoint {
-  const address = addressFromBytes(bytes.subarray(0, -2));
-  const port = bytes.readUInt16BE(bytes.length - 2);
-  if (address === undefined || port === 0) throw new ProtocolError("an OPEN has a malformed address");
-  return { address, port };
+function decodeWindow(payload: Buffer, at: number): number {
+  const bytes = payload.readUIntBE(at, 3);
+  if (bytes < MIN_WINDOW_BYTES || bytes > INITIAL_WINDOW_BYTES)
+    throw new ProtocolError(`a flow cannot start with a window of ${bytes} bytes`);
+  return bytes;
 }

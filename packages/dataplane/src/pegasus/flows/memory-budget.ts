@@ -1,23 +1,100 @@
+import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./window.ts";
+
 /**
- * Limits the memory of all sessions of a worker. It counts received bytes that wait for slow readers, queued bytes that
- * wait for a link, and sent bytes that are not acknowledged yet.
+ * Divides a worker's memory between its sessions. One half is for receiving: the credit of the sessions' pools, and the bytes
+ * that wait for slow readers. The other is for sending: bytes that wait for a link, or for their acknowledgement.
  */
+
+export const MAX_BUDGET_BYTES = 512 * 1024 * 1024;
+/** A flow's window counts against the budget for this long after its last credit. */
+const BUSY_MS = 1000;
+
 export class MemoryBudget {
-  /** The sessions' muxes. */
-  readonly users = new Set<MemoryUser>();
+  /** Called when there is memory again. A pool adds itself if it got less than it wanted. */
+  readonly waiting = new Set<() => void>();
+  /** The number of sessions with a pool. */
+  pools = 0;
+  readonly #halfBytes: number;
+  #promisedBytes = 0;
   #receivedBytes = 0;
   #queuedBytes = 0;
   #sentBytes = 0;
+  /** The enlarged windows of busy flows. Their data may arrive at any moment. */
+  readonly #busy = new Map<ReceiveWindow, { readonly size: number; readonly at: number }>();
+  #busyBytes = 0;
+  #sweptAt = 0;
+
+  constructor(bytes = MAX_BUDGET_BYTES) {
+    this.#halfBytes = bytes / 2;
+  }
+
+  /** Memory for received data that is neither used nor promised. */
+  get freeBytes(): number {
+    return Math.max(0, this.#halfBytes - this.#promisedBytes - this.#receivedBytes);
+  }
+
+  /** Whether peers without a pool have sent more than there is memory for. */
+  get isExceeded(): boolean {
+    return this.#receivedBytes > this.#halfBytes;
+  }
+
+  /** Flows must queue less. */
+  get isBacklogged(): boolean {
+    return this.#queuedBytes > this.#halfBytes / 2;
+  }
+
+  /** Channels must keep fewer unacknowledged bytes. */
+  get isSendingShort(): boolean {
+    return this.#sentBytes > this.#halfBytes / 2;
+  }
+
+  /** The credit that an idle session keeps. 500 of them together keep less than half of the memory. */
+  get idlePoolBytes(): number {
+    return Math.max(MIN_WINDOW_BYTES, Math.floor(this.#halfBytes / (8 * (this.pools + 15))));
+  }
+
+  /** The window of a new flow. It falls faster than the free memory, so that thousands of stalled flows still leave some. */
+  get startWindow(): number {
+    const share = (2 * this.freeBytes) / this.#halfBytes;
+    if (share >= 1) return INITIAL_WINDOW_BYTES;
+    return Math.max(MIN_WINDOW_BYTES, INITIAL_WINDOW_BYTES * 2 ** Math.floor(2 * Math.log2(share)));
+  }
+
+  /** The size to which a flow's window may grow now. Enlarged windows leave a quarter of the memory to the others. */
+  largestWindow(window: ReceiveWindow, nowMs: number): number {
+    if (nowMs - this.#sweptAt > BUSY_MS) this.#sweep(nowMs);
+    const others = this.#busyBytes - (this.#busy.get(window)?.size ?? 0);
+    const spare = this.freeBytes + window.buffered - this.#halfBytes / 4 - others;
+    return Math.max(this.startWindow, Math.floor(spare / 2));
+  }
+
+  /** Records that a flow has got credit. */
+  count(window: ReceiveWindow, at: number): void {
+    this.forget(window);
+    if (window.size <= INITIAL_WINDOW_BYTES) return;
+    this.#busy.set(window, { size: window.size, at });
+    this.#busyBytes += window.size;
+  }
+
+  forget(window: ReceiveWindow): void {
+    this.#busyBytes -= this.#busy.get(window)?.size ?? 0;
+    this.#busy.delete(window);
+  }
+
+  /** @param bytes negative if the credit was used or given back. */
+  addPromised(bytes: number): void {
+    this.#promisedBytes += bytes;
+  }
 
   /** @param bytes negative if they were passed on. */
   addReceived(bytes: number): void {
     this.#receivedBytes += bytes;
+    if (bytes < 0) this.wakeWaiting();
   }
 
   /** @param bytes negative if they were sent. */
   addQueued(bytes: number): void {
     this.#queuedBytes += bytes;
-    if (bytes > 0) this.enforce();
   }
 
   /** @param bytes negative if they were acknowledged. */
@@ -25,30 +102,12 @@ export class MemoryBudget {
     this.#sentBytes += bytes;
   }
 
-  /** Receive windows must not grow. */
-  get isReceivingShort(): boolean {
-    return this.#receivedBytes > SHORT_BYTES;
+  wakeWaiting(): void {
+    if (this.waiting.size > 0) for (const refill of [...this.waiting]) refill();
   }
 
-  /** Channels must keep fewer unacknowledged bytes. */
-  get isSendingShort(): boolean {
-    return this.#sentBytes > SHORT_BYTES;
-  }
-
-  /** If the worker is over its budget, resets the largest flow of the session that uses the most memory. */
-  enforce(): void {
-    if (this.#receivedBytes + this.#queuedBytes <= MAX_BYTES) return;
-    const [largest] = [...this.users].sort((a, b) => b.waitingBytes - a.waitingBytes);
-    largest?.resetLargestFlow();
+  #sweep(nowMs: number): void {
+    this.#sweptAt = nowMs;
+    for (const [window, { at }] of this.#busy) if (nowMs - at > BUSY_MS) this.forget(window);
   }
 }
-
-export interface MemoryUser {
-  /** Bytes that wait for readers or for a link. */
-  readonly waitingBytes: number;
-  /** Resets the flow with the most waiting bytes. */
-  resetLargestFlow(): void;
-}
-
-const SHORT_BYTES = 128 * 1024 * 1024;
-const MAX_BYTES = 512 * 1024 * 1024;

@@ -1,10 +1,11 @@
+import type { Clock } from "./clock.ts";
+import { CreditPool } from "./credit-pool.ts";
 import { type Flow, type FlowMux, MuxFlow } from "./flow.ts";
 import {
   encodeAccept,
   encodeCredit,
-  encodeDataHeader,
-  encodeFin,
   encodeGoaway,
+  encodeHold,
   encodeOpen,
   encodePing,
   encodePong,
@@ -12,40 +13,19 @@ import {
   type FlowRequest,
   type Frame,
   ProtocolError,
-  SENT_DATA_BYTES,
 } from "./frame.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
+import { type MuxChannel, Scheduler } from "./scheduler.ts";
+import { INITIAL_WINDOW_BYTES } from "./window.ts";
 
 /**
- * Multiplexes flows over the channels of a session. Only the side that dialled opens flows, with increasing ids. The
- * first channel carries control frames and small flows, so a lost packet of bulk data does not delay them. A bulk flow
- * is striped over the other channels: each takes the next frame when it is ready, and the receiver restores the order.
+ * Multiplexes flows over the channels of a session. Only the side that dialled opens flows, with increasing ids.
  *
  * A side forgets a flow when it has sent and received FIN, or sent and received RESET. It answers a RESET with a RESET.
  * It ignores late frames of forgotten flows. A frame of a flow that was never opened is a {@link ProtocolError}.
  */
 
-/** A byte stream under a mux. */
-export interface MuxChannel {
-  /** Whether the channel has a link. */
-  readonly isUp: boolean;
-  /** Whether the channel accepts a write now. When it becomes ready again, its owner calls {@link Mux.resume}. */
-  readonly isReady: boolean;
-  /** The most data to write at once. */
-  readonly writeBytes: number;
-  /** Copies the pieces and sends them in order. `bytes` is their total length. */
-  write(pieces: readonly Buffer[], bytes: number): void;
-}
-
-/**
- * When a deferred write runs: after all socket events of this turn of the event loop (so that their data leaves
- * together), after those of the next turn, or a few milliseconds later.
- */
-export type Deferral = "turn" | "next_turn" | "delayed";
-
-export interface MuxOptions {
-  readonly defer: (task: () => void, until: Deferral) => void;
-  readonly nowMs: () => number;
+export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
   /** Round-trip time of the path to the other side; 0 if it is not known yet. */
   readonly roundTripMs: () => number;
   /** Shared by all sessions of the worker. */
@@ -66,20 +46,9 @@ export interface MuxOptions {
 }
 
 /** A frame of a flow that is already open. */
-type FlowFrame = Exclude<Frame, { type: "open" | "ack" | "goaway" | "ping" | "pong" }>;
+type FlowFrame = Exclude<Extract<Frame, { flowId: number }>, { type: "open" }>;
 
 export const MAX_FLOWS = 32_768;
-/** The most control frames that may wait to be sent: several for each flow. */
-export const MAX_CONTROL_FRAMES = 8 * MAX_FLOWS;
-/** If more bytes are queued, each flow may queue only the data of one read. */
-const QUEUED_HIGH_BYTES = 32 * 1024 * 1024;
-/** If more received bytes wait for readers, receive windows do not grow. */
-const BUFFERED_HIGH_BYTES = 32 * 1024 * 1024;
-/**
- * If more received bytes wait for readers, the mux resets the flow with the most. Otherwise, stalled readers could use
- * up the host's memory.
- */
-const MAX_BUFFERED_BYTES = 128 * 1024 * 1024;
 /** The least round-trip time to assume, because two busy processes delay the data between them. */
 const MIN_ROUND_TRIP_MS = 2;
 
@@ -87,29 +56,24 @@ export class Mux {
   readonly #options: MuxOptions;
   readonly #flowMux: FlowMux = this.#createFlowMux();
   readonly #flowsById = new Map<number, MuxFlow>();
-  /** Carries control frames and small flows. */
-  #first: MuxChannel | undefined;
-  /** The least recently used one first. */
-  readonly #bulkChannels = new Set<MuxChannel>();
-  /** The flows that may have data to send on the first channel, and those for the bulk channels. */
-  readonly #smallFlows = new Set<MuxFlow>();
-  readonly #bulkFlows = new Set<MuxFlow>();
-  /** Channels with a scheduled write. */
-  readonly #deferred = new Set<MuxChannel>();
-  /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
-  #control: Buffer[] = [];
-  #isControlUrgent = false;
-  #isDelayedWriteDue = false;
+  readonly #pool: CreditPool;
+  readonly #scheduler: Scheduler;
   #highestId = 0;
   #queuedBytes = 0;
   #bufferedBytes = 0;
   #isClosed = false;
 
   constructor(options: MuxOptions) {
+    const { memory, nowMs, defer, onStuck } = options;
     this.#options = options;
-    options.memory.users.add(this);
+    this.#pool = new CreditPool({
+      ...{ memory, nowMs, roundTripMs: () => this.#roundTripMs },
+      send: (frame) => this.#scheduler.sendControl(frame),
+    });
+    this.#scheduler = new Scheduler({ defer, onStuck, pool: this.#pool, onOver: (flow) => this.#forget(flow) });
   }
 
+  /** Bytes that wait for readers or for a link. */
   get waitingBytes(): number {
     return this.#bufferedBytes + this.#queuedBytes;
   }
@@ -125,66 +89,107 @@ export class Mux {
 
   /** Adds a channel. The first one carries everything but bulk data. */
   add(channel: MuxChannel): void {
-    if (this.#first === undefined) this.#first = channel;
-    else this.#bulkChannels.add(channel);
+    this.#scheduler.add(channel);
   }
 
-  /** Opens a flow. Its data may follow at once, up to the initial window. */
+  /** Makes all flows share a pool of credit, as version 3 of the protocol does. Call it before the first flow. */
+  usePool(): void {
+    this.#pool.start();
+  }
+
+  /** Call it every few seconds. */
+  returnUnusedCredit(): void {
+    this.#pool.returnUnused();
+  }
+
+  /** Opens a flow. Its data may follow at once, up to its first window. */
   open<R extends FlowRequest>(request: R): Flow<R> {
     this.#highestId += 1;
-    const flow = new MuxFlow(this.#highestId, request, this.#flowMux, false);
+    const { windows } = this.#pool;
+    const flow = new MuxFlow(this.#highestId, request, this.#flowMux, false, windows);
     this.#flowsById.set(flow.id, flow);
-    // The client's first data has often arrived by the next turn. It then leaves in the same write.
-    if (this.#queueControl(encodeOpen(flow.id, request), "urgent")) this.#schedule(this.#first, "next_turn");
+    this.#scheduler.sendOpen(encodeOpen(flow.id, request, windows));
     return flow;
   }
 
   /** Asks the other side to open further flows in a new session. Flows of this session continue. */
   goAway(): void {
-    this.#sendControl(encodeGoaway());
+    this.#scheduler.sendControl(encodeGoaway());
   }
 
   /** Asks the other side to answer. */
   ping(): void {
-    this.#sendControl(encodePing());
+    this.#scheduler.sendControl(encodePing());
   }
 
   /** @throws ProtocolError if the other side broke the protocol. The caller closes the session. */
   receive(frame: Frame): void {
-    if (this.#isClosed || frame.type === "ack") return;
-    if (frame.type === "goaway") this.#options.onGoaway?.();
-    else if (frame.type === "ping") this.#sendControl(encodePong(this.#options.lostServiceIds?.() ?? []));
-    else if (frame.type === "pong") this.#options.onPong?.(frame.lostServiceIds);
-    else if (frame.type === "open") this.#receiveOpen(frame.flowId, frame.request);
-    else this.#receiveFlowFrame(frame);
+    if (this.#isClosed) return;
+    switch (frame.type) {
+      case "ack":
+        return;
+      case "goaway":
+        this.#options.onGoaway?.();
+        return;
+      case "ping":
+        this.#scheduler.sendControl(encodePong(this.#options.lostServiceIds?.() ?? []));
+        return;
+      case "pong":
+        this.#options.onPong?.(frame.lostServiceIds);
+        return;
+      case "pool":
+        this.#pool.grant(frame);
+        this.#scheduler.wakeAll();
+        return;
+      case "return":
+        this.#pool.takeBack(frame.bytes);
+        return;
+      case "open":
+        this.#receiveOpen(frame);
+        return;
+      case "data":
+        this.#pool.receive(frame.bytes.length);
+        this.#receiveFlowFrame(frame);
+        this.#pool.refill();
+        return;
+      default:
+        this.#receiveFlowFrame(frame);
+    }
   }
 
   /** Sends the data that waits for a channel that has become ready again. */
   resume(channel: MuxChannel): void {
-    const hasData = this.#queueOf(channel).size > 0;
-    if (hasData || (channel === this.#first && this.#isControlUrgent)) this.#pump(channel);
-    else if (channel === this.#first && this.#control.length > 0) this.#scheduleDelayed();
+    this.#scheduler.resume(channel);
+  }
+
+  /** Moves waiting flows to other channels after one has lost its link. */
+  reschedule(): void {
+    this.#scheduler.wakeAll();
   }
 
   /** Resets every flow, because the session has ended. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#options.memory.users.delete(this);
-    const flows = [...this.#flowsById.values()];
-    this.#flowsById.clear();
-    this.#smallFlows.clear();
-    this.#bulkFlows.clear();
-    for (const flow of flows) flow.receiveReset("link_lost");
+    this.#scheduler.close();
+    this.#pool.close();
+    for (const flow of [...this.#flowsById.values()]) {
+      this.#forget(flow);
+      flow.receiveReset("link_lost");
+    }
   }
 
-  #receiveOpen(flowId: number, request: FlowRequest): void {
+  get #roundTripMs(): number {
+    return Math.max(MIN_ROUND_TRIP_MS, this.#options.roundTripMs());
+  }
+
+  #receiveOpen({ flowId, request, windows }: Extract<Frame, { type: "open" }>): void {
     const { onOpen } = this.#options;
     if (onOpen === undefined) throw new ProtocolError("the side that was dialled opens a flow");
     if (flowId <= this.#highestId) throw new ProtocolError(`flow ${flowId} is opened a second time`);
     this.#highestId = flowId;
     if (this.#flowsById.size >= 2 * MAX_FLOWS) throw new ProtocolError("too many flows are left half ended");
-    const flow = new MuxFlow(flowId, request, this.#flowMux, true);
+    const flow = new MuxFlow(flowId, request, this.#flowMux, true, windows);
     this.#flowsById.set(flowId, flow);
     if (this.#flowsById.size > MAX_FLOWS) flow.reset("overloaded");
     else onOpen(flow);
@@ -204,10 +209,14 @@ export class Mux {
       case "data":
         flow.receiveData(frame.offset, frame);
         if (flow.isOver) this.#forget(flow);
+        else this.#holdIfStalled(flow);
+        return;
+      case "hold":
+        flow.sendWindow.isHeld = true;
         return;
       case "credit":
         flow.sendWindow.grant(frame.bytes);
-        if (!flow.isReset) this.#wake(flow);
+        if (!flow.isReset) this.#scheduler.wake(flow);
         return;
       case "fin":
         flow.receiveFin(frame.offset, frame.isBroken);
@@ -216,27 +225,44 @@ export class Mux {
       case "reset":
         if (!flow.isReset) {
           flow.receiveReset(frame.code);
-          this.#sendDelayed(encodeReset(flow.id, "cancelled"));
+          this.#scheduler.sendDelayed(encodeReset(flow.id, "cancelled"));
         }
         this.#forget(flow);
         return;
     }
   }
 
+  /** Credit cannot be taken back. If many readers stalled at once, their windows would use up the pool. */
+  #holdIfStalled({ id, isReset, receiveWindow, unreadBytes }: MuxFlow): void {
+    const { startWindow } = this.#options.memory;
+    if (startWindow === INITIAL_WINDOW_BYTES || unreadBytes < startWindow) return;
+    if (isReset || receiveWindow.isHeld || !this.#pool.isUsed) return;
+    receiveWindow.isHeld = true;
+    this.#scheduler.sendControl(encodeHold(id));
+  }
+
   #forget(flow: MuxFlow): void {
     this.#flowsById.delete(flow.id);
-    this.#dequeue(flow);
+    this.#scheduler.dequeue(flow);
+    this.#options.memory.forget(flow.receiveWindow);
   }
 
   #createFlowMux(): FlowMux {
     return {
-      wake: (flow) => this.#wake(flow),
-      accept: (flow) => this.#sendDelayed(encodeAccept(flow.id)),
-      credit: (flow, bytes) => this.#sendControl(encodeCredit(flow.id, bytes)),
+      wake: (flow) => this.#scheduler.wake(flow),
+      accept: (flow) => this.#scheduler.sendDelayed(encodeAccept(flow.id)),
+      credit: ({ id, receiveWindow: window }, outOfOrderBytes) => {
+        const { memory, nowMs } = this.#options;
+        const now = nowMs();
+        const bytes = window.credit(outOfOrderBytes, now, this.#roundTripMs, memory.largestWindow(window, now));
+        if (bytes === 0) return;
+        memory.count(window, now);
+        this.#scheduler.sendControl(encodeCredit(id, bytes));
+      },
       reset: (flow, code) => {
-        this.#dequeue(flow);
-        if (code === "cancelled") this.#sendDelayed(encodeReset(flow.id, code));
-        else this.#sendControl(encodeReset(flow.id, code));
+        this.#scheduler.dequeue(flow);
+        if (code === "cancelled") this.#scheduler.sendDelayed(encodeReset(flow.id, code));
+        else this.#scheduler.sendControl(encodeReset(flow.id, code));
       },
       queued: (bytes) => {
         this.#queuedBytes += bytes;
@@ -245,154 +271,20 @@ export class Mux {
       buffered: (bytes) => {
         this.#bufferedBytes += bytes;
         this.#options.memory.addReceived(bytes);
-        if (this.#bufferedBytes > MAX_BUFFERED_BYTES) this.resetLargestFlow(({ bufferedBytes }) => bufferedBytes);
-        else this.#options.memory.enforce();
+        if (bytes > 0 && !this.#pool.isUsed && this.#options.memory.isExceeded) this.#resetLargestFlow();
       },
-      bufferedBytes: () => this.#bufferedBytes,
       nowMs: () => this.#options.nowMs(),
-      isBacklogged: () => this.#queuedBytes > QUEUED_HIGH_BYTES,
-      roundTripMs: () => {
-        const hasMemory = this.#bufferedBytes < BUFFERED_HIGH_BYTES && !this.#options.memory.isReceivingShort;
-        return hasMemory ? Math.max(MIN_ROUND_TRIP_MS, this.#options.roundTripMs()) : 0;
-      },
+      isBacklogged: () => this.#options.memory.isBacklogged,
     };
   }
 
-  resetLargestFlow(sizeOf = (flow: MuxFlow): number => flow.waitingBytes): void {
+  /** Without a pool, nothing makes the other side wait, and stalled readers could use up the host's memory. */
+  #resetLargestFlow(): void {
     let largest: MuxFlow | undefined;
-    for (const flow of this.#flowsById.values()) {
-      if (!flow.isReset && sizeOf(flow) > (largest === undefined ? 0 : sizeOf(largest))) largest = flow;
-    }
+    for (const flow of this.#flowsById.values())
+      if (!flow.isReset && flow.bufferedBytes > (largest?.bufferedBytes ?? 0)) largest = flow;
     if (largest === undefined) return;
     largest.receiveReset("overloaded");
-    this.#dequeue(largest);
-    this.#sendControl(encodeReset(largest.id, "overloaded"));
-  }
-
-  #wake(flow: MuxFlow): void {
-    if (flow.sendableBytes === 0 && !flow.isFinDue) return;
-    if (this.#enqueue(flow) === this.#bulkFlows) this.#scheduleBulk();
-    else this.#schedule(this.#first);
-  }
-
-  /** Queues the flow for the channels that may carry it now. Returns that queue. */
-  #enqueue(flow: MuxFlow): Set<MuxFlow> {
-    const isBulk = flow.isBulk && [...this.#bulkChannels].some(({ isUp }) => isUp);
-    const [queue, other] = isBulk ? [this.#bulkFlows, this.#smallFlows] : [this.#smallFlows, this.#bulkFlows];
-    other.delete(flow);
-    return queue.add(flow);
-  }
-
-  #dequeue(flow: MuxFlow): void {
-    this.#smallFlows.delete(flow);
-    this.#bulkFlows.delete(flow);
-  }
-
-  /** Schedules a write on one bulk channel. If that leaves data, the next channel follows. */
-  #scheduleBulk(): void {
-    if (this.#bulkFlows.size === 0) return;
-    const channels = [...this.#bulkChannels];
-    if (channels.some((channel) => this.#deferred.has(channel))) return;
-    this.#schedule(channels.find(({ isReady }) => isReady));
-  }
-
-  #sendControl(frame: Buffer): void {
-    if (this.#queueControl(frame, "urgent")) this.#schedule(this.#first);
-  }
-
-  /** Sends a frame that may be batched: with the next write, or alone a few milliseconds later. */
-  #sendDelayed(frame: Buffer): void {
-    if (this.#queueControl(frame, "delayed")) this.#scheduleDelayed();
-  }
-
-  #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
-    if (this.#isClosed) return false;
-    this.#control.push(frame);
-    if (priority === "urgent") this.#isControlUrgent = true;
-    if (this.#control.length <= MAX_CONTROL_FRAMES) return true;
-    this.#options.onStuck();
-    return false;
-  }
-
-  #takeControl(): Buffer[] {
-    const frames = this.#control;
-    this.#control = [];
-    this.#isControlUrgent = false;
-    return frames;
-  }
-
-  #schedule(channel: MuxChannel | undefined, until: Deferral = "turn"): void {
-    if (channel?.isReady !== true || this.#deferred.has(channel)) return;
-    this.#deferred.add(channel);
-    this.#options.defer(() => {
-      this.#deferred.delete(channel);
-      this.#pump(channel);
-    }, until);
-  }
-
-  #scheduleDelayed(): void {
-    const first = this.#first;
-    if (this.#isDelayedWriteDue || first?.isReady !== true || this.#deferred.has(first)) return;
-    this.#isDelayedWriteDue = true;
-    this.#options.defer(() => {
-      this.#isDelayedWriteDue = false;
-      if (this.#control.length > 0) this.#pump(first);
-    }, "delayed");
-  }
-
-  /**
-   * Writes once: on the first channel the control frames, then one DATA frame of each flow in turn until the write is
-   * full.
-   */
-  #pump(channel: MuxChannel): void {
-    if (this.#isClosed || !channel.isReady) return;
-    const pieces = channel === this.#first ? this.#takeControl() : [];
-    let bytes = 0;
-    for (const piece of pieces) bytes += piece.length;
-    const served = new Set<MuxFlow>();
-    const borrowed: (() => void)[] = [];
-    const flows = this.#queueOf(channel);
-    const most = channel.writeBytes;
-    // The loop also visits flows that are added meanwhile, so a flow with more data gets its next turn after the
-    // others.
-    for (const flow of flows) {
-      if (bytes >= most) break;
-      flows.delete(flow);
-      bytes += this.#takeTurn(flow, most - bytes, pieces, borrowed);
-      served.add(flow);
-    }
-    if (bytes === 0) return;
-    // Moves the channel behind the others.
-    if (this.#bulkChannels.delete(channel)) this.#bulkChannels.add(channel);
-    channel.write(pieces, bytes);
-    for (const giveBack of borrowed) giveBack();
-    for (const flow of served) flow.notifyWritable();
-    this.#scheduleBulk();
-  }
-
-  #queueOf(channel: MuxChannel): Set<MuxFlow> {
-    return channel === this.#first ? this.#smallFlows : this.#bulkFlows;
-  }
-
-  #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {
-    const bytes = Math.min(flow.sendableBytes, SENT_DATA_BYTES, most);
-    let framed = 0;
-    if (bytes > 0) {
-      const header = encodeDataHeader(flow.id, flow.sentBytes, bytes);
-      pieces.push(header);
-      flow.takeQueued(bytes, (piece) => {
-        pieces.push(piece.bytes);
-        borrowed.push(piece.giveBack);
-      });
-      framed = header.length + bytes;
-    }
-    if (flow.isFinDue) {
-      const fin = encodeFin(flow.id, flow.sentBytes, flow.isBroken);
-      pieces.push(fin);
-      framed += fin.length;
-      flow.finSent();
-      if (flow.isOver) this.#forget(flow);
-    } else if (flow.sendableBytes > 0) this.#enqueue(flow);
-    return framed;
+    this.#flowMux.reset(largest, "overloaded");
   }
 }

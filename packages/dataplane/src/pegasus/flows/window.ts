@@ -1,4 +1,4 @@
-import { ProtocolError } from "./frame.ts";
+import { ProtocolError } from "./protocol-error.ts";
 
 /**
  * Credit-based flow control for one direction of a flow. The receiver grants new credit for the bytes that it has
@@ -6,21 +6,32 @@ import { ProtocolError } from "./frame.ts";
  * receiver until lost packets of other channels have arrived.
  */
 
-/**
- * Bytes that a flow may send before the first CREDIT. This is part of the protocol: both sides must use the same value.
- */
+/** The bytes that a flow may send in each direction before the first CREDIT. */
+export interface Windows {
+  readonly fromOpener: number;
+  readonly toOpener: number;
+}
+
+/** The largest window that a flow starts with. In version 2 of the protocol, all do. */
 export const INITIAL_WINDOW_BYTES = 256 * 1024;
+export const MIN_WINDOW_BYTES = 4 * 1024;
 /** The largest window that the protocol allows. */
 export const MAX_WINDOW_BYTES = 64 * 1024 * 1024;
 
 const GROWTH_ROUND_TRIPS = 2;
 
 export class SendWindow {
-  #available = INITIAL_WINDOW_BYTES;
+  #available: number;
+  /** Whether the receiver has asked to wait for its next CREDIT. */
+  isHeld = false;
+
+  constructor(bytes = INITIAL_WINDOW_BYTES) {
+    this.#available = bytes;
+  }
 
   /** Bytes that may be sent now. */
   get available(): number {
-    return this.#available;
+    return this.isHeld ? 0 : this.#available;
   }
 
   /** @throws RangeError if `bytes` exceeds the available credit, which is a bug in the caller. */
@@ -33,17 +44,29 @@ export class SendWindow {
   grant(bytes: number): void {
     if (this.#available + bytes > MAX_WINDOW_BYTES) throw new ProtocolError("a CREDIT exceeds the largest window");
     this.#available += bytes;
+    this.isHeld = false;
   }
 }
 
 export class ReceiveWindow {
-  #size = INITIAL_WINDOW_BYTES;
+  #size: number;
   /** Credit for bytes that have not arrived yet. */
-  #granted = INITIAL_WINDOW_BYTES;
+  #granted: number;
   #buffered = 0;
   /** When the last quarter of the window was complete, and the bytes that have arrived since. */
   #quarterAt: number | undefined;
   #arrived = 0;
+  /** Whether the sender was asked to wait for the next CREDIT. */
+  isHeld = false;
+
+  constructor(size = INITIAL_WINDOW_BYTES, granted = size) {
+    this.#size = size;
+    this.#granted = granted;
+  }
+
+  get granted(): number {
+    return this.#granted;
+  }
 
   /** Bytes received and not yet passed on. */
   get buffered(): number {
@@ -67,23 +90,33 @@ export class ReceiveWindow {
     this.#buffered -= bytes;
   }
 
+  /** Takes back credit that the sender has not used. @throws ProtocolError if it did not have that much. */
+  takeBack(bytes: number, leastSize: number): void {
+    if (bytes > this.#granted) throw new ProtocolError("a RETURN exceeds the credit");
+    this.#granted -= bytes;
+    this.#size = Math.max(leastSize, this.#size - bytes);
+  }
+
   /**
    * Returns the credit to send now, which is 0 until it reaches a quarter of the window. The window first doubles if a
    * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up.
    * @param outOfOrderBytes the buffered bytes that wait for a lost packet, not for the reader.
-   * @param roundTripMs 0 if the window must not grow.
+   * @param mostBytes the largest window that there is memory for. A larger one shrinks as its credit is used.
    */
-  credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number): number {
-    const quarter = this.#size / 4;
+  credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number, mostBytes = MAX_WINDOW_BYTES): number {
+    const quarter = Math.min(this.#size, mostBytes) / 4;
     if (this.#arrived >= quarter && this.#buffered - outOfOrderBytes < quarter) {
-      const isFast = nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs;
-      if (isFast && this.#size < MAX_WINDOW_BYTES) this.#size *= 2;
+      if (nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs) this.#size *= 2;
       this.#arrived = 0;
       this.#quarterAt = nowMs;
     }
+    this.#size = Math.min(this.#size, mostBytes, MAX_WINDOW_BYTES);
     const owed = this.#size - this.#granted - this.#buffered;
-    if (owed < quarter) return 0;
-    this.#granted += owed;
-    return owed;
+    const isReleased = this.isHeld && this.#buffered === outOfOrderBytes;
+    if (owed < quarter && !isReleased) return 0;
+    const bytes = Math.max(owed, isReleased ? 1 : 0);
+    this.isHeld = false;
+    this.#granted += bytes;
+    return bytes;
   }
 }

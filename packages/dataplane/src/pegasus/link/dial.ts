@@ -1,13 +1,19 @@
+import { isIP } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import type { PegasusPeer } from "../contract.ts";
+import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { TlsIdentity } from "./certificate.ts";
-import { LINK_PROTOCOL, LINK_TLS, provenFingerprint, type REVERSE_PROTOCOL } from "./link.ts";
+import { LINK_TLS, type LinkKind, PROTOCOLS, provenFingerprint } from "./link.ts";
 
 /** Opens a TLS connection to a peer, at one of its addresses or over a relay. */
+
+/** The line of a host without a list of uplinks: wherever its routes lead. */
+export const ROUTED: PegasusUplink = { name: "", addresses: [] };
 
 const HANDSHAKE_MS = 4000;
 /** The delay between attempts that RFC 8305 recommends. */
 const NEXT_ADDRESS_MS = 250;
+/** The link port gets this head start, because a link through the agent is slower. */
+const SHARED_PORT_MS = 600;
 
 /** An authenticated connection to a peer. */
 export interface Dialled {
@@ -18,11 +24,15 @@ export interface Dialled {
   readonly address?: string;
   /** The peer that relays the connection. Undefined if it is direct. */
   readonly relayId?: string;
+  /** Whether it leads through the peer's agent. */
+  readonly isShared?: boolean;
 }
 
 export interface DialOptions {
   readonly identity: TlsIdentity;
-  readonly protocol?: typeof LINK_PROTOCOL | typeof REVERSE_PROTOCOL;
+  readonly kind?: LinkKind;
+  /** The lines to try, in order. One without addresses follows the host's routes, which is the default. */
+  readonly uplinks?: readonly PegasusUplink[];
   /** One attempt for each relay, in case no address answers soon. */
   readonly viaRelays?: readonly Attempt[];
   /** Whether to try them before the addresses. */
@@ -34,19 +44,25 @@ export interface DialOptions {
  * `done` once, unless the returned function cancels the dial.
  */
 export function dialPeer(
-  peer: Pick<PegasusPeer, "addresses" | "port" | "tlsFingerprint">,
-  { identity, protocol = LINK_PROTOCOL, viaRelays = [], isRelayFirst = false }: DialOptions,
+  peer: Pick<PegasusPeer, "addresses" | "port" | "sharedPorts" | "tlsFingerprint">,
+  { identity, kind = "link", uplinks = [ROUTED], viaRelays = [], isRelayFirst = false }: DialOptions,
   done: (result: Dialled | DialError) => void,
 ): () => void {
-  const direct = peer.addresses.map(
-    (address): Attempt => ({
-      afterMs: NEXT_ADDRESS_MS,
-      begin: (dialled) => {
-        const socket = connect({ ...tlsOptions(identity, protocol), host: address, port: peer.port });
-        const dial = { socket, where: `${address} port ${peer.port}`, address };
-        return awaitHandshake(dial, peer.tlsFingerprint, dialled);
-      },
-    }),
+  const targets = [
+    ...peer.addresses.map((address) => ({ address, port: peer.port, isShared: false })),
+    ...(peer.sharedPorts ?? []).map((endpoint) => ({ ...endpoint, isShared: true })),
+  ];
+  const direct = targets.flatMap(({ address, port, isShared }) =>
+    sourcesFor(address, uplinks).map(
+      (source): Attempt => ({
+        afterMs: isShared ? SHARED_PORT_MS : NEXT_ADDRESS_MS,
+        begin: (dialled) => {
+          const socket = connect({ ...tlsOptions(identity, kind), host: address, port, ...source });
+          const dial = { socket, where: `${address} port ${port}`, address, isShared };
+          return awaitHandshake(dial, peer.tlsFingerprint, dialled);
+        },
+      }),
+    ),
   );
   const attempts = isRelayFirst ? [...viaRelays, ...direct] : [...direct, ...viaRelays];
   if (attempts.length > 0) return raceAttempts(attempts, done);
@@ -54,8 +70,15 @@ export function dialPeer(
   return () => clearTimeout(timer);
 }
 
-export function tlsOptions({ privateKey: key, certificate: cert }: TlsIdentity, protocol: string = LINK_PROTOCOL) {
-  return { ...LINK_TLS, ALPNProtocols: [protocol], key, cert };
+function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { readonly localAddress?: string }[] {
+  return uplinks.flatMap(({ addresses }) => {
+    const localAddress = addresses.find((one) => isIP(one) === isIP(destination));
+    return addresses.length === 0 ? [{}] : localAddress === undefined ? [] : [{ localAddress }];
+  });
+}
+
+export function tlsOptions({ privateKey: key, certificate: cert }: TlsIdentity, kind: LinkKind = "link") {
+  return { ...LINK_TLS, ALPNProtocols: [...PROTOCOLS[kind]], key, cert };
 }
 
 /** Waits until the other side has proven its certificate. Returns a function that cancels the connection. */

@@ -1,5 +1,5 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "../flows/session.ts";
 
 /**
  * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to

@@ -4,12 +4,14 @@ import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import type { Flow } from "../flows/flow.ts";
+import type { Receiver } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
+import { MAX_CHANNELS, Session } from "../flows/session.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { HandshakeLimit } from "./handshake-limit.ts";
-import { LINK_PROTOCOL, LINK_TLS, PegasusLink, provenFingerprint, REVERSE_PROTOCOL, type Receiver } from "./link.ts";
-import { decodePreface, encodeReply, MAX_CHANNELS, PREFACE_BYTES, type Preface } from "./preface.ts";
-import { Session } from "./session.ts";
+import { LINK_TLS, linkKindOf, PegasusLink, PROTOCOLS, provenFingerprint } from "./link.ts";
+import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
+import { systemClock } from "./system-clock.ts";
 
 /**
  * Accepts the links that other hosts dial, and keeps their sessions. It disconnects hosts that are not in the plan
@@ -54,6 +56,8 @@ export class LinkServer {
   readonly #links = new Set<PegasusLink>();
   /** The links that peers have dialled directly: neither reverse nor relayed. */
   readonly #directLinks = new WeakSet<PegasusLink>();
+  /** The links for bulk data. */
+  readonly #bulkLinks = new WeakSet<PegasusLink>();
   /** By owner (the peer's fingerprint and the number of its worker) and session id. */
   readonly #sessionsByKey = new Map<string, Session>();
   #isRetired = false;
@@ -66,7 +70,7 @@ export class LinkServer {
     const { privateKey, certificate } = options.identity;
     this.#server = createServer({
       ...LINK_TLS,
-      ALPNProtocols: [LINK_PROTOCOL, REVERSE_PROTOCOL],
+      ALPNProtocols: Object.values(PROTOCOLS).flat(),
       key: privateKey,
       cert: certificate,
       requestCert: true,
@@ -154,7 +158,7 @@ export class LinkServer {
       socket.destroy();
       return;
     }
-    if (socket.alpnProtocol === REVERSE_PROTOCOL) this.#options.onReverse(socket, fingerprint);
+    if (linkKindOf(socket) !== "link") this.#options.onReverse(socket, fingerprint);
     else {
       const link = this.serve(socket, fingerprint);
       if (!link.isRelayed) this.#directLinks.add(link);
@@ -174,6 +178,19 @@ export class LinkServer {
   /** Whether the peer has a link that it dialled directly. */
   isDialledBy(fingerprint: string): boolean {
     return [...this.#links].some((link) => link.fingerprint === fingerprint && this.#directLinks.has(link));
+  }
+
+  /** Whether the peer could use a line with these addresses, and has no link for bulk data on it. */
+  lacksLine(fingerprint: string, addresses: readonly string[]): boolean {
+    const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
+    const isOnLine = (link: PegasusLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
+    return !links.some((link) => link.version === 2 || isOnLine(link));
+  }
+
+  /** Closes the links on a line that is no longer used. */
+  closeLine(addresses: readonly string[]): void {
+    for (const link of [...this.#links])
+      if (addresses.includes(link.localAddress ?? "")) link.close("its line is no longer used");
   }
 
   /**
@@ -209,6 +226,7 @@ export class LinkServer {
       link.end();
       return () => {};
     }
+    if (preface.channel > 0) this.#bulkLinks.add(link);
     link.write(encodeReply({ type: "joined", received: session.leave(preface.channel) }));
     return session.join(preface.channel, link, preface.received);
   }
@@ -228,6 +246,7 @@ export class LinkServer {
     this.#endOrphans(owner);
     const session = new Session({
       id: sessionId,
+      clock: systemClock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),
       lostServiceIds: () => this.#options.lostServiceIds?.(fingerprint) ?? [],

@@ -1,19 +1,31 @@
 import type { TLSSocket } from "node:tls";
 import { ProtocolError } from "../flows/frame.ts";
-import { QueueDrain } from "../flows/queue-drain.ts";
+import type { Receiver, SessionLink } from "../flows/lane.ts";
 import { fingerprintOf } from "./certificate.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import { limitRate, limitUnsent, measurePath, type PathMeasure, tuneLinkSocket } from "./socket.ts";
+import { limitUnsent, measurePath, type PathMeasure, tuneLinkSocket } from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
-/** The protocol's name and version. Both sides must agree on it during the handshake (ALPN). */
-export const LINK_PROTOCOL = "arctic-pegasus/2";
 /**
- * The protocol of a reverse link: the side that was dialled uses it as if it had dialled. So a host behind NAT can be
- * reached.
+ * What a link is for. The handshake names it (ALPN), with the protocol's version.
+ * - `link`: the side that dials opens flows.
+ * - `reverse`: the side that was dialled uses it as if it had dialled. So a host behind NAT can be reached.
+ * - `line`: the same, from one of several uplinks. It adds to the other links.
  */
-export const REVERSE_PROTOCOL = "arctic-pegasus-reverse/2";
+export type LinkKind = "link" | "reverse" | "line";
+
+/** The newest version first. */
+export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
+  link: ["arctic-pegasus/3", "arctic-pegasus/2"],
+  reverse: ["arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
+  line: ["arctic-pegasus-line/3"],
+};
+
+/** Undefined if the other side speaks none of our protocols. */
+export function linkKindOf({ alpnProtocol }: TLSSocket): LinkKind | undefined {
+  return (["link", "reverse", "line"] as const).find((kind) => PROTOCOLS[kind].includes(String(alpnProtocol)));
+}
 
 /** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */
 export const LINK_TLS = {
@@ -26,13 +38,11 @@ export const LINK_TLS = {
 const KEEP_ALIVE_MS = 5_000;
 /** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
 const USER_TIMEOUT_MS = 8_000;
-/** The kernel accepts no more if it holds this many unsent bytes. A small request waits behind them. */
-const UNSENT_BYTES = 256 * 1024;
-/** The same for links without small requests: what the link sends in a round trip, within bounds. */
-const MIN_UNSENT_BULK_MS = 15;
-const MAX_UNSENT_BULK_MS = 50;
-const MIN_UNSENT_BULK_BYTES = 32 * 1024;
-const MAX_UNSENT_BULK_BYTES = 2 * 1024 * 1024;
+/** The kernel accepts no more if it holds what the link sends in a round trip, within these bounds. */
+const MIN_UNSENT_MS = 15;
+const MAX_UNSENT_MS = 50;
+const MIN_UNSENT_BYTES = 32 * 1024;
+const MAX_UNSENT_BYTES = 2 * 1024 * 1024;
 const ADAPT_EVERY_MS = 10;
 /** The most bytes of one write. */
 const WRITE_BYTES = 256 * 1024;
@@ -41,7 +51,7 @@ const WRITE_BYTES = 256 * 1024;
 const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 
 /** A guess that lets receive windows grow enough for two long paths. */
-const RELAYED_ROUND_TRIP_MS = 100;
+const INDIRECT_ROUND_TRIP_MS = 100;
 
 export interface LinkOptions {
   readonly socket: TLSSocket;
@@ -54,33 +64,30 @@ export interface LinkOptions {
   readonly onClosed: (link: PegasusLink, reason: string) => void;
 }
 
-/** Receives bytes from the link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
-export type Receiver = (chunk: Buffer) => void;
-
 /**
  * The SHA-256 of the certificate that the other side proved in this handshake. Undefined if it proved none, speaks
  * another protocol or resumed an earlier TLS session.
  */
 export function provenFingerprint(socket: TLSSocket): string | undefined {
-  const isOurs = socket.alpnProtocol === LINK_PROTOCOL || socket.alpnProtocol === REVERSE_PROTOCOL;
-  if (!isOurs || socket.isSessionReused()) return undefined;
+  if (linkKindOf(socket) === undefined || socket.isSessionReused()) return undefined;
   const certificate = socket.getPeerX509Certificate();
   return certificate === undefined ? undefined : fingerprintOf(certificate.raw);
 }
 
-export class PegasusLink {
+export class PegasusLink implements SessionLink {
   readonly fingerprint: string;
+  readonly version: 2 | 3;
+  /** The addresses of both ends. Undefined if the link runs over a relay. */
+  readonly localAddress: string | undefined;
+  readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
   readonly isRelayed: boolean;
   readonly #options: LinkOptions;
   readonly #socket: TLSSocket;
   #preface: Buffer = Buffer.alloc(0);
   #receiver: Receiver = (chunk) => this.#receivePreface(chunk);
-  #carriesBulk = false;
-  #unsentBytes = UNSENT_BYTES;
-  #writeBytes = WRITE_BYTES;
-  readonly #drain = new QueueDrain();
-  #maxBytesPerMs: number | undefined;
+  #unsentBytes = 0;
+  #writeBytes = MIN_UNSENT_BYTES / 2;
   #adaptedAt = 0;
   #isClosed = false;
 
@@ -90,12 +97,18 @@ export class PegasusLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
+    this.version = String(options.socket.alpnProtocol).endsWith("/2") ? 2 : 3;
+    this.localAddress = withoutMapping(options.socket.localAddress);
+    this.remoteAddress = withoutMapping(options.socket.remoteAddress);
+    if (this.isRelayed) this.#writeBytes = WRITE_BYTES;
     this.#listen();
   }
 
   /** Round-trip time of the path, as the kernel measured it. */
   get roundTripMs(): number {
-    return this.isRelayed ? RELAYED_ROUND_TRIP_MS : (measurePath(this.#socket)?.roundTripMs ?? 0);
+    // The agent passes links from its own port on to the loopback address.
+    const isIndirect = this.isRelayed || this.localAddress === "127.0.0.1";
+    return isIndirect ? INDIRECT_ROUND_TRIP_MS : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
 
   /** The segments that it has sent, and how many of them again. */
@@ -103,23 +116,14 @@ export class PegasusLink {
     return measurePath(this.#socket)?.segments ?? { sent: 0, resent: 0 };
   }
 
-  /**
-   * The most bytes to write now. Bulk data is striped over several links, and bytes queued in a slow one delay the data
-   * of the others.
-   */
+  /** The most bytes to write now. What waits in the kernel delays all flows that come after it. */
   get writeBytes(): number {
     return this.#writeBytes;
   }
 
-  /** Adapts the link to bulk data. Small requests must use another link. */
-  carryBulk(): void {
-    this.#carriesBulk = true;
-    this.#adapt();
-  }
-
   /** Calls `written` when the kernel has accepted the bytes, which must not change before. */
   write(bytes: Buffer, written: () => void = () => {}): void {
-    if (this.#carriesBulk && performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adapt();
+    if (performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adapt();
     this.#socket.write(bytes, (error) => {
       if (!error) written();
     });
@@ -142,7 +146,6 @@ export class PegasusLink {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     tuneLinkSocket(socket, USER_TIMEOUT_MS);
-    limitUnsent(socket, this.#unsentBytes);
     socket.on("error", (error) => this.close(error.message));
     socket.on("end", () => this.close("the other side closed it"));
     socket.on("close", () => this.close("it was closed"));
@@ -159,21 +162,13 @@ export class PegasusLink {
     });
   }
 
+  /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
   #adapt(): void {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
-    const most = this.#drain.limit(path, this.#adaptedAt);
-    if (most !== this.#maxBytesPerMs) limitRate(this.#socket, most);
-    this.#maxBytesPerMs = most;
-    this.#adaptUnsent(path);
-  }
-
-  /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
-  #adaptUnsent(path: PathMeasure): void {
-    const ms = Math.min(MAX_UNSENT_BULK_MS, Math.max(MIN_UNSENT_BULK_MS, path.roundTripMs));
-    const wanted = Math.max(MIN_UNSENT_BULK_BYTES, Math.round(path.bytesPerMs * ms));
-    const bytes = Math.min(MAX_UNSENT_BULK_BYTES, wanted);
+    const ms = Math.min(MAX_UNSENT_MS, Math.max(MIN_UNSENT_MS, path.roundTripMs));
+    const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
     this.#unsentBytes = bytes;
     this.#writeBytes = Math.min(WRITE_BYTES, Math.floor(bytes / 2));
@@ -199,3 +194,6 @@ export class PegasusLink {
     if (bytes.length > prefaceBytes) this.#receive(bytes.subarray(prefaceBytes));
   }
 }
+
+/** A listener for both families reports IPv4 addresses inside IPv6 ones. */
+const withoutMapping = (address: string | undefined): string | undefined => address?.replace(/^::ffff:(?=\d+\.)/, "");

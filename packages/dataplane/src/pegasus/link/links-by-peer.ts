@@ -1,4 +1,4 @@
-import type { PegasusCounters, PegasusPeer } from "../contract.ts";
+import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Dialled } from "./dial.ts";
 import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
@@ -16,6 +16,7 @@ export class LinksByPeer {
   readonly #currentByPeer = new Map<string, PeerLinks>();
   /** Links that close after their last flow. */
   readonly #leaving = new Set<PeerLinks>();
+  #uplinks: readonly PegasusUplink[] | undefined;
   #isRetired = false;
 
   constructor(options: LinksByPeerOptions) {
@@ -40,11 +41,13 @@ export class LinksByPeer {
   }
 
   /** Keeps links to these peers, and closes the others. */
-  apply(peersById: ReadonlyMap<string, PegasusPeer>): void {
+  apply(peersById: ReadonlyMap<string, PegasusPeer>, uplinks?: readonly PegasusUplink[]): void {
+    this.#uplinks = uplinks;
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) {
       const peer = peersById.get(links.peer.peerId);
       if (peer?.tlsFingerprint === links.peer.tlsFingerprint) links.update(peer);
       else this.#close(links, "its peer left the plan");
+      links.useUplinks(uplinks);
     }
     if (this.#isRetired) return;
     for (const [peerId, peer] of peersById) if (!this.#currentByPeer.has(peerId)) this.#dial(peer);
@@ -72,15 +75,19 @@ export class LinksByPeer {
 
   #dial(peer: PegasusPeer): void {
     const { onDown, ...options } = this.#options;
-    const links: PeerLinks = new PeerLinks(peer, {
-      ...options,
-      onDown: () => onDown?.(peer.peerId),
-      onGoaway: () => {
-        if (this.#currentByPeer.get(peer.peerId) !== links) return;
-        this.#leave(links);
-        this.#dial(links.peer);
+    const links: PeerLinks = new PeerLinks(
+      peer,
+      {
+        ...options,
+        onDown: () => onDown?.(peer.peerId),
+        onGoaway: () => {
+          if (this.#currentByPeer.get(peer.peerId) !== links) return;
+          this.#leave(links);
+          this.#dial(links.peer);
+        },
       },
-    });
+      this.#uplinks,
+    );
     this.#currentByPeer.set(peer.peerId, links);
   }
 

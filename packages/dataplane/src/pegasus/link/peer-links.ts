@@ -1,18 +1,31 @@
 import { randomBytes } from "node:crypto";
-import type { PegasusPeer } from "../contract.ts";
+import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import { ProtocolError } from "../flows/frame.ts";
+import type { Receiver } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
+import { MAX_CHANNELS, Session } from "../flows/session.ts";
 import type { TlsIdentity } from "./certificate.ts";
-import { type Attempt, type Dialled, dialPeer, isDialError } from "./dial.ts";
-import { PegasusLink, type Receiver } from "./link.ts";
-import { decodeReply, encodePreface, MAX_CHANNELS, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
-import { Session } from "./session.ts";
+import { type Attempt, type DialError, type Dialled, dialPeer, isDialError, ROUTED } from "./dial.ts";
+import { linkKindOf, PegasusLink } from "./link.ts";
+import {
+  assignUplinks,
+  endSlot,
+  isDown,
+  isReplaceable,
+  isSameUplink,
+  pathOf,
+  type Slot,
+  twinsOf,
+} from "./link-slot.ts";
+import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
+import { Renewal } from "./renewal.ts";
+import { systemClock } from "./system-clock.ts";
 
 /**
- * The session with one peer, and its links: one for each channel. The first link is dialled alone, some others after the
- * peer has answered, and the rest when there is bulk traffic. A lost link is dialled again. If the peer dials reverse
- * links, they are used like dialled ones. A link over a relay is replaced as soon as a direct one opens.
+ * The session with one peer, and its links: one for small requests, and one for bulk data on each line. The first link is
+ * dialled alone, and a lost one is dialled again. If the peer dials reverse links, they are used like dialled ones. A link over
+ * a relay is replaced as soon as a direct one opens.
  */
 
 export interface PeerLinksOptions {
@@ -28,8 +41,6 @@ export interface PeerLinksOptions {
   readonly onDown?: () => void;
 }
 
-/** The links that are dialled before there is any bulk traffic. */
-const INITIAL_LINKS = 4;
 const FIRST_DELAY_MS = 200;
 const LONGEST_DELAY_MS = 10_000;
 /** The longest delay while flows wait for a link. */
@@ -40,19 +51,9 @@ const REPLY_TIMEOUT_MS = 4000;
 const IDLE_POLL_MS = 500;
 /** The most dials in a row that may reach a worker that does not serve this one. */
 const MAX_MISDIALS = 64;
-/** How often a peer that is reached over a relay is dialled directly. */
-const RENEW_EVERY_MS = 20_000;
 const RESERVE_KEEP_ALIVE_MS = 5_000;
 /** An error may list every address and relay, so it is cut to this length. */
 const MAX_ERROR_LENGTH = 1_000;
-
-type Slot =
-  | { state: "unused" }
-  | { state: "sleeping"; timer: NodeJS.Timeout; wakesAt: number }
-  | { state: "dialling"; cancel: () => void }
-  /** The peer has not answered the preface yet. */
-  | { state: "joining"; link: PegasusLink }
-  | { state: "up"; link: PegasusLink; dialled: Dialled; isOutdated: boolean };
 
 export class PeerLinks {
   readonly #options: PeerLinksOptions;
@@ -62,6 +63,10 @@ export class PeerLinks {
   #hasJoined = false;
   /** One for each channel. */
   readonly #slots: Slot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
+  /** The best line first. */
+  #uplinks: readonly PegasusUplink[] = [];
+  /** The line that each channel dials from. A channel without one takes only links from the peer's own uplinks. */
+  #uplinkBySlot: readonly (PegasusUplink | undefined)[] = this.#slots.map(() => undefined);
   readonly #failuresBySlot: number[] = [];
   /** The callers of {@link whenUp}. Each function removes itself when it is called. */
   readonly #waiting = new Set<(mux: Mux | undefined) => void>();
@@ -71,17 +76,17 @@ export class PeerLinks {
   #address: string | undefined;
   /** Whether the last answer came over a relay. */
   #isRelayed = false;
-  #renewal: { readonly cancel: () => void } | undefined;
+  readonly #renewal = new Renewal({ dial: (done) => this.#dialBetter(done), onFound: (one) => this.#replace(one) });
   #misdials = 0;
   #lastError: string | undefined;
   #isClosed = false;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(peer: PegasusPeer, options: PeerLinksOptions) {
+  constructor(peer: PegasusPeer, options: PeerLinksOptions, uplinks?: readonly PegasusUplink[]) {
     this.#peer = peer;
     this.#options = options;
     this.#session = this.#newSession();
-    this.#dial(0);
+    this.useUplinks(uplinks);
   }
 
   get peer(): PegasusPeer {
@@ -93,12 +98,8 @@ export class PeerLinks {
   }
 
   /** The path to the peer as the kernel sees it. Undefined while no link is up. */
-  get path(): { readonly roundTripMs: number; readonly sent: number; readonly resent: number } | undefined {
-    const up = this.#slots.flatMap((slot) => (slot.state === "up" ? [slot.link] : []));
-    const [first] = up;
-    if (first === undefined) return undefined;
-    const sum = (key: "sent" | "resent") => up.reduce((total, { segments }) => total + segments[key], 0);
-    return { roundTripMs: first.roundTripMs, sent: sum("sent"), resent: sum("resent") };
+  get path(): PegasusCounters["links"][number]["path"] {
+    return pathOf(this.#slots);
   }
 
   /** The last error; undefined while a link is up. */
@@ -108,9 +109,7 @@ export class PeerLinks {
 
   /** The relay that carries a link; undefined if all are direct or down. */
   get relayId(): string | undefined {
-    for (const slot of this.#slots)
-      if (slot.state === "up" && slot.dialled.relayId !== undefined) return slot.dialled.relayId;
-    return undefined;
+    return this.#slots.flatMap((slot) => (slot.state === "up" ? (slot.dialled.relayId ?? []) : []))[0];
   }
 
   /**
@@ -128,15 +127,25 @@ export class PeerLinks {
         this.#dial(at);
       } else this.#wake(at, 0);
     }
-    this.#renewal?.cancel();
-    this.#renewal = undefined;
-    this.#renew();
+    this.#renewal.restart();
+  }
+
+  /** Closes the links of lines that are no longer listed, and dials from the new ones. */
+  useUplinks(uplinks: readonly PegasusUplink[] = []): void {
+    const before = this.#uplinkBySlot;
+    this.#uplinks = uplinks.length === 0 ? [ROUTED] : uplinks;
+    // Version 2 cannot move data away from a dead line, so it uses only the best one.
+    const used = this.#session.version === 2 ? this.#uplinks.slice(0, 1) : this.#uplinks;
+    this.#uplinkBySlot = assignUplinks(before, used, (at) => this.#slots[at]?.state !== "unused");
+    for (const [at, uplink] of this.#uplinkBySlot.entries())
+      if (!isSameUplink(uplink, before[at])) this.#closeSlot(at, "its line is no longer used");
+    this.#dialMissing();
   }
 
   /** Takes a reverse link. Closes it if there is one in reserve already. */
   offer(dialled: Dialled): void {
     if (this.#use(dialled)) return;
-    if (this.#reserve !== undefined || this.#isClosed) {
+    if (this.#reserve !== undefined || this.#isClosed || linkKindOf(dialled.socket) === "line") {
       dialled.socket.destroy();
       return;
     }
@@ -185,7 +194,7 @@ export class PeerLinks {
   close(reason: string): void {
     clearInterval(this.#idleTimer);
     this.#isClosed = true;
-    this.#renewal?.cancel();
+    this.#renewal.stop();
     this.#reserve?.socket.destroy();
     for (const answer of [...this.#waiting]) answer(undefined);
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
@@ -196,6 +205,7 @@ export class PeerLinks {
     this.#hasJoined = false;
     return new Session({
       id: randomBytes(SESSION_ID_BYTES).toString("hex"),
+      clock: systemClock,
       memory: this.#options.memory,
       onGoaway: () => this.#options.onGoaway?.(),
       onClosed: (reason) => this.#replaceSession(reason),
@@ -214,26 +224,36 @@ export class PeerLinks {
   #closeSlot(at: number, reason: string): void {
     const slot = this.#slots[at];
     this.#slots[at] = { state: "unused" };
-    if (slot?.state === "sleeping") clearTimeout(slot.timer);
-    else if (slot?.state === "dialling") slot.cancel();
-    else if (slot?.state === "joining" || slot?.state === "up") slot.link.close(reason);
+    endSlot(slot, reason);
   }
 
   #dial(at: number): void {
     const reserve = this.#reserve;
-    if (reserve !== undefined) {
+    if (reserve !== undefined && this.#isOnBestLine(at)) {
       this.#reserve = undefined;
       this.#sendPreface(at, reserve);
       return;
     }
     const { identity, viaRelays } = this.#options;
     const peer = this.#dialledPeer();
-    const dial = { identity, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed };
+    const dial = this.#isOnBestLine(at)
+      ? { identity, uplinks: this.#allLines(at), viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
+      : { identity, uplinks: [this.#uplinkBySlot[at] ?? ROUTED] };
     const cancel = dialPeer(peer, dial, (result) => {
       if (isDialError(result)) this.#sleep(at, result.error);
       else this.#sendPreface(at, result);
     });
     this.#slots[at] = { state: "dialling", cancel };
+  }
+
+  /** Such a channel takes any way to the peer. The others must stay on their lines. */
+  #isOnBestLine(at: number): boolean {
+    return isSameUplink(this.#uplinkBySlot[at], this.#uplinks[0]);
+  }
+
+  /** The first channel may dial from any line. Bulk data has a channel on each, and the host's routes may know a further way. */
+  #allLines(at: number): readonly PegasusUplink[] {
+    return [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];
   }
 
   /** The peer, with its last working address first. */
@@ -246,35 +266,23 @@ export class PeerLinks {
 
   /** Uses a connection for the channel that needs it most. Returns false if none does. */
   #use(dialled: Dialled): boolean {
-    const isDown = ({ state }: Slot) => state === "sleeping" || state === "dialling";
-    const missing = this.#slots.findIndex(isDown);
-    const at = missing >= 0 ? missing : this.#slots.findIndex(isReplaceable);
+    const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
+    const isFree = ({ state }: Slot, at: number) => state === "unused" && this.#uplinkBySlot[at] === undefined;
+    const isLine = linkKindOf(dialled.socket) === "line" && this.#hasJoined && this.#session.version === 3;
+    const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
-    if (slot.state === "sleeping") clearTimeout(slot.timer);
-    else if (slot.state === "dialling") slot.cancel();
+    if (isDown(slot)) endSlot(slot, "");
     this.#sendPreface(at, dialled);
     return true;
   }
 
-  /** Looks for a better path while links run over a relay or to an address that the peer may have left. */
-  #renew(): void {
-    if (this.#isClosed || this.#renewal !== undefined || !this.#slots.some(isReplaceable)) return;
-    const renewal = { cancel: (): void => {} };
-    this.#renewal = renewal;
-    renewal.cancel = dialPeer(this.#dialledPeer(), { identity: this.#options.identity }, (result) => {
-      if (!isDialError(result)) {
-        this.#renewal = undefined;
-        this.#replace(result);
-        this.#renew();
-        return;
-      }
-      const timer = setTimeout(() => {
-        this.#renewal = undefined;
-        this.#renew();
-      }, RENEW_EVERY_MS).unref();
-      renewal.cancel = () => clearTimeout(timer);
-    });
+  #dialBetter(done: (result: Dialled | DialError) => void): (() => void) | undefined {
+    if (this.#isClosed || !this.#slots.some(isReplaceable)) return undefined;
+    const isShared = this.#slots.some((slot) => slot.state === "up" && slot.dialled.isShared && !slot.isOutdated);
+    const peer = isShared ? { ...this.#dialledPeer(), sharedPorts: [] } : this.#dialledPeer();
+    const uplink = this.#uplinkBySlot[this.#slots.findIndex(isReplaceable)] ?? ROUTED;
+    return dialPeer(peer, { identity: this.#options.identity, uplinks: [...new Set([uplink, ROUTED])] }, done);
   }
 
   /** Moves a channel to a new direct link. Links to the same address are as good as that one, and stay. */
@@ -320,13 +328,10 @@ export class PeerLinks {
       const receive = session.join(at, link, reply.received);
       this.#slots[at] = { state: "up", link, dialled, isOutdated: false };
       this.#address = dialled.address ?? this.#address;
+      for (const twin of twinsOf(at, this.#slots, this.#uplinkBySlot))
+        this.#closeSlot(twin, "its line has another link");
       this.#joined();
-      if (at === 0) return receive;
-      // Bulk data, or an ACK of it.
-      return (chunk) => {
-        this.#dialUpTo(MAX_CHANNELS);
-        receive(chunk);
-      };
+      return receive;
     }
     if (reply.type === "lost") session.close("the peer was restarted");
     else {
@@ -338,7 +343,7 @@ export class PeerLinks {
       else if (isExhausted) session.close("none of the peer's workers has this session");
       else {
         this.#slots[at] = { state: "unused" };
-        this.#dial(at);
+        if (this.#uplinkBySlot[at] !== undefined) this.#dial(at);
       }
     }
     link.close("it leads to another worker");
@@ -348,14 +353,16 @@ export class PeerLinks {
   #joined(): void {
     this.#hasJoined = true;
     this.#misdials = 0;
-    this.#dialUpTo(INITIAL_LINKS);
-    this.#renew();
+    this.useUplinks(this.#uplinks);
+    this.#renewal.start();
     const { mux } = this;
     if (mux !== undefined) for (const answer of [...this.#waiting]) answer(mux);
   }
 
-  #dialUpTo(count: number): void {
-    for (let at = 0; at < count; at += 1) if (this.#slots[at]?.state === "unused") this.#dial(at);
+  /** The first link is dialled alone, until the peer has answered. */
+  #dialMissing(): void {
+    for (const [at, uplink] of this.#uplinkBySlot.slice(0, this.#hasJoined ? undefined : 1).entries())
+      if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);
   }
 
   #isLinkOf(at: number, link: PegasusLink): boolean {
@@ -367,6 +374,8 @@ export class PeerLinks {
     if (this.#isClosed) return;
     this.#lastError = error;
     if (this.#slots[at]?.state === "up" && this.openCount === 1) this.#options.onDown?.();
+    this.#slots[at] = { state: "unused" };
+    if (this.#uplinkBySlot[at] === undefined) return;
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
@@ -386,9 +395,4 @@ export class PeerLinks {
     clearTimeout(slot.timer);
     this.#sleepFor(at, delayMs);
   }
-}
-
-/** Whether a better link may replace this one. */
-function isReplaceable(slot: Slot): boolean {
-  return slot.state === "up" && (slot.isOutdated || slot.dialled.relayId !== undefined);
 }

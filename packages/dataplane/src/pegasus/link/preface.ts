@@ -1,4 +1,5 @@
 import { ProtocolError } from "../flows/frame.ts";
+import { MAX_CHANNELS } from "../flows/session.ts";
 
 /**
  * The first bytes on a link, like the connection preface of HTTP/2. They attach the link to a channel of a session.
@@ -37,8 +38,6 @@ export const RELAY_WORKER = 64;
 export const SESSION_ID_BYTES = 16;
 export const PREFACE_BYTES = SESSION_ID_BYTES + 9;
 export const REPLY_BYTES = 7;
-/** The number of channels in a session. */
-export const MAX_CHANNELS = 8;
 
 const REPLY_TYPES = ["joined", "elsewhere", "lost"] as const;
 

@@ -1,8 +1,7 @@
 import type { TLSSocket } from "node:tls";
-import type { PegasusPeer } from "../contract.ts";
+import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { dialPeer, isDialError } from "./dial.ts";
-import { REVERSE_PROTOCOL } from "./link.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
@@ -11,7 +10,9 @@ import { REVERSE_PROTOCOL } from "./link.ts";
 
 export interface ReverseDialerOptions {
   readonly identity: TlsIdentity;
-  /** Whether the peer has a direct link that it dialled itself. It then needs no reverse link. */
+  /** If set, it offers the peer this one of the host's lines, in addition to the other links. */
+  readonly uplink?: PegasusUplink;
+  /** Whether the peer has a direct link that it dialled itself, or one on the line. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
   serve(socket: TLSSocket, fingerprint: string, used: () => void): void;
@@ -71,18 +72,19 @@ export class ReverseDialer {
   }
 
   #dial(): void {
-    const { identity, isDialledBy, serve } = this.#options;
+    const { identity, uplink, isDialledBy, serve } = this.#options;
     const peer = this.#peer;
     if (isDialledBy(peer)) {
       this.#dialAgain();
       return;
     }
-    this.#cancelDial = dialPeer(peer, { identity, protocol: REVERSE_PROTOCOL }, (result) => {
+    const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);
+    this.#cancelDial = dialPeer(peer, { identity, ...way }, (result) => {
       this.#cancelDial = undefined;
       if (!isDialError(result)) {
         serve(result.socket, peer.tlsFingerprint, () => {
           this.#failures = 0;
-          if (this.#cancelDial === undefined) this.#dialIn(0);
+          if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
         });
       }
       this.#dialAgain();

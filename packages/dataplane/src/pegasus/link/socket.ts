@@ -20,7 +20,6 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import type { DrainSample } from "../flows/queue-drain.ts";
 import { fdOf } from "./node-internals.ts";
 
 /**
@@ -150,14 +149,6 @@ export function limitUnsent(socket: net.Socket, bytes: number): void {
   if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
 }
 
-/** Limits the rate at which the kernel sends, in bytes per millisecond. `undefined` ends the limit. */
-export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
-  const fd = fdOf(socket);
-  const bytesPerSecond = Math.ceil((bytesPerMs ?? Number.POSITIVE_INFINITY) * 1000);
-  if (fd === undefined) return;
-  setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, bytesPerSecond < 2 ** 31 ? bytesPerSecond : UNLIMITED);
-}
-
 /** Resets a connection, also one whose end waits to be sent. Node's `resetAndDestroy` would then leave the descriptor open. */
 export function resetSocket(socket: net.Socket): void {
   const fd = fdOf(socket);
@@ -167,7 +158,13 @@ export function resetSocket(socket: net.Socket): void {
 }
 
 /** The kernel's measurements of a connection. */
-export interface PathMeasure extends DrainSample {
+export interface PathMeasure {
+  /** Smoothed round-trip time. */
+  readonly roundTripMs: number;
+  /** The rate at which the kernel sends now. */
+  readonly bytesPerMs: number;
+  /** Whether the other side has acknowledged everything. */
+  readonly isIdle: boolean;
   /** The segments that were sent, and how many of them were sent again. */
   readonly segments: { readonly sent: number; readonly resent: number };
 }
@@ -181,7 +178,6 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   return {
     roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
-    deliveredBytesPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
     isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
@@ -201,7 +197,6 @@ const RESENT_AT = 100;
 const PACING_AT = 104;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
-const DELIVERY_AT = 160;
 
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -213,8 +208,6 @@ const LINGER_ZERO = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]);
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
 const SO_MARK = 36;
-const SO_MAX_PACING_RATE = 47;
-const UNLIMITED = -1;
 const IPPROTO_IP = 0;
 const IP_TRANSPARENT = 19;
 const IP_BIND_ADDRESS_NO_PORT = 24;

@@ -1,5 +1,12 @@
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
-import { NO_PLAN, type PegasusCounters, type PegasusPeer, type PegasusPlan, type PegasusService } from "../contract.ts";
+import {
+  NO_PLAN,
+  type PegasusCounters,
+  type PegasusPeer,
+  type PegasusPlan,
+  type PegasusService,
+  type PegasusUplink,
+} from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
@@ -37,8 +44,8 @@ export class PeerNetwork {
   readonly #links: LinksByPeer;
   /** To the relays that this host uses. */
   readonly #relayLinks: LinksByPeer;
-  /** By the id of a peer that opens flows to this host. */
-  readonly #reverseDialers = new Map<string, ReverseDialer>();
+  /** One for each peer that opens flows to this host, and one more for each of this host's uplinks. */
+  #reverseDialers = new Map<string, ReverseDialer>();
   readonly #relayClients = new Map<string, RelayClient>();
   /** Only the first worker carries packets, because WireGuard sends them to one port. */
   readonly #packetCarriers: PacketCarriers | undefined;
@@ -99,6 +106,8 @@ export class PeerNetwork {
   }
 
   apply(plan: PegasusPlan): void {
+    const isGone = (old: PegasusUplink) => plan.uplinks?.some(({ name }) => name === old.name) === false;
+    for (const { addresses } of this.#plan.uplinks?.filter(isGone) ?? []) this.#server?.closeLine(addresses);
     this.#plan = plan;
     this.#peersByFingerprint = new Map(plan.peers.map((peer) => [peer.tlsFingerprint, peer]));
     this.#peerAddresses = new Set(plan.peers.flatMap(({ addresses }) => addresses.map(canonicalAddress)));
@@ -106,12 +115,11 @@ export class PeerNetwork {
     this.#relay.dropRemovedPeers();
     const relays = relaysOf(plan);
     closeStale(this.#relayClients, relays, ({ relay }) => relay.tlsFingerprint);
-    closeStale(this.#reverseDialers, peersOf(plan, "exit"), ({ fingerprint }) => fingerprint);
-    for (const [peerId, peer] of peersOf(plan, "exit")) this.#dialReverse(peerId, peer);
+    this.#dialReverse([...peersOf(plan, "exit").values()], plan.uplinks ?? []);
     // The relays come first, because a new dial of another peer may need them.
-    this.#relayLinks.apply(relays);
+    this.#relayLinks.apply(relays, plan.uplinks);
     for (const [peerId, peer] of relays) this.#useRelay(peerId, peer);
-    this.#links.apply(peersOf(plan, "entry"));
+    this.#links.apply(peersOf(plan, "entry"), plan.uplinks);
     for (const client of this.#relayClients.values()) client.listen();
     if (!this.#isRetired) this.#packetCarriers?.apply(plan);
   }
@@ -150,18 +158,31 @@ export class PeerNetwork {
     this.#relayClients.set(peerId, client);
   }
 
-  #dialReverse(peerId: string, peer: PegasusPeer): void {
-    const dialer = this.#reverseDialers.get(peerId);
-    if (dialer !== undefined) {
-      dialer.update(peer);
-      return;
+  #dialReverse(peers: readonly PegasusPeer[], uplinks: readonly PegasusUplink[]): void {
+    const before = this.#reverseDialers;
+    this.#reverseDialers = new Map();
+    for (const peer of peers) {
+      for (const uplink of [undefined, ...uplinks]) {
+        const key = JSON.stringify([peer.tlsFingerprint, uplink]);
+        const dialer = before.get(key) ?? this.#reverseDialer(peer, uplink);
+        before.delete(key);
+        dialer.update(peer);
+        this.#reverseDialers.set(key, dialer);
+      }
     }
-    const fresh = new ReverseDialer(peer, {
+    for (const dialer of before.values()) dialer.close();
+  }
+
+  #reverseDialer(peer: PegasusPeer, uplink: PegasusUplink | undefined): ReverseDialer {
+    return new ReverseDialer(peer, {
       identity: this.#options.identity,
-      isDialledBy: ({ tlsFingerprint }) => this.#server?.isDialledBy(tlsFingerprint) === true,
+      ...(uplink === undefined ? {} : { uplink }),
+      isDialledBy: ({ tlsFingerprint }) =>
+        uplink === undefined
+          ? this.#server?.isDialledBy(tlsFingerprint) === true
+          : this.#server?.lacksLine(tlsFingerprint, uplink.addresses) === false,
       serve: (socket, fingerprint, used) => void this.#server?.serve(socket, fingerprint, used),
     });
-    this.#reverseDialers.set(peerId, fresh);
   }
 
   #receive(flow: Flow, fingerprint: string): void {

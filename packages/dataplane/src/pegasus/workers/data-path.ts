@@ -1,3 +1,4 @@
+import { totalmem } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { contested } from "../../contract/match.ts";
@@ -8,7 +9,7 @@ import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import { MemoryBudget } from "../flows/memory-budget.ts";
+import { MAX_BUDGET_BYTES, MemoryBudget } from "../flows/memory-budget.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { ExitWatch } from "../link/exit-watch.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
@@ -48,7 +49,7 @@ export class DataPath {
   readonly #entry: Entry;
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
-  readonly #memory = new MemoryBudget();
+  readonly #memory: MemoryBudget;
   #network: PeerNetwork | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
@@ -57,6 +58,9 @@ export class DataPath {
 
   private constructor(options: DataPathOptions) {
     this.#options = options;
+    // The workers' buffers share a quarter of the host's memory, or of their cgroup's.
+    const hostBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+    this.#memory = new MemoryBudget(Math.min(MAX_BUDGET_BYTES, hostBytes / 4 / options.workers));
     this.#flowLog = options.flowLog ? new FlowLog() : undefined;
     this.#exitWatch = new ExitWatch({
       nowMs: () => performance.now(),

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { buffers } from "../../../src/pegasus/flows/buffer-pool.ts";
+import { Channel, type Link, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/link/channel.ts";
-import type { PegasusLink } from "../../../src/pegasus/link/link.ts";
+import { systemClock } from "../../../src/pegasus/link/system-clock.ts";
 
 /** A link that records its writes. `take` tells the channel that the kernel has accepted them. */
-function linkThat(): { link: PegasusLink; sent: Buffer[]; take: () => void; isClosed: () => boolean } {
+function linkThat(): { link: Link; sent: Buffer[]; take: () => void; isClosed: () => boolean } {
   const sent: Buffer[] = [];
   let written: (() => void) | undefined;
   let isClosed = false;
@@ -24,13 +24,14 @@ function linkThat(): { link: PegasusLink; sent: Buffer[]; take: () => void; isCl
     written = undefined;
     done?.();
   };
-  return { link: link as unknown as PegasusLink, sent, take, isClosed: () => isClosed };
+  return { link: link as unknown as Link, sent, take, isClosed: () => isClosed };
 }
 
 function createChannel(memory = new MemoryBudget()) {
   const frames: Frame[] = [];
   let ready = 0;
   const channel = new Channel({
+    clock: systemClock,
     memory,
     onFrame: (frame) => void frames.push(frame),
     onReady: () => {
@@ -64,7 +65,7 @@ describe("a channel", () => {
     const { channel } = createChannel();
     const pending: Buffer[] = [];
     const link = { write: (bytes: Buffer) => void pending.push(bytes), close: () => {} };
-    channel.join(link as unknown as PegasusLink, 0);
+    channel.join(link as unknown as Link, 0);
     channel.write([Buffer.alloc(50_000, "mine")], 50_000);
     channel.receive(encodeAck(50_000));
     buffers.copy(Buffer.alloc(50_000, "somebody else's"));
@@ -132,7 +133,7 @@ describe("a channel", () => {
 
   test("allows fewer unacknowledged bytes while the worker is short of memory, and frees them when closed", () => {
     const memory = new MemoryBudget();
-    const channels = Array.from({ length: 100 }, () => createChannel(memory).channel);
+    const channels = Array.from({ length: 20 }, () => createChannel(memory).channel);
     const kept = channels.map((channel) => {
       const { link, take } = linkThat();
       channel.join(link, 0);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
+import type { Deferral } from "../../../src/pegasus/flows/clock.ts";
 import type { Flow, FlowHandler } from "../../../src/pegasus/flows/flow.ts";
 import {
   encodeAccept,
@@ -13,7 +14,8 @@ import {
   ProtocolError,
 } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { type Deferral, MAX_CONTROL_FRAMES, MAX_FLOWS, Mux, type MuxChannel } from "../../../src/pegasus/flows/mux.ts";
+import { MAX_FLOWS, Mux } from "../../../src/pegasus/flows/mux.ts";
+import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../src/pegasus/flows/scheduler.ts";
 import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES } from "../../../src/pegasus/flows/window.ts";
 
 const loopback = parseAddress("10.0.0.1");
@@ -55,7 +57,7 @@ function createPair(options: { consume?: boolean; channels?: number } = {}) {
   const atExit: ReturnType<typeof record>[] = [];
   const common = {
     ...PATH,
-    memory: new MemoryBudget(),
+    memory: new MemoryBudget(256 * 1024 * 1024),
     defer: (task: () => void) => void tasks.push(task),
     onStuck: () => {},
   };
@@ -240,7 +242,7 @@ describe("a mux", () => {
     expect(open).toBeDefined();
   }, 30_000);
 
-  test("resets the flow with the most unread data if too much waits for readers", () => {
+  test("resets the flow with the most unread data if too much from a peer of version 2 waits for readers", () => {
     const { open, run } = createPair({ consume: false });
     const flows = Array.from({ length: 700 }, () => open());
     for (const { entry } of flows) entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES));
@@ -253,15 +255,14 @@ describe("a mux", () => {
   });
 });
 
-test("many flows that wait for a link keep no more than the worker's limit", () => {
+test("flows that wait for a link read little when the worker is short of memory, and none is reset", () => {
   const memory = new MemoryBudget();
   const sessions = [1, 2].map(() => new Mux({ ...PATH, memory, defer: () => {}, onStuck: () => {} }));
   const read = Buffer.alloc(256 * 1024);
-  const flows = Array.from({ length: 3000 }, (_, at) => record((sessions[at % 2] as Mux).open(request), true));
-  for (const { flow } of flows) flow.write(read);
-  const queued = sessions.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
-  expect(queued).toBe(512 * 1024 * 1024);
-  expect(flows.filter(({ told }) => told.includes("reset overloaded"))).toHaveLength(3000 - 2048);
+  const flows = Array.from({ length: 10_000 }, (_, at) => record((sessions[at % 2] as Mux).open(request), true));
+  for (const { flow } of flows) while (flow.write(read.subarray(0, flow.readBytes)));
+  expect(sessions.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0)).toBeLessThan(256 * 1024 * 1024);
+  expect(flows.flatMap(({ told }) => told)).toEqual([]);
 });
 
 /** One side of a session. Its channel accepts every write, and the test runs the deferred tasks. */
@@ -454,7 +455,7 @@ describe("several channels", () => {
     expect(exit.received().equals(whole)).toBe(true);
     expect(exit.told).toEqual(["ended"]);
     const used = writes.filter(({ bytes }) => bytes.length > 10_000).map(({ channel }) => channel);
-    expect(new Set(used)).toEqual(new Set([0, 1, 2]));
+    expect(new Set(used)).toEqual(new Set([1, 2]));
   });
 
   test("keep the first one for small flows", () => {

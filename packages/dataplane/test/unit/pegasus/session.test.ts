@@ -1,13 +1,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
+import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/link/channel.ts";
+import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/flows/session.ts";
 import type { PegasusLink } from "../../../src/pegasus/link/link.ts";
-import { MAX_CHANNELS } from "../../../src/pegasus/link/preface.ts";
-import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/link/session.ts";
+import { systemClock } from "../../../src/pegasus/link/system-clock.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -16,10 +16,11 @@ test("a session without a link ends after 10 minutes", () => {
   const reasons: string[] = [];
   const session = new Session({
     id: "00",
+    clock: systemClock,
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  const link = { write: () => {}, close: () => {} } as unknown as PegasusLink;
+  const link = { version: 2, write: () => {}, close: () => {} } as unknown as PegasusLink;
   session.join(0, link, 0);
   vi.advanceTimersByTime(2 * RESUME_TIMEOUT_MS);
   expect([session.isUp, reasons]).toEqual([true, []]);
@@ -35,6 +36,7 @@ test("links that open and end again do not keep an unused session alive", () => 
   const reasons: string[] = [];
   const session = new Session({
     id: "00",
+    clock: systemClock,
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
@@ -46,8 +48,8 @@ test("links that open and end again do not keep an unused session alive", () => 
 });
 
 test("a new link counts as an answer", () => {
-  const session = new Session({ id: "00", memory: new MemoryBudget(), onClosed: () => {} });
-  session.join(0, { write: () => {}, close: () => {} } as unknown as PegasusLink, 0);
+  const session = new Session({ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} });
+  session.join(0, { version: 2, write: () => {}, close: () => {} } as unknown as PegasusLink, 0);
   expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });
@@ -61,7 +63,7 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
   ];
   const flows: Flow[] = [];
   const session = new Session({
-    ...{ id: "00", memory: new MemoryBudget(), onClosed: () => {} },
+    ...{ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} },
     onOpen: (flow) => {
       flow.attach({ accepted: () => {}, data: () => {}, ended: () => {}, reset: () => {}, writable: () => {} });
       flows.push(flow);
@@ -72,22 +74,20 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
     sent += bytes.length;
     queueMicrotask(written);
   };
-  const link = { writeBytes: 256 * 1024, roundTripMs: 1, write, carryBulk: () => {}, close: () => {} };
-  const [receive] = Array.from({ length: MAX_CHANNELS }, (_, at) =>
-    session.join(at, { ...link } as unknown as PegasusLink, 0),
-  );
+  const link = { writeBytes: 256 * 1024, version: 2, roundTripMs: 1, write, close: () => {} };
+  const [receive] = Array.from({ length: 2 }, (_, at) => session.join(at, { ...link } as unknown as PegasusLink, 0));
   const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
   receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));
   const piece = Buffer.alloc(256 * 1024);
-  const most = MAX_CHANNELS * (MAX_UNACKNOWLEDGED_BYTES + piece.length);
+  const most = 1.1 * (MAX_UNACKNOWLEDGED_BYTES + piece.length);
   let canWrite = true;
-  for (let written = 0; written < 1.3 * most; written += piece.length) {
+  for (let written = 0; written < 1.3 * MAX_UNACKNOWLEDGED_BYTES; written += piece.length) {
     canWrite = flows[0]?.write(piece) ?? false;
     receive?.(encodeCredit(1, piece.length));
     await nextTurn();
   }
   expect(canWrite).toBe(false);
-  expect(sent).toBeGreaterThan(most / 2);
+  expect(sent).toBeGreaterThanOrEqual(MAX_UNACKNOWLEDGED_BYTES);
   expect(sent).toBeLessThan(most);
   session.close("the test is over");
 });

@@ -1,0 +1,243 @@
+import { buffers, keep, type PooledBuffer } from "./buffer-pool.ts";
+import type { Clock } from "./clock.ts";
+import { encodeAck, type Frame, FrameDecoder, ProtocolError } from "./frame.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
+import { encodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment.ts";
+
+/**
+ * An ordered byte stream between two workers that survives the loss of its link. It keeps the bytes that the other side
+ * has not acknowledged, and sends them again over the next link. The receiver drops what it has already.
+ */
+
+/** What carries a channel's bytes, in order. */
+export interface Link {
+  /** Calls `written` when the link takes the next write, and not synchronously. The bytes must not change before. */
+  write(bytes: Buffer, written: () => void): void;
+  close(reason: string): void;
+}
+
+export interface ChannelOptions {
+  readonly clock: Clock;
+  readonly memory: MemoryBudget;
+  /** Receives all frames except ACK. @throws ProtocolError */
+  readonly onFrame: (frame: Frame) => void;
+  /** The channel accepts writes (again). */
+  readonly onReady: () => void;
+  /** The channel has begun to wait for an acknowledgement. */
+  readonly onWaiting?: () => void;
+}
+
+/** If this many bytes are unacknowledged, the channel accepts no writes. */
+export const MAX_UNACKNOWLEDGED_BYTES = 64 * 1024 * 1024;
+/** The same while the worker is short of memory. It must exceed the bytes that are acknowledged at once. */
+const MAX_UNACKNOWLEDGED_SHORT_BYTES = 1024 * 1024;
+const ACK_EVERY_BYTES = 512 * 1024;
+/** Smaller amounts are acknowledged after this delay, so that the sender can free its copies when the channel is idle. */
+const ACK_DELAY_MS = 3000;
+
+interface Sent extends PooledBuffer {
+  /** Position in the stream after its last byte. */
+  readonly end: number;
+}
+
+export class Channel {
+  /** The number in the headers of its segments. Undefined in version 2, whose links carry the bare bytes. */
+  number: number | undefined;
+  readonly #options: ChannelOptions;
+  #decoder = new FrameDecoder();
+  #link: Link | undefined;
+  /** Written and not yet freed, in order. */
+  #kept: Sent[] = [];
+  /** Index in `#kept` of the next write to give to the link. */
+  #next = 0;
+  #written = 0;
+  #acknowledged = 0;
+  /** Position in the stream up to which the link has the bytes. */
+  #sent = 0;
+  /** Position after the last frame that the other side acknowledges promptly, which is any but an ACK. */
+  #awaited = 0;
+  #progressAt = 0;
+  #isSending = false;
+  #received = 0;
+  #ackSentFor = 0;
+  #ackDelayMs = ACK_DELAY_MS;
+  #cancelAck: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(options: ChannelOptions) {
+    this.#options = options;
+  }
+
+  get received(): number {
+    return this.#received;
+  }
+
+  get acknowledged(): number {
+    return this.#acknowledged;
+  }
+
+  get link(): Link | undefined {
+    return this.#link;
+  }
+
+  get isReady(): boolean {
+    return (
+      this.#link !== undefined &&
+      !this.#isSending &&
+      this.#next === this.#kept.length &&
+      this.#written - this.#acknowledged < this.#maxUnacknowledged
+    );
+  }
+
+  /** Since when the other side has acknowledged nothing although it should. Undefined if the channel waits for nothing. */
+  get waitsSince(): number | undefined {
+    return this.#awaited > this.#acknowledged ? this.#progressAt : undefined;
+  }
+
+  get #maxUnacknowledged(): number {
+    return this.#options.memory.isSendingShort ? MAX_UNACKNOWLEDGED_SHORT_BYTES : MAX_UNACKNOWLEDGED_BYTES;
+  }
+
+  /** Acknowledges now, and from now on within this time. */
+  acknowledgeWithin(ms: number): void {
+    this.#ackDelayMs = ms;
+    if (this.#cancelAck !== undefined) this.#sendAck();
+  }
+
+  /**
+   * Continues over another link, after the bytes that the other side has received. @throws ProtocolError if it cannot
+   * have received that many, or that few.
+   */
+  join(link: Link, received: number): void {
+    if (received < this.#acknowledged || received > this.#written)
+      throw new ProtocolError("it resumes a channel at an impossible offset");
+    this.leave("another link took its place");
+    this.#acknowledged = received;
+    this.#sent = received;
+    this.#free();
+    this.#next = 0;
+    this.#link = link;
+    this.#progressAt = this.#options.clock.nowMs();
+    if (this.waitsSince !== undefined) this.#options.onWaiting?.();
+    this.#send();
+    if (this.isReady) this.#options.onReady();
+  }
+
+  /** Closes the link. Unacknowledged bytes wait for the next one. */
+  leave(reason: string): void {
+    const link = this.#link;
+    const sending = this.#kept[this.#next - 1];
+    // A link that another channel uses, too, stays open and may still read these bytes.
+    if (this.#isSending && sending !== undefined) this.#kept[this.#next - 1] = { ...sending, giveBack: keep };
+    this.#link = undefined;
+    this.#isSending = false;
+    link?.close(reason);
+  }
+
+  close(reason: string): void {
+    this.#isClosed = true;
+    this.leave(reason);
+    this.#cancelAck?.();
+    for (const { bytes } of this.#kept) this.#options.memory.addSent(-bytes.length);
+    this.#kept = [];
+    this.#next = 0;
+  }
+
+  /** Copies the pieces and sends them. `bytes` is their total length. */
+  write(pieces: readonly Buffer[], bytes: number): void {
+    const wasWaiting = this.#awaited > this.#acknowledged;
+    this.#awaited = this.#written + bytes;
+    this.#keep(pieces, bytes);
+    if (wasWaiting) return;
+    this.#progressAt = this.#options.clock.nowMs();
+    this.#options.onWaiting?.();
+  }
+
+  /**
+   * @param offset of the chunk in the stream.
+   * @throws ProtocolError
+   */
+  receive(chunk: Buffer, offset = this.#received): void {
+    const known = this.#received - offset;
+    if (known >= chunk.length) return;
+    if (known < 0) throw new ProtocolError("bytes of a channel are missing");
+    this.#received = offset + chunk.length;
+    let isAckDue = false;
+    this.#decoder.push(known === 0 ? chunk : chunk.subarray(known), (frame) => {
+      if (frame.type === "ack") this.#receiveAck(frame.received);
+      else {
+        isAckDue = true;
+        this.#options.onFrame(frame);
+      }
+    });
+    if (this.#isClosed) return;
+    if (this.#received - this.#ackSentFor >= ACK_EVERY_BYTES) this.#sendAck();
+    // Do not answer each ACK with another one: the two sides would never stop.
+    else if (isAckDue) this.#cancelAck ??= this.#options.clock.after(this.#ackDelayMs, () => this.#sendAck());
+  }
+
+  #keep(pieces: readonly Buffer[], length: number): void {
+    const { number } = this;
+    const { bytes, giveBack } =
+      number === undefined
+        ? buffers.join(pieces, length)
+        : buffers.join([encodeSegmentHeader(number, this.#written, length), ...pieces], SEGMENT_HEADER_BYTES + length);
+    this.#written += length;
+    this.#options.memory.addSent(bytes.length);
+    this.#kept.push({ bytes, giveBack, end: this.#written });
+    this.#send();
+  }
+
+  #sendAck(): void {
+    this.#cancelAck?.();
+    this.#cancelAck = undefined;
+    this.#ackSentFor = this.#received;
+    const ack = encodeAck(this.#received);
+    this.#keep([ack], ack.length);
+  }
+
+  #receiveAck(received: number): void {
+    if (received > this.#written) throw new ProtocolError("an ACK names bytes that were never sent");
+    // Bytes that are sent again after the loss of a link may contain outdated ACKs.
+    if (received <= this.#acknowledged) return;
+    const wasReady = this.isReady;
+    this.#acknowledged = received;
+    this.#progressAt = this.#options.clock.nowMs();
+    this.#free();
+    if (!wasReady && this.isReady) this.#options.onReady();
+  }
+
+  /** Frees the writes that are acknowledged. A link cannot skip any, even if they have arrived by another way. */
+  #free(): void {
+    const done = Math.min(this.#acknowledged, this.#sent);
+    let count = 0;
+    for (const { end, bytes, giveBack } of this.#kept) {
+      if (end > done) break;
+      // The socket may still read the bytes of the last write.
+      if (!this.#isSending || count !== this.#next - 1) giveBack();
+      this.#options.memory.addSent(-bytes.length);
+      count += 1;
+    }
+    if (count === 0) return;
+    this.#kept.splice(0, count);
+    this.#next = Math.max(0, this.#next - count);
+  }
+
+  /** Gives the link one write at a time, so that a stalled link holds only one. */
+  #send(): void {
+    const link = this.#link;
+    const piece = this.#kept[this.#next];
+    if (link === undefined || this.#isSending || piece === undefined) return;
+    this.#isSending = true;
+    this.#next += 1;
+    const bytes = this.number === undefined ? piece.bytes.subarray(this.#sent - piece.end) : piece.bytes;
+    this.#sent = piece.end;
+    link.write(bytes, () => {
+      if (this.#link !== link) return;
+      this.#isSending = false;
+      this.#free();
+      this.#send();
+      if (this.isReady) this.#options.onReady();
+    });
+  }
+}

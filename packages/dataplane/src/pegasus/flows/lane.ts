@@ -1,0 +1,98 @@
+import { Channel, type ChannelOptions, type Link } from "./channel.ts";
+import type { Clock } from "./clock.ts";
+import type { MuxChannel } from "./scheduler.ts";
+
+/** A link between two hosts, as a session sees it. */
+export interface SessionLink extends Link {
+  /** Of the link protocol. */
+  readonly version: 2 | 3;
+  readonly roundTripMs: number;
+  /** The most bytes to write at once. */
+  readonly writeBytes: number;
+}
+
+/** Receives bytes from a link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
+export type Receiver = (chunk: Buffer) => void;
+
+/** A line counts as silent after this time and three round trips. BBR pauses for almost as long when it measures the path. */
+const SILENT_MS = 200;
+
+/** Room for the header of a segment. */
+const HEADER_ROOM_BYTES = 12;
+
+/** A channel, and what carries it at present: a link of its own, another lane, or nothing. */
+export class Lane implements MuxChannel {
+  readonly channel: Channel;
+  readonly #number: number;
+  readonly #clock: Clock;
+  link: SessionLink | undefined;
+  carrier: Lane | undefined;
+  /** The last round-trip time of the link, and its least one. */
+  roundTripMs = 0;
+  baseRoundTripMs = 0;
+  /** Whether the link is so much slower than another that bulk data would wait for it. */
+  isSlow = false;
+  /** When the link opened or last delivered bytes. */
+  heardAt = Number.NEGATIVE_INFINITY;
+
+  constructor(number: number, options: ChannelOptions) {
+    this.#number = number;
+    this.#clock = options.clock;
+    this.channel = new Channel(options);
+  }
+
+  /** The first lane takes new data also while it is carried, because control frames have no other way. */
+  get isUp(): boolean {
+    return this.#number === 0 ? this.channel.link !== undefined : this.link !== undefined && !this.isSlow;
+  }
+
+  get isReady(): boolean {
+    return this.isUp && this.channel.isReady;
+  }
+
+  get writeBytes(): number {
+    return ((this.carrier ?? this).link?.writeBytes ?? 0) - HEADER_ROOM_BYTES;
+  }
+
+  get patienceMs(): number {
+    return SILENT_MS + 3 * this.roundTripMs;
+  }
+
+  write(pieces: readonly Buffer[], bytes: number): void {
+    this.channel.write(pieces, bytes);
+  }
+
+  measure(): void {
+    this.roundTripMs = this.link?.roundTripMs ?? 0;
+    this.baseRoundTripMs = Math.min(this.baseRoundTripMs, this.roundTripMs);
+  }
+
+  /** Whether the channel's data has gone unacknowledged for too long. */
+  isLate(nowMs: number): boolean {
+    return nowMs - (this.channel.waitsSince ?? nowMs) > (this.carrier ?? this).patienceMs;
+  }
+
+  /** @throws ProtocolError if the other side cannot have received that many bytes. */
+  join(link: SessionLink, received: number): void {
+    this.leave("another link took its place");
+    this.link = link;
+    this.baseRoundTripMs = Number.POSITIVE_INFINITY;
+    this.measure();
+    this.heardAt = this.#clock.nowMs();
+    // Another link may have delivered more since the other side counted.
+    this.channel.join(link, link.version === 2 ? received : Math.max(received, this.channel.acknowledged));
+  }
+
+  /** Sends what is not acknowledged, and all further bytes, over another lane's link. */
+  carryBy(carrier: Lane, link: SessionLink): void {
+    this.carrier = carrier;
+    const shared: Link = { write: (bytes, written) => link.write(bytes, written), close: () => {} };
+    this.channel.join(shared, this.channel.acknowledged);
+  }
+
+  leave(reason: string): void {
+    this.link = undefined;
+    this.carrier = undefined;
+    this.channel.leave(reason);
+  }
+}

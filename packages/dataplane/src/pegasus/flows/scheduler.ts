@@ -1,0 +1,215 @@
+import type { Clock, Deferral } from "./clock.ts";
+import type { CreditPool } from "./credit-pool.ts";
+import type { MuxFlow } from "./flow.ts";
+import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "./frame.ts";
+
+/**
+ * Decides what each channel of a session sends next. The first channel carries control frames and small flows, so that bulk
+ * data does not delay them. Each other channel takes the next frame of a bulk flow when it is ready. Flows take turns.
+ */
+
+/** A byte stream under a mux. */
+export interface MuxChannel {
+  /** Whether the channel's link takes new data. */
+  readonly isUp: boolean;
+  /** Whether the channel accepts a write now. When it becomes ready again, its owner calls {@link Scheduler.resume}. */
+  readonly isReady: boolean;
+  readonly roundTripMs?: number;
+  /** The most data to write at once. */
+  readonly writeBytes: number;
+  /** Copies the pieces and sends them in order. `bytes` is their total length. */
+  write(pieces: readonly Buffer[], bytes: number): void;
+}
+
+export interface SchedulerOptions {
+  readonly defer: Clock["defer"];
+  readonly pool: CreditPool;
+  /** Called when a flow has sent its FIN after it received one. */
+  readonly onOver: (flow: MuxFlow) => void;
+  readonly onStuck: () => void;
+}
+
+/** The most control frames that may wait to be sent: several for each flow. */
+export const MAX_CONTROL_FRAMES = 262_144;
+
+export class Scheduler {
+  readonly #options: SchedulerOptions;
+  #first: MuxChannel | undefined;
+  readonly #bulkChannels: MuxChannel[] = [];
+  /** The flows that may have data to send on the first channel, and those for the bulk channels. */
+  readonly #smallFlows = new Set<MuxFlow>();
+  readonly #bulkFlows = new Set<MuxFlow>();
+  /** Channels with a scheduled write. */
+  readonly #deferred = new Set<MuxChannel>();
+  /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
+  #control: Buffer[] = [];
+  #isControlUrgent = false;
+  #isDelayedWriteDue = false;
+  #isClosed = false;
+
+  constructor(options: SchedulerOptions) {
+    this.#options = options;
+  }
+
+  add(channel: MuxChannel): void {
+    if (this.#first === undefined) this.#first = channel;
+    else this.#bulkChannels.push(channel);
+  }
+
+  /** Sends the data that waits for a channel that has become ready again. */
+  resume(channel: MuxChannel): void {
+    const hasData = this.#queueOf(channel).size > 0;
+    if (hasData || (channel === this.#first && this.#isControlUrgent)) this.#pump(channel);
+    else if (channel === this.#first && this.#control.length > 0) this.#scheduleDelayed();
+  }
+
+  /** Looks at all waiting flows again, because there is more credit or the channels have changed. */
+  wakeAll(): void {
+    for (const flow of [...this.#smallFlows, ...this.#bulkFlows]) this.wake(flow);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#smallFlows.clear();
+    this.#bulkFlows.clear();
+  }
+
+  /** The client's first data has often arrived by the next turn. It then leaves in the same write. */
+  sendOpen(frame: Buffer): void {
+    if (this.#queueControl(frame, "urgent")) this.#schedule(this.#first, "next_turn");
+  }
+
+  wake(flow: MuxFlow): void {
+    if (flow.sendableBytes === 0 && !flow.isFinDue) return;
+    if (this.#enqueue(flow) === this.#bulkFlows) this.#scheduleBulk();
+    else this.#schedule(this.#first);
+  }
+
+  /** Queues the flow for the channels that may carry it now. Returns that queue. */
+  #enqueue(flow: MuxFlow): Set<MuxFlow> {
+    const isBulk = flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp);
+    const [queue, other] = isBulk ? [this.#bulkFlows, this.#smallFlows] : [this.#smallFlows, this.#bulkFlows];
+    other.delete(flow);
+    return queue.add(flow);
+  }
+
+  dequeue(flow: MuxFlow): void {
+    this.#smallFlows.delete(flow);
+    this.#bulkFlows.delete(flow);
+  }
+
+  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
+  #scheduleBulk(): void {
+    if (this.#bulkFlows.size === 0) return;
+    let best: MuxChannel | undefined;
+    for (const channel of this.#bulkChannels) {
+      if (this.#deferred.has(channel)) return;
+      if (channel.isReady && (best === undefined || (channel.roundTripMs ?? 0) < (best.roundTripMs ?? 0)))
+        best = channel;
+    }
+    this.#schedule(best);
+  }
+
+  sendControl(frame: Buffer): void {
+    if (this.#queueControl(frame, "urgent")) this.#schedule(this.#first);
+  }
+
+  /** Sends a frame that may be batched: with the next write, or alone a few milliseconds later. */
+  sendDelayed(frame: Buffer): void {
+    if (this.#queueControl(frame, "delayed")) this.#scheduleDelayed();
+  }
+
+  #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
+    if (this.#isClosed) return false;
+    this.#control.push(frame);
+    if (priority === "urgent") this.#isControlUrgent = true;
+    if (this.#control.length <= MAX_CONTROL_FRAMES) return true;
+    this.#options.onStuck();
+    return false;
+  }
+
+  #takeControl(): Buffer[] {
+    const frames = this.#control;
+    this.#control = [];
+    this.#isControlUrgent = false;
+    return frames;
+  }
+
+  #schedule(channel: MuxChannel | undefined, until: Deferral = "turn"): void {
+    if (channel?.isReady !== true || this.#deferred.has(channel)) return;
+    this.#deferred.add(channel);
+    this.#options.defer(() => {
+      this.#deferred.delete(channel);
+      this.#pump(channel);
+    }, until);
+  }
+
+  #scheduleDelayed(): void {
+    const first = this.#first;
+    if (this.#isDelayedWriteDue || first?.isReady !== true || this.#deferred.has(first)) return;
+    this.#isDelayedWriteDue = true;
+    this.#options.defer(() => {
+      this.#isDelayedWriteDue = false;
+      if (this.#control.length > 0) this.#pump(first);
+    }, "delayed");
+  }
+
+  /**
+   * Writes once: on the first channel the control frames, then one DATA frame of each flow in turn until the write is
+   * full.
+   */
+  #pump(channel: MuxChannel): void {
+    if (this.#isClosed || !channel.isReady) return;
+    const pieces = channel === this.#first ? this.#takeControl() : [];
+    let bytes = 0;
+    for (const piece of pieces) bytes += piece.length;
+    const served = new Set<MuxFlow>();
+    const borrowed: (() => void)[] = [];
+    const flows = this.#queueOf(channel);
+    const most = channel.writeBytes;
+    // The loop also visits flows that are added meanwhile, so a flow with more data gets its next turn after the
+    // others.
+    for (const flow of flows) {
+      if (bytes >= most) break;
+      const credit = this.#options.pool.available(channel !== this.#first);
+      if (credit === 0 && !flow.isFinDue) continue;
+      flows.delete(flow);
+      bytes += this.#takeTurn(flow, Math.min(credit, most - bytes), pieces, borrowed);
+      served.add(flow);
+    }
+    if (bytes === 0) return;
+    channel.write(pieces, bytes);
+    for (const giveBack of borrowed) giveBack();
+    for (const flow of served) flow.notifyWritable();
+    // A flow may have changed its queue.
+    if (channel !== this.#first && this.#smallFlows.size > 0) this.#schedule(this.#first);
+    this.#scheduleBulk();
+  }
+
+  #queueOf(channel: MuxChannel): Set<MuxFlow> {
+    return channel === this.#first ? this.#smallFlows : this.#bulkFlows;
+  }
+
+  #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {
+    const bytes = Math.min(flow.sendableBytes, SENT_DATA_BYTES, most);
+    let framed = 0;
+    if (bytes > 0) {
+      const header = encodeDataHeader(flow.id, flow.sentBytes, bytes);
+      pieces.push(header);
+      this.#options.pool.spend(bytes);
+      flow.takeQueued(bytes, (piece) => {
+        pieces.push(piece.bytes);
+        borrowed.push(piece.giveBack);
+      });
+      framed = header.length + bytes;
+    }
+    if (flow.isFinDue) {
+      const fin = encodeFin(flow.id, flow.sentBytes, flow.isBroken);
+      pieces.push(fin);
+      framed += fin.length;
+      flow.finSent();
+      if (flow.isOver) this.#options.onOver(flow);
+    } else if (flow.sendableBytes > 0) this.#enqueue(flow);
+    return framed;
+  }
+}

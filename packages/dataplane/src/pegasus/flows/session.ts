@@ -1,0 +1,268 @@
+import type { Clock } from "./clock.ts";
+import { ProtocolError } from "./frame.ts";
+import { Lane, type Receiver, type SessionLink } from "./lane.ts";
+import { Mux, type MuxOptions } from "./mux.ts";
+import { segmentReader } from "./segment.ts";
+
+/**
+ * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of
+ * its links, so an outage pauses the flows and does not end them.
+ *
+ * The first channel is for small requests, and each other one carries bulk data over a line of its own. If there are several
+ * lines, a link that falls silent is closed at once, and another line carries its channel until it has a link again.
+ */
+
+export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "lostServiceIds"> {
+  /** Random id that the side that dials has chosen. */
+  readonly id: string;
+  readonly clock: Clock;
+  readonly onClosed: (reason: string) => void;
+}
+
+/** The number of channels in a session. */
+export const MAX_CHANNELS = 8;
+/** A session ends after this time without a link. */
+export const RESUME_TIMEOUT_MS = 10 * 60_000;
+const MEASURE_EVERY_MS = 200;
+const RETURN_CREDIT_EVERY_MS = 2000;
+/** With several lines: how soon data is acknowledged, and how often the links are checked. */
+const WATCH_MS = 20;
+/** The other side learns of a second line a little later, and acknowledges slowly until then. */
+const SECOND_LINE_GRACE_MS = 1000;
+/** Bulk data avoids a line whose round trip is longer than this and twice the best line's. */
+const SLOW_LINE_MS = 100;
+
+export class Session {
+  readonly id: string;
+  readonly mux: Mux;
+  readonly #options: SessionOptions;
+  readonly #lanes: readonly Lane[];
+  #version: SessionLink["version"] | undefined;
+  /** From when on silent links are closed. Undefined if the session has never had a second line. */
+  #watchedFrom: number | undefined;
+  #cancelEnd: (() => void) | undefined;
+  #cancelWatch: (() => void) | undefined;
+  #cancelReturn: (() => void) | undefined;
+  #roundTripMs = 0;
+  #measuredAt = Number.NEGATIVE_INFINITY;
+  #lostServiceIds: readonly string[] = [];
+  #isClosed = false;
+
+  constructor(options: SessionOptions) {
+    this.id = options.id;
+    this.#options = options;
+    this.mux = new Mux({
+      ...options,
+      defer: options.clock.defer,
+      nowMs: options.clock.nowMs,
+      roundTripMs: () => this.roundTripMs,
+      onStuck: () => this.close("the other side does not read its control frames"),
+      onPong: (serviceIds) => {
+        this.#lostServiceIds = serviceIds;
+      },
+    });
+    this.#lanes = Array.from({ length: MAX_CHANNELS }, (_, at) => this.#newLane(at));
+    this.#startResumeTimeout();
+  }
+
+  /** Round-trip time of the longest path in use; 0 before the first link. */
+  get roundTripMs(): number {
+    if (this.#options.clock.nowMs() - this.#measuredAt > MEASURE_EVERY_MS) this.#measure();
+    return this.#roundTripMs;
+  }
+
+  /** When the last bytes arrived, by the session's clock. */
+  get receivedAt(): number {
+    return Math.max(...this.#lanes.map(({ heardAt }) => heardAt));
+  }
+
+  /** The services whose networks the other side cannot reach, from its last PONG. */
+  get lostServiceIds(): readonly string[] {
+    return this.#lostServiceIds;
+  }
+
+  /** Whether flows can send at once, because something carries the first channel. */
+  get isUp(): boolean {
+    return this.#lanes[0]?.isUp === true;
+  }
+
+  get hasLink(): boolean {
+    return this.#lanes.some(({ link }) => link !== undefined);
+  }
+
+  /** Undefined before the first link. */
+  get version(): SessionLink["version"] | undefined {
+    return this.#version;
+  }
+
+  /** Closes the channel's link, if it has one. Returns how many bytes have arrived: the next link continues there. */
+  leave(at: number): number {
+    const lane = this.#lane(at);
+    if (lane.link !== undefined) this.#drop(lane, "another link takes its place");
+    return lane.channel.received;
+  }
+
+  /**
+   * Connects a channel to a link. Returns the function that receives the link's bytes. @throws ProtocolError if the
+   * other side cannot have received that many bytes, or that few.
+   */
+  join(at: number, link: SessionLink, received: number): Receiver {
+    if (this.#version === undefined) this.#begin(link.version);
+    const lane = this.#lane(at);
+    this.leave(at);
+    this.#guarded(() => lane.join(link, received));
+    this.#cancelEnd?.();
+    this.#cancelEnd = undefined;
+    if (at > 1 && this.#version === 3 && this.#watchedFrom === undefined) this.#beginWatching();
+    this.#rearrange();
+    const receive: Receiver =
+      this.#version === 2
+        ? (chunk) => lane.channel.receive(chunk)
+        : segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes));
+    return (chunk) => {
+      if (lane.link !== link) return;
+      lane.heardAt = this.#options.clock.nowMs();
+      this.#guarded(() => receive(chunk));
+    };
+  }
+
+  /** Disconnects a lost link from its channel, which then waits for the next one. */
+  lose(link: SessionLink): void {
+    const lane = this.#lanes.find((one) => one.link === link);
+    if (lane !== undefined) this.#drop(lane, "it was lost");
+  }
+
+  /** Resets all flows and closes all links. */
+  close(reason: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const cancel of [this.#cancelEnd, this.#cancelWatch, this.#cancelReturn]) cancel?.();
+    this.mux.close();
+    for (const lane of this.#lanes) {
+      lane.leave(reason);
+      lane.channel.close(reason);
+    }
+    this.#options.onClosed(reason);
+  }
+
+  #begin(version: SessionLink["version"]): void {
+    this.#version = version;
+    if (version === 2) return;
+    for (const [at, { channel }] of this.#lanes.entries()) channel.number = at;
+    this.mux.usePool();
+    const returnCredit = (): void => {
+      this.#cancelReturn = this.#options.clock.after(RETURN_CREDIT_EVERY_MS, returnCredit);
+      this.mux.returnUnusedCredit();
+    };
+    returnCredit();
+  }
+
+  #beginWatching(): void {
+    this.#watchedFrom = this.#options.clock.nowMs() + SECOND_LINE_GRACE_MS;
+    for (const { channel } of this.#lanes) channel.acknowledgeWithin(WATCH_MS);
+    this.#watchSoon();
+  }
+
+  #watchSoon(): void {
+    if (this.#watchedFrom === undefined || this.#cancelWatch !== undefined || this.#isClosed) return;
+    const { clock } = this.#options;
+    const dueAt = clock.nowMs() + WATCH_MS;
+    this.#cancelWatch = clock.after(WATCH_MS, () => {
+      this.#cancelWatch = undefined;
+      // If this process runs late, acknowledgements may still be queued.
+      if (clock.nowMs() - dueAt < SLOW_LINE_MS) this.#dropSilent();
+      if (this.#lanes.some(({ channel }) => channel.link && channel.waitsSince !== undefined)) this.#watchSoon();
+    });
+  }
+
+  #dropSilent(): void {
+    const now = this.#options.clock.nowMs();
+    if (now < (this.#watchedFrom ?? now)) return;
+    const isSilent = (lane: Lane): boolean =>
+      lane.isLate(now) ||
+      (now - lane.heardAt > lane.patienceMs && this.#lanes.some((one) => one.carrier === lane && one.isLate(now)));
+    for (const lane of this.#lanes) {
+      if (lane.link === undefined || !isSilent(lane)) continue;
+      lane.measure();
+      const hasOther = this.#lanes.some((other, at) => at > 0 && other !== lane && other.link && !isSilent(other));
+      if (hasOther && isSilent(lane)) this.#drop(lane, "its line fell silent");
+    }
+  }
+
+  #drop(lane: Lane, reason: string): void {
+    lane.leave(reason);
+    if (this.#isClosed) return;
+    this.#rearrange();
+    this.#startResumeTimeout();
+  }
+
+  /** Finds a carrier for each channel without a link, after the links have changed. */
+  #rearrange(): void {
+    const best = this.#measure();
+    for (const lane of this.#watchedFrom === undefined ? [] : this.#lanes) {
+      if (lane.link !== undefined || lane.carrier?.link !== undefined) continue;
+      if (best?.link === undefined) lane.leave("no line is left");
+      else lane.carryBy(best, best.link);
+    }
+    this.mux.reschedule();
+  }
+
+  /** Returns the bulk lane with the shortest round trip. */
+  #measure(): Lane | undefined {
+    this.#measuredAt = this.#options.clock.nowMs();
+    const linked = this.#lanes.filter(({ link }) => link !== undefined);
+    for (const lane of linked) lane.measure();
+    const bulk = linked.filter((lane) => lane !== this.#lanes[0]).sort((a, b) => a.baseRoundTripMs - b.baseRoundTripMs);
+    const [best] = bulk;
+    for (const lane of bulk) lane.isSlow = lane.baseRoundTripMs > SLOW_LINE_MS + 2 * (best?.baseRoundTripMs ?? 0);
+    const used = linked
+      .filter(({ isUp }) => isUp)
+      .map(({ baseRoundTripMs, roundTripMs }) => (baseRoundTripMs + roundTripMs) / 2);
+    if (used.length > 0) this.#roundTripMs = Math.max(...used);
+    return best;
+  }
+
+  #startResumeTimeout(): void {
+    if (this.hasLink) return;
+    this.#cancelEnd ??= this.#options.clock.after(RESUME_TIMEOUT_MS, () =>
+      this.close(`there was no link for ${RESUME_TIMEOUT_MS / 60_000} minutes`),
+    );
+  }
+
+  /** After an error the position of the next frame is unknown, so the session cannot continue. */
+  #guarded<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof ProtocolError) this.close(`the other side broke the protocol: ${error.message}`);
+      throw error;
+    }
+  }
+
+  #receiveSegment(by: Lane, channel: number, offset: number, bytes: Buffer): void {
+    const lane = this.#lanes[channel];
+    if (lane === undefined) throw new ProtocolError(`a segment names channel ${channel}`);
+    // The other side has given up the channel's own link, and its reset was lost with the line.
+    if (lane !== by && lane.link !== undefined && by.heardAt - lane.heardAt > lane.patienceMs)
+      this.#drop(lane, "its line fell silent");
+    if (!this.#isClosed) lane.channel.receive(bytes, offset);
+  }
+
+  #newLane(at: number): Lane {
+    const lane: Lane = new Lane(at, {
+      clock: this.#options.clock,
+      memory: this.#options.memory,
+      onFrame: (frame) => this.mux.receive(frame),
+      onReady: () => this.mux.resume(lane),
+      onWaiting: () => this.#watchSoon(),
+    });
+    this.mux.add(lane);
+    return lane;
+  }
+
+  #lane(at: number): Lane {
+    const lane = this.#lanes[at];
+    if (lane === undefined) throw new RangeError(`there is no channel ${at}`);
+    return lane;
+  }
+}

@@ -1,0 +1,73 @@
+import type { PegasusCounters, PegasusUplink } from "../contract.ts";
+import type { Dialled } from "./dial.ts";
+import type { PegasusLink } from "./link.ts";
+
+/** The state of one channel's link on the side that dials, and the choice of a channel for each line. */
+
+export type Slot =
+  | { state: "unused" }
+  | { state: "sleeping"; timer: NodeJS.Timeout; wakesAt: number }
+  | { state: "dialling"; cancel: () => void }
+  /** The peer has not answered the preface yet. */
+  | { state: "joining"; link: PegasusLink }
+  | { state: "up"; link: PegasusLink; dialled: Dialled; isOutdated: boolean };
+
+export const isSameUplink = (one: PegasusUplink | undefined, other: PegasusUplink | undefined): boolean =>
+  one?.name === other?.name && one?.addresses.join() === other?.addresses.join();
+
+/** Whether a better link may replace this one. */
+export const isReplaceable = (slot: Slot): boolean =>
+  slot.state === "up" && (slot.isOutdated || slot.dialled.relayId !== undefined || slot.dialled.isShared === true);
+
+export const isDown = (slot: Slot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
+
+export function endSlot(slot: Slot | undefined, reason: string): void {
+  if (slot?.state === "sleeping") clearTimeout(slot.timer);
+  else if (slot?.state === "dialling") slot.cancel();
+  else if (slot?.state === "joining" || slot?.state === "up") slot.link.close(reason);
+}
+
+/**
+ * The uplink of each channel. The first channel takes the best one. Each uplink keeps its channel for bulk data, or gets the
+ * lowest one that is free.
+ * @param isTaken whether a link of the peer's own uplinks uses the channel.
+ */
+export function assignUplinks(
+  before: readonly (PegasusUplink | undefined)[],
+  uplinks: readonly PegasusUplink[],
+  isTaken: (at: number) => boolean,
+): (PegasusUplink | undefined)[] {
+  const assigned = before.map((old, at) => (at === 0 ? uplinks[0] : uplinks.find((one) => isSameUplink(one, old))));
+  for (const uplink of uplinks) {
+    if (assigned.includes(uplink, 1)) continue;
+    const at = assigned.findIndex(
+      (one, index) => one === undefined && (before[index] !== undefined || !isTaken(index)),
+    );
+    if (at > 0) assigned[at] = uplink;
+  }
+  return assigned;
+}
+
+/**
+ * The channels that must close now that this one has a link. Two links for bulk data on one line would compete and fill its
+ * queue. A link that this host has dialled stays, or else the newer one.
+ */
+export function twinsOf(
+  fresh: number,
+  slots: readonly Slot[],
+  uplinkBySlot: readonly (PegasusUplink | undefined)[],
+): number[] {
+  const remoteOf = (slot: Slot | undefined) => (slot?.state === "up" ? slot.link.remoteAddress : undefined);
+  const remote = remoteOf(slots[fresh]);
+  const twins = [...slots.keys()].filter((at) => at > 0 && remote !== undefined && remoteOf(slots[at]) === remote);
+  const offered = twins.filter((at) => uplinkBySlot[at] === undefined);
+  return fresh === 0 ? [] : offered.filter((at) => at !== fresh || twins.length > offered.length);
+}
+
+export function pathOf(slots: readonly Slot[]): PegasusCounters["links"][number]["path"] {
+  const up = slots.flatMap((slot) => (slot.state === "up" ? [slot.link] : []));
+  const [first] = up;
+  if (first === undefined) return undefined;
+  const sum = (key: "sent" | "resent") => up.reduce((total, { segments }) => total + segments[key], 0);
+  return { roundTripMs: first.roundTripMs, sent: sum("sent"), resent: sum("resent") };
+}

@@ -1,0 +1,44 @@
+import { type DialError, type Dialled, isDialError } from "./dial.ts";
+
+/** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
+
+export interface RenewalOptions {
+  /** Begins a dial and returns the function that cancels it. Undefined if no link needs a better way. */
+  readonly dial: (done: (result: Dialled | DialError) => void) => (() => void) | undefined;
+  readonly onFound: (dialled: Dialled) => void;
+}
+
+const RENEW_EVERY_MS = 20_000;
+
+export class Renewal {
+  readonly #options: RenewalOptions;
+  #cancel: (() => void) | undefined;
+
+  constructor(options: RenewalOptions) {
+    this.#options = options;
+  }
+
+  /** Does nothing if it is looking already. */
+  start(): void {
+    this.#cancel ??= this.#options.dial((result) => {
+      if (isDialError(result)) {
+        const timer = setTimeout(() => this.restart(), RENEW_EVERY_MS).unref();
+        this.#cancel = () => clearTimeout(timer);
+        return;
+      }
+      this.#cancel = undefined;
+      this.#options.onFound(result);
+      this.start();
+    });
+  }
+
+  restart(): void {
+    this.stop();
+    this.start();
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+  }
+}
