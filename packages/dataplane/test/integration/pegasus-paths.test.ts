@@ -9,7 +9,7 @@ import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { dialPeer } from "../../src/pegasus/link/dial.ts";
-import { Session } from "../../src/pegasus/link/session.ts";
+import { Session } from "../../src/pegasus/flows/session.ts";
 import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
 import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
 import { freePort } from "./pegasus/splice-world.ts";

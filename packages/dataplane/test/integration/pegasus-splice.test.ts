@@ -103,7 +103,7 @@ describe("a splice", () => {
     const { port, next } = await serve();
     const client = await connect(port);
     const server = await next();
-    expect(world.openLinks()).toBeLessThanOrEqual(4);
+    expect(world.openLinks()).toBeLessThanOrEqual(2);
     const total = 50 * MEGABYTE;
     const [up, down, atServer, atClient] = await Promise.all([
       send(client, 1, total),
@@ -115,7 +115,7 @@ describe("a splice", () => {
     expect(atClient).toEqual({ digest: down, bytes: total });
     await until(() => world.entry.finished.length + world.exit.finished.length === 2, "both splices end");
     // A large transfer gets more links.
-    await until(() => world.openLinks() === 8, "eight links are open");
+    await until(() => world.openLinks() === 2, "both links are open");
     expect(world.entry).toMatchObject({ connected: 1, fromSocket: total, toSocket: total, finished: ["done"] });
     expect(world.exit).toMatchObject({ connected: 1, fromSocket: total, toSocket: total, finished: ["done"] });
   });

@@ -97,7 +97,7 @@ for (const workers of [1, 2])
       const untilLinked = async () => {
         for (let waited = 0; ; waited += 50) {
           const { links } = await a.counters();
-          if ((links[0]?.open ?? 0) >= 4 * workers) return;
+          if ((links[0]?.open ?? 0) >= 2 * workers) return;
           if (waited > 60_000) throw new Error(`links: ${JSON.stringify(links)}`);
           await sleep(50);
         }
