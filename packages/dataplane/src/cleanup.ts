@@ -13,6 +13,7 @@ import {
 } from "./reconcile/state-files.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
+import { removeSteering } from "./uplinks/tunnel-steering.ts";
 
 /** Removes everything that a stopped data plane has left on the host: processes, kernel state and derived files. Keys stay. */
 export async function removeEverything(access: HostAccess): Promise<void> {
@@ -29,6 +30,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     exitReports: () => new Map(),
     hasWorkersInPlace: async () => false,
   });
+  await removeSteering(access);
   await reconciler.apply(EMPTY_PLAN);
   await releaseInnerNamespace(state.path);
   const derived = [ALLOCATIONS_FILE, SYSCTLS_FILE, EXIT_NETWORKS_FILE, LEASES_FILE, "dhcp-event", "peer-keys.json"];

@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { foldedWord, integerReader, listReader, type Reading, readBoolean, readNetwork } from "@arctic/core/readers";
 import type { ExitPolicy } from "./contract/plan.ts";
+import { readUplinks, type UplinkSetting } from "./contract/uplinks.ts";
 import { readLogFormat, readLogLevel } from "./linux/log.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 
@@ -34,6 +35,12 @@ export const SETTINGS = [
   { flag: "pegasus-port", env: "ARCTIC_PEGASUS_PORT", fallback: "61000", help: "TCP port of the links between hosts" },
   { flag: "capture-port", env: "ARCTIC_CAPTURE_PORT", fallback: "61001", help: "loopback TCP port for captured flows" },
   { flag: "workers", env: "ARCTIC_PEGASUS_WORKERS", fallback: "1", help: "Pegasus worker processes" },
+  {
+    flag: "uplinks",
+    env: "ARCTIC_UPLINKS",
+    fallback: "",
+    help: "links to use side by side: NAME[:backup], comma-separated; none: follow the host's routes",
+  },
   {
     flag: "exit-allow-host",
     env: "ARCTIC_EXIT_ALLOW_HOST",
@@ -132,6 +139,7 @@ export interface RunSettings {
 export interface Config extends RunSettings, Omit<HostConfig, "isInPlace"> {
   readonly stateDir: string;
   readonly controlSocket: string;
+  readonly uplinkSettings: readonly UplinkSetting[];
   /** Name or number. If undefined, only the owner may use the socket. */
   readonly controlGroup: string | undefined;
   readonly logFormat: "json" | "text";
@@ -160,6 +168,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     pegasusPort: integer("pegasus-port", 1, 65_535),
     capturePort: integer("capture-port", 1, 65_535),
     workers: integer("workers", 1, 64),
+    uplinkSettings: read("uplinks", readUplinks),
     exitPolicy: {
       allowHost: read("exit-allow-host", listReader(readHostAllowance)),
       allow: read("exit-allow", listReader(readNetwork)),

@@ -1,6 +1,5 @@
 import { join } from "node:path";
 import type { RunSettings } from "./config.ts";
-import type { ExitReport } from "./contract/exit-report.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
@@ -23,11 +22,13 @@ import type { PegasusReport } from "./report/service-state.ts";
 import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
+import type { Uplinks } from "./uplinks/uplinks.ts";
 
 export interface DataplaneOptions extends HostAccess, RunSettings {
   readonly version: string;
   readonly startPegasus: StartPegasus;
   readonly packetLog?: PacketLog;
+  readonly uplinks?: Uplinks;
   /** Called when the kernel has the stored plan's rules. From then on the network may start. */
   readonly onKernelReady?: () => void;
 }
@@ -135,6 +136,7 @@ export class Dataplane {
     const { backend, missing } = this.#wireguard;
     this.#rotation = await this.#openRotation();
     if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
+    await this.#options.uplinks?.start({ tunnel: this.#tunnel, onChange: () => void this.#applyAgain("uplinks") });
     const plan = await this.#stored.open();
     const found = addressesByService((await observeKernel(runner)).links);
     const leased = plan?.services.filter(usesDhcp).map(({ service_id }) => service_id);
@@ -159,13 +161,16 @@ export class Dataplane {
       linkPort: pegasusPort,
       capturePort: host.capturePort,
       namespacePath: host.namespacePath,
-      onExits: (reports) => void this.#applyExitReports(reports),
+      onExits: (reports) => {
+        this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
+        void this.#applyAgain("exits");
+      },
       onFormerWorkerEnded: () => void this.#tick(),
     });
   }
 
   get #isIdle(): boolean {
-    return this.#tasks === 0 && this.#plan.services.length > 0;
+    return this.#tasks === 0 && this.#plan.services.length + (this.#options.uplinks?.ranking.length ?? 0) > 0;
   }
 
   apply(plan: NetworkPlan): Promise<Observation> {
@@ -202,7 +207,7 @@ export class Dataplane {
     this.#guard.stop();
     this.#rotation.stop();
     this.#limits.stop();
-    await this.#queue.catch(() => {});
+    await Promise.all([this.#options.uplinks?.stop(), this.#queue.catch(() => {})]);
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
@@ -238,6 +243,7 @@ export class Dataplane {
 
   async #applyKernel(plan: NetworkPlan, onProtected?: () => Promise<void>): Promise<KernelReport> {
     const report = await this.#reconciler.apply(plan, onProtected);
+    this.#options.uplinks?.follow(plan, report.hostInfo);
     this.#startDhcp(report);
     if (this.#updateLostExits(report)) await this.#applyPegasus(plan);
     return report;
@@ -251,13 +257,12 @@ export class Dataplane {
     return before.size !== this.exits.lostServiceIds.size || lost.some((serviceId) => !before.has(serviceId));
   }
 
-  /** Sends new traffic to other exits, first TCP. */
-  async #applyExitReports(reports: readonly ExitReport[]): Promise<void> {
-    this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
+  /** Sends traffic to other exits or by other uplinks, first TCP. */
+  async #applyAgain(changed: "exits" | "uplinks"): Promise<void> {
     await this.#enqueue(async () => {
       await this.#applyPegasus(this.#plan);
       await this.#applyKernel(this.#plan);
-    }).catch(this.#failed("exits_not_followed"));
+    }).catch(this.#failed(`${changed}_not_followed`));
   }
 
   async #observe(): Promise<Observation> {
@@ -268,13 +273,9 @@ export class Dataplane {
   }
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
-    return observationFrom(
-      this.#plan,
-      kernel,
-      await this.#pegasusReport(),
-      Date.now(),
-      this.#conflictMonitor.conflicts,
-    );
+    const pegasus = await this.#pegasusReport();
+    const observation = observationFrom(this.#plan, kernel, pegasus, Date.now(), this.#conflictMonitor.conflicts);
+    return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 
   /** Starts a DHCP client on each interface that needs one and is up. */

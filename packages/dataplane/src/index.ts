@@ -13,6 +13,7 @@ export {
   type PlanService,
   type ServiceObservation,
 } from "./contract/plan.ts";
+export { UPLINK_STATES, type UplinkObservation } from "./contract/uplinks.ts";
 export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
 export { connectDataplane, type ObservedChange } from "./deprecated.ts";

@@ -5,6 +5,7 @@ import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
 import { traceHere } from "./diagnose/trace.ts";
+import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
 import type { RecentLines } from "./linux/log.ts";
 import type { Runner } from "./linux/runner.ts";
@@ -44,7 +45,7 @@ export async function traceHost(
   // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
   const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
   const findings = [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...conflicts];
-  return traceHere(request, {
+  const trace = await traceHere(request, {
     ...{ plan, links, routes, chains, observation, hasVeth: !options.host.isInPlace },
     pegasusPlan: pegasusPlanFrom(plan, allocations, dataplane.exits, options),
     faults: ({ service_id }, part) => faultsOf(findings, service_id, part),
@@ -52,6 +53,7 @@ export async function traceHost(
     host: createHostAddresses(() => performance.now()),
     runner,
   });
+  return withUplinks(trace, observation.uplinks);
 }
 
 /** Reports the problems of this host. With texts: also its plan, its rules and its log. */
@@ -64,7 +66,10 @@ export async function inspectHost(
   const { state, runner, sysctls } = options;
   const problems = await findingsOf(plan, options);
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-  const findings = [...problems, ...health].map(({ part, text }) => ({ part, text }));
+  const findings = [...problems, ...health, ...uplinkFindings(options.uplinks?.observe())].map(({ part, text }) => ({
+    part,
+    text,
+  }));
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
   return { findings, texts: [planText, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };

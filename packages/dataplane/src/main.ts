@@ -17,6 +17,7 @@ import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { wayBackKeeper } from "./reconcile/way-back-keeper.ts";
+import { Uplinks } from "./uplinks/uplinks.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
 async function main(): Promise<void> {
@@ -85,7 +86,8 @@ async function run(config: Config): Promise<void> {
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
-  const options = withPacketLog(await optionsFrom(config, log));
+  const access = withPacketLog(await optionsFrom(config, log));
+  const options = { ...access, uplinks: new Uplinks({ ...config, ...access, within: access.inner?.within ?? HERE }) };
   options.inner?.keep();
   const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
   const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);

@@ -4,6 +4,7 @@ import type { NetworkPlan, PlanService } from "./contract/plan.ts";
 import type { PegasusPlan, PegasusService } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
+import type { Uplinks } from "./uplinks/uplinks.ts";
 
 export interface ExitStates {
   /** The exits that this host's services lead to, as Pegasus reports them. */
@@ -12,12 +13,18 @@ export interface ExitStates {
   lostServiceIds: ReadonlySet<string>;
 }
 
+interface PegasusSettings {
+  readonly host: HostConfig;
+  readonly pegasusPort: number;
+  readonly uplinks?: Pick<Uplinks, "usable" | "ranking">;
+}
+
 /** Converts the plan for Pegasus. */
 export function pegasusPlanFrom(
   plan: NetworkPlan,
   allocations: Allocations,
   exits: ExitStates,
-  { host, pegasusPort }: { readonly host: HostConfig; readonly pegasusPort: number },
+  { host, pegasusPort, uplinks }: PegasusSettings,
 ): PegasusPlan {
   return {
     peers: plan.peers.flatMap((peer) =>
@@ -31,6 +38,7 @@ export function pegasusPlanFrom(
               tlsFingerprint: peer.pegasus.tls_fingerprint,
               ...(peer.is_relay === true ? { isRelay: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
+              ...(peer.agent_endpoints === undefined ? {} : { sharedPorts: peer.agent_endpoints }),
               ...packetPortOf(peer.peer_id, allocations),
             },
           ],
@@ -46,6 +54,9 @@ export function pegasusPlanFrom(
     tunnelPort: host.tunnelPort,
     ...(host.cannotRewritePorts === true ? {} : { stunPort: STUN_PORT }),
     exitPolicy: host.exitPolicy,
+    ...(uplinks === undefined || uplinks.ranking.length === 0
+      ? {}
+      : { uplinks: uplinks.usable.map(({ name, addresses }) => ({ name, addresses })) }),
   };
 }
 

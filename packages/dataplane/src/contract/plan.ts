@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "./connect-outcomes.ts";
+import { uplinkSchema } from "./uplinks.ts";
 
 /**
  * The desired network state of one host, which the agent sends, and the data plane's observation of it. The fields are
@@ -48,6 +49,8 @@ const planPeer = z.strictObject({
   addresses: z.array(address),
   pegasus: z.strictObject({ port, tls_fingerprint: tlsFingerprint }).optional(),
   tunnel: z.strictObject({ public_key: tunnelKey, port }).optional(),
+  /** Where its agent listens. Links use these ports if the link port cannot be reached. */
+  agent_endpoints: z.array(endpoint).optional(),
   /** Whether it relays for peers that cannot reach each other. */
   is_relay: z.boolean().optional(),
 });
@@ -112,6 +115,8 @@ export const observationSchema = z.strictObject({
   observed_at: z.string(),
   /** The number of TCP flows that this host has file descriptors for. 0 while Pegasus is not running. */
   flows_at_most: count,
+  /** Absent without the setting. */
+  uplinks: z.array(uplinkSchema).optional(),
   services: z.array(
     z.strictObject({
       service_id: serviceId,

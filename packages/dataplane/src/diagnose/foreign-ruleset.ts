@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
 import type { Runner } from "../linux/runner.ts";
-import { NFT_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
+import { NFT_TABLE, UPLINKS_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 import { chainsFromSave } from "./iptables-ruleset.ts";
 
@@ -12,7 +12,7 @@ export async function readForeignChains(runner: Runner): Promise<ForeignChain[]>
   const { stdout } = await runner.run(["nft", "list", "tables"]);
   const tables = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
     .map(([, family = "", name = ""]) => ({ family, name }))
-    .filter(({ family, name }) => family !== "inet" || (name !== NFT_TABLE && name !== WAY_BACK_TABLE));
+    .filter(({ family, name }) => family !== "inet" || ![NFT_TABLE, WAY_BACK_TABLE, UPLINKS_TABLE].includes(name));
   const ofNft = tables.map(async ({ family, name }) => {
     // nft does not show the matches of iptables in its JSON.
     const saved = name === "filter" ? await savedChains(runner, "iptables-nft", family) : [];

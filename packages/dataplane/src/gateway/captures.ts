@@ -1,7 +1,7 @@
 import { type Cidr, formatCidr, isInCidr, maskAddress, parseAddress, parseCidr } from "../addresses/cidr.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { STUN_PORT } from "../planning/allocation.ts";
+import { LINE_PROBE_PORT, STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
 import { connectedNetworksOf } from "../planning/host-links.ts";
 
@@ -56,7 +56,7 @@ export function capturesFrom(plan: NetworkPlan, hostInfo: HostInfo, config: Host
       .filter(({ network }) => network.prefix > 0 && destinations.longestAround(network) !== undefined)
       .map((route) => ({ ...route, isConnected: connected.has(formatCidr(route.network)) })),
     exempt: exemptEndpoints(plan, destinations),
-    ownPorts: [...new Set([...plan.agent_ports, config.pegasusPort, config.tunnelPort, STUN_PORT])],
+    ownPorts: [...new Set([...plan.agent_ports, config.pegasusPort, config.tunnelPort, STUN_PORT, LINE_PROBE_PORT])],
   };
 }
 
@@ -99,8 +99,9 @@ const routeKey = ({ source, destination }: CapturedRoute): string =>
   `${source && formatCidr(source)} ${formatCidr(destination)}`;
 
 function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes): ExemptEndpoint[] {
-  const announced = plan.peers.flatMap(({ addresses, pegasus, tunnel }) => {
-    const ports = [...plan.agent_ports, pegasus?.port, tunnel?.port].filter((port) => port !== undefined);
+  const announced = plan.peers.flatMap(({ addresses, pegasus, tunnel, agent_endpoints = [] }) => {
+    const agentPorts = [...plan.agent_ports, ...agent_endpoints.map(({ port }) => port)];
+    const ports = [...agentPorts, pegasus?.port, tunnel?.port].filter((port) => port !== undefined);
     return addresses.flatMap((address) => ports.map((port) => ({ address, port, isOwnOnly: true })));
   });
   const proven = plan.cluster_endpoints.map((endpoint) => ({ ...endpoint, isOwnOnly: false }));

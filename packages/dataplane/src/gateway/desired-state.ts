@@ -15,6 +15,7 @@ import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
 import { strayChains } from "./strays.ts";
+import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
 import { hook } from "./way-back.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
@@ -48,9 +49,10 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
     exitNetworks: networks.map(formatCidr),
     interfaces: kernel.interfaces.made,
   };
-  const stun = { sets: [], chains: stunChains(config) };
+  const stun = { sets: [], chains: [...stunChains(config), ...lineProbeChains(config)] };
+  const uplinks = uplinkRouting(plan, hostInfo);
   if (plan.services.length === 0) {
-    const host = { ...merged(), table: plan.is_relay === true ? () => stun : undefined };
+    const host = { ...merged(uplinks), table: plan.is_relay === true ? () => stun : undefined };
     return { ...shared, host, inner: config.isInPlace ? undefined : { ...merged(), table: undefined } };
   }
   const { made: interfaces } = kernel.interfaces;
@@ -63,6 +65,7 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
     hostRouting({ captures, interfaces, openedLinks, hasExits, hostInfo, config, families }),
+    uplinks,
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
   );

@@ -49,6 +49,8 @@ export interface HostInfo {
   readonly addressOwners: ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: ExitReports;
+  /** The links that the setting names as uplinks, the best one first. */
+  readonly uplinks?: readonly string[] | undefined;
   /** Reads a setting below /proc/sys as it would be without the data plane. Undefined if this kernel has no such setting. */
   baseSysctl(path: string): string | undefined;
 }
@@ -57,6 +59,8 @@ export interface HostRoute {
   readonly network: Cidr;
   /** The links that it leads through. Empty if it refuses packets. */
   readonly links: readonly string[];
+  /** The next hop by link. Absent if it has none. */
+  readonly gateways?: Readonly<Record<string, string>>;
 }
 
 /** The links of the host's default routes. */

@@ -6,6 +6,9 @@ export const NFT_TABLE = "arctic";
 /** The table that `nft flush ruleset` spares. */
 export const WAY_BACK_TABLE = "arctic_way_back";
 
+/** The table that moves the tunnel between uplinks. */
+export const UPLINKS_TABLE = "arctic_uplinks";
+
 /** The routing protocol number of all our routes and rules. */
 export const ROUTE_PROTOCOL = 97;
 

@@ -209,14 +209,23 @@ function neighboursFromIp(json: string): ObservedNeighbour[] {
 const text = lenient(z.string());
 const number = lenient(z.int());
 
-const routeSchema = z.object({
-  type: z.string().catch("unicast"),
-  dst: z.string(),
+/** `via` is a next hop of the other family. */
+const hopSchema = z.object({
   dev: text,
   gateway: text,
-  table: z.string().catch("main"),
+  via: lenient(z.object({ family: z.string(), host: z.string() })),
+});
+
+/** As `ip` takes it after `via`. */
+const gatewayOf = ({ gateway, via }: z.infer<typeof hopSchema>): string | undefined =>
+  gateway ?? (via && `${via.family} ${via.host}`);
+
+const routeSchema = hopSchema.extend({
+  type: z.string().default("unicast").catch("unicast"),
+  dst: z.string(),
+  table: z.string().default("main").catch("main"),
   protocol: text,
-  metric: z.int().catch(0),
+  metric: z.int().default(0).catch(0),
   nexthops: z.unknown().optional(),
 });
 
@@ -249,18 +258,20 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
     return network === undefined ? [] : [{ ...route, network }];
   });
   return {
-    routes: routes.filter(isOurs).map(({ table, type, dst, dev: link, gateway, metric }) => ({
-      ...{ family, table, type, link, gateway, metric },
+    routes: routes.filter(isOurs).map(({ table, type, dst, metric, ...hop }) => ({
+      ...{ family, table, type, link: hop.dev, gateway: gatewayOf(hop), metric },
       destination: withLength(family, dst),
     })),
     rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),
     foreignRoutes: foreign
       .filter(({ table, type }) => table !== "local" && ROUTE_TYPES.has(type))
-      .map(({ network, type, dev, nexthops }) => {
-        const links = [dev, ...entriesOf(z.object({ dev: z.string() }), nexthops).map((hop) => hop.dev)];
+      .map(({ network, type, nexthops, ...first }) => {
+        const hops = [first, ...entriesOf(hopSchema, nexthops)].map((hop) => ({ dev: hop.dev, via: gatewayOf(hop) }));
+        const gateways = hops.flatMap(({ dev, via }) => (dev && via ? [[dev, via] as const] : []));
         return {
           network,
-          links: links.flatMap((link) => (type === "unicast" && link && isPlainName(link) ? link : [])),
+          links: hops.flatMap(({ dev: link }) => (type === "unicast" && link && isPlainName(link) ? link : [])),
+          ...(gateways.length === 0 ? {} : { gateways: Object.fromEntries(gateways) }),
         };
       }),
     localNetworks: foreign

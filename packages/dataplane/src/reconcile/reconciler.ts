@@ -46,6 +46,8 @@ export interface ReconcilerOptions extends HostAccess {
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
   readonly hasWorkersInPlace: () => Promise<boolean>;
+  /** The names of the uplinks, the best one first. */
+  readonly uplinks?: { readonly ranking: readonly string[] };
 }
 
 /** The observed state of the kernel, compared with the desired one. */
@@ -184,6 +186,7 @@ export class Reconciler {
       leasedCidrs: options.leasedCidrs(),
       exitReports: options.exitReports(),
       addressOwners: new Map(),
+      uplinks: options.uplinks?.ranking,
     };
     const desired = desiredState(plan, hostInfo, config);
     const addressOwners = await findAddressOwners(runner, desired.host, hostInfo);
@@ -209,7 +212,8 @@ export class Reconciler {
     ];
     const pending = await Promise.all(parts.map(({ writer, wanted }) => writer.pending(this.#withClassRates(wanted))));
     const areCurrent = await Promise.all(parts.map(({ writer }) => writer.table.isCurrent()));
-    if (isCountFresh) await this.#host.table.learnDigest();
+    // Without the digest, a change of the uplinks' table would look like one of the host's.
+    if (isCountFresh || hostInfo.uplinks?.length) await this.#host.table.learnDigest();
     return {
       desired,
       hostInfo,

@@ -59,6 +59,11 @@ export class PathProbes {
     });
   }
 
+  /** Sends a small probe to each peer. */
+  greet(): void {
+    for (const address of this.#pathByAddress.keys()) this.#send(Buffer.of(PROBE), address);
+  }
+
   close(): void {
     this.#socket?.close();
     this.#socket = undefined;

@@ -1,4 +1,5 @@
 import { createSocket } from "node:dgram";
+import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -7,7 +8,7 @@ import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes } from "./path-probes.ts";
 import { PeerKeys, peerKeysSchema } from "./peer-keys.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
-import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
+import { directEndpoint, type Wireguard, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 export interface TunnelControllerOptions {
   /** Undefined when the host has no WireGuard. */
@@ -26,6 +27,8 @@ export interface TunnelPeerStatus extends WireguardPeerStatus {
 }
 
 const WATCH_EVERY_MS = 200;
+/** A peer roams with the first packet that arrives, and one may be lost. */
+const GREET_AFTER_MS = [0, 50, 150];
 const NONE: ReadonlySet<string> = new Set();
 const PEER_KEYS_FILE = "peer-keys.json";
 
@@ -39,6 +42,7 @@ export class TunnelController {
   #peerKeys: PeerKeys | undefined;
   readonly #endpoints = new EndpointSearch();
   readonly #probes: PathProbes;
+  #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
   #ownKey: { readonly publicKey: string; readonly at: number } | undefined;
 
   constructor(options: TunnelControllerOptions) {
@@ -61,6 +65,16 @@ export class TunnelController {
   /** The largest packets that pass whole, by peer id. */
   get pathMtus(): ReadonlyMap<string, number> {
     return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
+  }
+
+  /** Where WireGuard sent to by UDP when it was last asked, by peer id. The same object as long as nothing changes. */
+  get endpoints(): ReadonlyMap<string, WireguardEndpoint> {
+    return this.#directEndpoints;
+  }
+
+  /** Sends packets to all peers, so that they learn this host's present address. May be called at any time. */
+  greetPeers(): void {
+    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(), delayMs).unref();
   }
 
   /** Configures the tunnel. Failures are in `error`. */
@@ -105,6 +119,7 @@ export class TunnelController {
     const [tunnel, peerKeys] = [this.#tunnel, this.#peerKeys];
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;
     const [status, now] = [await wireguard.status(), Date.now()];
+    this.#noteEndpoints(status);
     const isChanged = peerKeys.follow(status, now, this.#ownKey?.at ?? 0);
     const narrow = new Set(this.#probes.advance(tunnel, performance.now()));
     const moved = this.#endpoints.advance((peerId) => status.get(peerKeys.carrying(peerId) ?? ""), narrow, now);
@@ -115,6 +130,7 @@ export class TunnelController {
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
   async status(): Promise<ReadonlyMap<string, TunnelPeerStatus>> {
     const seen = (await this.#options.wireguard?.status().catch(() => undefined)) ?? new Map();
+    this.#noteEndpoints(seen);
     return new Map(
       (this.#tunnel?.peers ?? []).flatMap(({ peerId, publicKey }) => {
         const status = seen.get(this.#peerKeys?.carrying(peerId) ?? publicKey);
@@ -123,6 +139,16 @@ export class TunnelController {
         return status === undefined ? [] : [[publicKey, { ...status, probeAgeMs, mtu }] as const];
       }),
     );
+  }
+
+  #noteEndpoints(status: ReadonlyMap<string, WireguardPeerStatus>): void {
+    const endpoints = new Map(
+      (this.#tunnel?.peers ?? []).flatMap(({ peerId, publicKey }) => {
+        const endpoint = directEndpoint(status.get(this.#peerKeys?.carrying(peerId) ?? publicKey)?.endpoint);
+        return endpoint === undefined ? [] : [[peerId, endpoint] as const];
+      }),
+    );
+    if (!isDeepStrictEqual(endpoints, this.#directEndpoints)) this.#directEndpoints = endpoints;
   }
 
   /** @param without peers to leave out, so that WireGuard forgets them. */

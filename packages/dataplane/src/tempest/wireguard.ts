@@ -72,6 +72,12 @@ export function endpointText({ address, port }: WireguardEndpoint): string {
 /** Whether the links carry the packets for this endpoint, because UDP does not pass. */
 export const isOverLinks = (endpoint: string | undefined): boolean => endpoint?.startsWith("127.0.0.1:") === true;
 
+/** Reads the endpoint of a status. Undefined if there is none, or if the links carry its packets. */
+export function directEndpoint(text: string | undefined): WireguardEndpoint | undefined {
+  const [, address, port] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text ?? "") ?? [];
+  return address === undefined || isOverLinks(text) ? undefined : { address, port: Number(port) };
+}
+
 /** Each peer's endpoint in a configuration, by public key. */
 export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {
   return new Map(

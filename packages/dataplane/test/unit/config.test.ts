@@ -45,6 +45,14 @@ test("the host owner's restrictions are parsed", () => {
   });
 });
 
+test("uplinks are read in their order, with their backups", () => {
+  expect(readConfig([], {}).uplinkSettings).toEqual([]);
+  expect(readConfig([], { ARCTIC_UPLINKS: "eth0.7, wwan0:Backup," }).uplinkSettings).toEqual([
+    { name: "eth0.7", isBackup: false },
+    { name: "wwan0", isBackup: true },
+  ]);
+});
+
 test("settings are read as people write them", () => {
   const env = { LOG_LEVEL: "WARNING", ARCTIC_FLOW_LOG: "True", ARCTIC_TUNNEL_PORT: "1000\r", ARCTIC_CAPTURE_PORT: "" };
   const flags = ["--exit-allow", "10.0.0.0/255.0.0.0; FD00:0::9", "--exit-allow-host", "10.0.0.5@UDP@53"];
@@ -62,6 +70,10 @@ test.each([
   [["--tunnel-interface", "a b"], "--tunnel-interface: a b is not a valid link name"],
   [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 can mean the network 10.0.0.0/8 or the host 10.0.0.1/32"],
   [["--exit-allow-host", "10.0.0.1@tcp drop"], "--exit-allow-host: 10.0.0.1@tcp drop has a protocol that is not"],
+  [["--uplinks", "eth0,eth0:backup"], "--uplinks: eth0,eth0:backup names eth0 twice"],
+  [["--uplinks", "wwan0:backup"], "--uplinks: wwan0:backup names only backups"],
+  [["--uplinks", "eth0,wwan0:spare"], "has the item wwan0:spare, which has another word than backup"],
+  [["--uplinks", "eth0 wan2"], "--uplinks: eth0 wan2 is not the name of a link"],
   [["--log-format", "xml"], "--log-format: xml is not json or text"],
   [["--surprise"], "Unknown option '--surprise': see arctic-dataplane --help"],
 ])("%j is refused by name", (argv, message) => {

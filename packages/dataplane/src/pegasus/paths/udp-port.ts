@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net";
 
 const BIND_RETRY_MS = 500;
 
-/** A UDP socket on a fixed port. It waits for the port if a former data plane of this host still uses it. */
+/** A UDP socket on a fixed port. It waits while a former data plane still uses the port, or an IPv6 address is tentative. */
 export class UdpPort {
   readonly #socket: Socket;
   #isBound = false;
@@ -17,7 +17,8 @@ export class UdpPort {
       this.#isBound = true;
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EADDRINUSE") this.#timer = setTimeout(bind, BIND_RETRY_MS).unref();
+      if (error.code === "EADDRINUSE" || error.code === "EADDRNOTAVAIL")
+        this.#timer = setTimeout(bind, BIND_RETRY_MS).unref();
     });
     this.#socket = socket;
     bind();

@@ -1,0 +1,126 @@
+import { type Cidr, formatAddress, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
+import type { Chain } from "../nftables/nft-objects.ts";
+import { LINE_PROBE_PORT } from "../planning/allocation.ts";
+import type { DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desired.ts";
+import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
+import { hook } from "./way-back.ts";
+
+/**
+ * Policy routing for a host with several uplinks. The host's own packets leave by the uplink whose address they have. If they have
+ * no source yet and go to a peer, they take the best uplink. Forwarded packets keep the host's routes.
+ */
+
+type Host = Pick<HostInfo, "links" | "routes">;
+
+/** After the services' rules, which therefore win. */
+const PRIORITY = { source: 920, peers: 921 } as const;
+const PEERS_TABLE = 60_900;
+const owner = "uplinks";
+
+/** Pure. */
+export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<DesiredObjects, "routes" | "rules"> {
+  const { uplinks = [] } = hostInfo;
+  const rule = (family: 4 | 6, priority: number, table: number, source?: string): DesiredRule => ({
+    ...{ family, priority, source, owner },
+    // The reverse path filter also asks with this link, so a strict one accepts the answers.
+    inLink: "lo",
+    action: `lookup ${table}`,
+  });
+  const tables = uplinks.toSorted().map((link, at) => ({ link, table: PEERS_TABLE + 1 + at }));
+  const toPeers = uplinks.length === 0 ? [] : routesToPeers(plan, uplinks, hostInfo);
+  return {
+    routes: [...tables.flatMap(({ link, table }) => tableOf(link, table, uplinks, hostInfo)), ...toPeers],
+    rules: [
+      ...tables.flatMap(({ link, table }) =>
+        addressesOf(link, hostInfo).map((source) => rule(familyOf(source), PRIORITY.source, table, source)),
+      ),
+      ...[...new Set(toPeers.map(({ family }) => family))].map((family) => rule(family, PRIORITY.peers, PEERS_TABLE)),
+    ],
+  };
+}
+
+/** The first bytes of the STUN transaction id of a probe, and so of its answer. */
+export const LINE_PROBE_PREFIX = "6c696e65";
+
+/** Lets the probes of uplinks share the tunnel's port, so that they take the tunnel's way through firewalls and NATs. */
+export function lineProbeChains({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
+  if (cannotRewritePorts === true) return [];
+  // STUN's cookie and the prefix. WireGuard's first byte is never 0, and its second one always.
+  const isProbe = `@th,64,16 { 1, 257 } @th,96,64 0x2112a442${LINE_PROBE_PREFIX}`;
+  return [
+    {
+      name: "line_probe_out",
+      rules: [hook("filter", "output", -300), `udp sport ${LINE_PROBE_PORT} udp sport set ${tunnelPort}`],
+    },
+    {
+      // After the rules of firewalls, and before the chain that takes all other STUN.
+      name: "line_probe_in",
+      rules: [hook("filter", "input", 49), `udp dport ${tunnelPort} ${isProbe} udp dport set ${LINE_PROBE_PORT}`],
+    },
+  ];
+}
+
+export const familyOf = (address: string): 4 | 6 => (address.includes(":") ? 6 : 4);
+
+/** The addresses that packets may leave the link with. */
+export function addressesOf(name: string, { links }: Pick<Host, "links">): string[] {
+  const addresses = links.find((link) => link.name === name)?.addresses ?? [];
+  return addresses.flatMap(({ cidr, dadFailed }) =>
+    dadFailed || /^(fe80:|169\.254\.)/.test(cidr) ? [] : cidr.replace(/\/.*/, ""),
+  );
+}
+
+/** The most specific of the routes that contain the address. */
+export function routeTo(text: string, routes: readonly HostRoute[]): HostRoute | undefined {
+  const address = parseAddress(text);
+  const around = routes.filter(({ network }) => address !== undefined && isInCidr(network, address));
+  return around.toSorted((a, b) => b.network.prefix - a.network.prefix)[0];
+}
+
+/** Whether the way to the address begins with an uplink. A peer in the LAN or behind another VPN keeps its route. */
+export function isBehindUplinks(address: string, uplinks: readonly string[], { routes }: Host): boolean {
+  const route = routeTo(address, routes);
+  return route !== undefined && !isElsewhere(route, uplinks);
+}
+
+const isElsewhere = ({ network, links }: HostRoute, uplinks: readonly string[]): boolean =>
+  network.prefix > 0 && !links.some((link) => uplinks.includes(link));
+
+export const routesBy = (link: string, { routes }: Host): HostRoute[] =>
+  routes.filter(({ links }) => links.includes(link));
+
+/** The link's own routes. The host's routes by links that are no uplinks stay in force. */
+function tableOf(link: string, table: number, uplinks: readonly string[], host: Host): DesiredRoute[] {
+  const own = routesBy(link, host).map((route) => routeBy(link, route, table, route.network));
+  const thrown = host.routes
+    .filter((route) => own.length > 0 && isElsewhere(route, uplinks))
+    .map(({ network }): DesiredRoute => ({ ...placeOf(network, table), type: "throw" }));
+  const byPlace = Map.groupBy([...own, ...thrown], ({ family, destination }) => `${family} ${destination}`);
+  return [...byPlace.values()].flatMap((routes) => routes.slice(0, 1));
+}
+
+/** @param uplinks the best one first. */
+function routesToPeers(plan: NetworkPlan, uplinks: readonly string[], host: Host): DesiredRoute[] {
+  const named = [...plan.peers.flatMap((peer) => peer.addresses), ...plan.cluster_endpoints.map((one) => one.address)];
+  const addresses = new Map(named.flatMap((text) => parseAddress(text) ?? []).map((one) => [formatAddress(one), one]));
+  const ways = uplinks.map((link) => ({ link, routes: routesBy(link, host) }));
+  return [...addresses].flatMap(([text, { family, value }]) => {
+    if (!isBehindUplinks(text, uplinks, host)) return [];
+    const single = { family, network: value, prefix: family === 4 ? 32 : 128 };
+    const found = ways.flatMap(({ link, routes }) => {
+      const route = routeTo(text, routes);
+      return route === undefined ? [] : routeBy(link, route, PEERS_TABLE, single);
+    });
+    return found.slice(0, 1);
+  });
+}
+
+function routeBy(link: string, { gateways }: HostRoute, table: number, destination: Cidr): DesiredRoute {
+  const gateway = gateways?.[link];
+  return { ...placeOf(destination, table), type: "unicast", link, ...(gateway === undefined ? {} : { gateway }) };
+}
+
+function placeOf(network: Cidr, table: number): Omit<DesiredRoute, "type"> {
+  return { family: network.family, table, destination: network.prefix === 0 ? "default" : formatCidr(network), owner };
+}

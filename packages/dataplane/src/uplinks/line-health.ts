@@ -1,0 +1,168 @@
+/**
+ * Judges one uplink by its probes. Silence alone proves nothing, because the peer may be dead or either host may be busy. A line
+ * is down only if peers have answered on another line what they were asked on this one at the same moment. Pure: the caller tells
+ * the time.
+ */
+
+/** The probes that went to one target at the same moment, one on each line. */
+export interface Round {
+  /** When the first of them was answered. */
+  answeredAt?: number;
+}
+
+export interface Probe {
+  readonly line: string;
+  readonly target: string;
+  readonly round: Round;
+  readonly sentAt: number;
+  readonly timeoutMs: number;
+  /** Whether the target was answering on this line when the probe was sent. */
+  readonly isExpected: boolean;
+  isAnswered: boolean;
+}
+
+/** From one line to one target. */
+interface Path {
+  /** Smoothed as in RFC 6298. Undefined before the first answer. */
+  rtt: { readonly meanMs: number; readonly deviationMs: number } | undefined;
+  /** The probes that were sent after the last answered one. */
+  unanswered: Probe[];
+}
+
+const FIRST_TIMEOUT_MS = 1_500;
+const MIN_SLACK_MS = 60;
+/** So many probes in a row are overdue on a dead line, and so many of them were answered on another line. */
+const DOWN_AFTER = { overdue: 6, witnessed: 2 } as const;
+const UP_AFTER_ANSWERS = 3;
+const UNKNOWN_AFTER_MS = 5_000;
+/** A longer run of unanswered probes is an outage, and does not count as loss. */
+const MAX_LOST_IN_A_ROW = 4;
+const MAX_UNANSWERED = 128;
+const LOSS_PROBES = 500;
+/** Recent loss counts if it is spread over so many blocks of probes. One overflow of a queue falls into one or two. */
+const RECENT = { blocks: 13, probesPerBlock: 10, lossyBlocks: 5 } as const;
+
+export class LineHealth {
+  state: "unknown" | "up" | "down" = "unknown";
+  /** When the line went down last. */
+  downAt = Number.NEGATIVE_INFINITY;
+  answeredAt = Number.NEGATIVE_INFINITY;
+  /** Since when an answer is overdue, and how many are. Undefined while the line answers. */
+  alarm: { readonly since: number; readonly overdue: number } | undefined;
+  readonly #name: string;
+  readonly #pathByTarget = new Map<string, Path>();
+  /** The probes to all targets that were sent after the last answered one. */
+  #unanswered: Probe[] = [];
+  /** The number of probes whose fate is known, and the lost ones among the last of them. */
+  #settled = 0;
+  #lost: { readonly probe: Probe; readonly number: number }[] = [];
+  #answersInARow = 0;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  /** The share of the last probes that were lost. Undefined before the first answer. */
+  get loss(): number | undefined {
+    return this.#settled === 0 ? undefined : this.#lost.length / Math.min(this.#settled, LOSS_PROBES);
+  }
+
+  /** The same for a quarter of those probes, and 0 if the losses came in one burst. */
+  get recentLoss(): number {
+    const { blocks, probesPerBlock, lossyBlocks } = RECENT;
+    const recent = this.#lost.filter(({ number }) => this.#settled - number < blocks * probesPerBlock);
+    const lossy = new Set(recent.map(({ number }) => Math.floor(number / probesPerBlock)));
+    return lossy.size < lossyBlocks ? 0 : recent.length / (blocks * probesPerBlock);
+  }
+
+  /** Undefined if the target has never answered on this line. */
+  rttMsTo(target: string): number | undefined {
+    return this.#pathByTarget.get(target)?.rtt?.meanMs;
+  }
+
+  /** Whether the target answers on this line. */
+  reaches(target: string, now: number): boolean {
+    const path = this.#pathByTarget.get(target);
+    const last = path?.unanswered[MAX_LOST_IN_A_ROW];
+    return path?.rtt !== undefined && (last === undefined || !isOverdue(last, now));
+  }
+
+  /** Whether the target answers on another line, but not on this one. */
+  misses(target: string, now: number): boolean {
+    const unanswered = this.#pathByTarget.get(target)?.unanswered ?? [];
+    return !this.reaches(target, now) && witnessedAmong(unanswered, now) >= DOWN_AFTER.witnessed;
+  }
+
+  /** Records a probe. The caller sends it. */
+  send(target: string, round: Round, now: number): Probe {
+    const path = this.#pathByTarget.get(target) ?? { rtt: undefined, unanswered: [] };
+    this.#pathByTarget.set(target, path);
+    const { rtt } = path;
+    const timeoutMs = rtt === undefined ? FIRST_TIMEOUT_MS : rtt.meanMs + Math.max(MIN_SLACK_MS, 4 * rtt.deviationMs);
+    const isExpected = this.reaches(target, now);
+    const probe = { line: this.#name, target, round, sentAt: now, timeoutMs, isExpected, isAnswered: false };
+    for (const list of [path.unanswered, this.#unanswered]) if (list.push(probe) > MAX_UNANSWERED) list.shift();
+    return probe;
+  }
+
+  /** Takes the answer to a probe, also a late one. */
+  receive(probe: Probe, now: number): void {
+    const path = this.#pathByTarget.get(probe.target);
+    if (path === undefined || probe.isAnswered) return;
+    probe.isAnswered = true;
+    probe.round.answeredAt ??= now;
+    const skipped = path.unanswered.splice(0, path.unanswered.indexOf(probe) + 1).slice(0, -1);
+    const lost = path.rtt === undefined || skipped.length > MAX_LOST_IN_A_ROW ? [] : skipped;
+    this.#lost.push(...lost.map((one, at) => ({ probe: one, number: this.#settled + at + 1 })));
+    this.#settled += lost.length + 1;
+    this.#lost = this.#lost.filter((one) => !one.probe.isAnswered && this.#settled - one.number < LOSS_PROBES);
+    path.rtt = smoothed(path.rtt, now - probe.sentAt);
+    this.#unanswered = this.#unanswered.filter(({ sentAt }) => sentAt > probe.sentAt);
+    this.#answersInARow = skipped.length === 0 ? this.#answersInARow + 1 : 1;
+    this.answeredAt = now;
+    this.alarm = undefined;
+    if (this.state === "unknown" || this.#answersInARow >= UP_AFTER_ANSWERS) this.state = "up";
+  }
+
+  /**
+   * Updates the state. All answers that arrived before `now` must have been received.
+   * @param silenceMs how long answers must have been overdue on a dead line.
+   */
+  judge(now: number, silenceMs: number): void {
+    const overdue = this.#unanswered.filter((one) => (one.isExpected ? isOverdue(one, now) : isWitnessed(one, now)));
+    if (overdue.length === 0) return;
+    this.alarm = { since: this.alarm?.since ?? now, overdue: overdue.length };
+    const silentMs = now - this.alarm.since;
+    if (this.state === "down" || silentMs < silenceMs) return;
+    if (overdue.length >= DOWN_AFTER.overdue && witnessedAmong(overdue, now) >= DOWN_AFTER.witnessed) {
+      this.state = "down";
+      this.downAt = now;
+      this.#answersInARow = 0;
+    } else if (silentMs >= UNKNOWN_AFTER_MS) this.state = "unknown";
+  }
+
+  /** Forgets all other targets. */
+  keep(targets: ReadonlySet<string>): void {
+    for (const target of this.#pathByTarget.keys()) if (!targets.has(target)) this.#pathByTarget.delete(target);
+    this.#unanswered = this.#unanswered.filter(({ target }) => targets.has(target));
+    if (targets.size === 0) this.state = "unknown";
+  }
+}
+
+const isOverdue = ({ sentAt, timeoutMs }: Probe, now: number): boolean => now >= sentAt + timeoutMs;
+
+/** The target has answered the same round on another line, so long ago that this answer would have arrived, too. */
+const isWitnessed = ({ round, timeoutMs }: Probe, now: number): boolean =>
+  round.answeredAt !== undefined && now >= round.answeredAt + timeoutMs;
+
+const witnessedAmong = (probes: readonly Probe[], now: number): number =>
+  probes.filter((probe) => isWitnessed(probe, now)).length;
+
+function smoothed(before: Path["rtt"], sampleMs: number): Path["rtt"] {
+  if (before === undefined) return { meanMs: sampleMs, deviationMs: sampleMs / 8 };
+  const errorMs = sampleMs - before.meanMs;
+  return {
+    meanMs: before.meanMs + errorMs / 8,
+    deviationMs: before.deviationMs + (Math.abs(errorMs) - before.deviationMs) / 4,
+  };
+}

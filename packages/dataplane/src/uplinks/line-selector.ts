@@ -1,0 +1,63 @@
+import type { UplinkSetting, UplinkState } from "../contract/uplinks.ts";
+import { LineChoice, type MeasuredLine } from "./line-choice.ts";
+import type { LineHealth, Probe } from "./line-health.ts";
+import { LineMonitor, TCP_PACE, UDP_PACE } from "./line-monitor.ts";
+
+/**
+ * Measures the uplinks and chooses among them. UDP probes decide. While a line has no answers to them, slower TCP probes tell a
+ * dead line from one that blocks UDP, and from peers that do not answer. Pure: the caller sends the probes and tells the time.
+ */
+export class LineSelector {
+  readonly udp = new LineMonitor(UDP_PACE);
+  readonly tcp = new LineMonitor(TCP_PACE);
+  /** All lines, in the order of the setting. */
+  lines: readonly MeasuredLine[] = [];
+  /** The lines that may be used, the best one first. */
+  usable: readonly MeasuredLine[] = [];
+  readonly #settings: readonly UplinkSetting[];
+  readonly #choice = new LineChoice();
+
+  constructor(settings: readonly UplinkSetting[]) {
+    this.#settings = settings;
+  }
+
+  /**
+   * Updates `lines` and `usable`, and returns the probes to send now. Call it again at `udp.dueAt`.
+   * @param present the lines that the host has, with a carrier, an address and a route.
+   * @param isBusy whether the host carries traffic.
+   */
+  advance(present: ReadonlySet<string>, isBusy: boolean, now: number): Record<"udp" | "tcp", readonly Probe[]> {
+    const areBackupsUsed = this.usable[0]?.isBackup === true;
+    const monitored = this.#settings
+      .filter(({ name }) => present.has(name))
+      .map(({ name, isBackup }) => ({ name, isStandby: isBackup && !areBackupsUsed }));
+    for (const monitor of [this.udp, this.tcp]) monitor.setLines(monitored);
+    const udp = this.udp.advance(now, isBusy);
+    const needsTcp = monitored.some(({ name }) => this.udp.healthOf(name)?.state !== "up");
+    const tcp = needsTcp && now >= this.tcp.dueAt ? this.tcp.advance(now, false) : [];
+    this.lines = this.#settings.map((setting) => this.#measured(setting));
+    this.usable = this.#choice.update(this.lines, now);
+    return { udp, tcp };
+  }
+
+  /** The best line that is proven to reach the target by UDP. Undefined if the first line that might is unproven. */
+  lineTo(target: string, now: number): string | undefined {
+    const first = this.usable.find(({ name }) => this.udp.healthOf(name)?.misses(target, now) === false);
+    return first !== undefined && this.udp.healthOf(first.name)?.rttMsTo(target) !== undefined ? first.name : undefined;
+  }
+
+  #measured(setting: UplinkSetting): MeasuredLine {
+    const [udp, tcp] = [this.udp.healthOf(setting.name), this.tcp.healthOf(setting.name)];
+    const state = udp === undefined || tcp === undefined ? "missing" : stateOf(udp, tcp);
+    if (udp?.state === "up")
+      return { ...setting, state, rttMs: this.udp.rttMsOf(setting.name), loss: udp.loss, recentLoss: udp.recentLoss };
+    const rttMs = state === "up" || state === "tcp_only" ? this.tcp.rttMsOf(setting.name) : undefined;
+    return { ...setting, state, rttMs, loss: undefined, recentLoss: 0 };
+  }
+}
+
+function stateOf(udp: LineHealth, tcp: LineHealth): UplinkState {
+  if (udp.state === "up") return "up";
+  if (udp.state === "unknown") return tcp.answeredAt > udp.answeredAt || tcp.state === "down" ? tcp.state : "unknown";
+  return tcp.state === "up" && tcp.answeredAt > udp.downAt ? "tcp_only" : "down";
+}

@@ -1,0 +1,76 @@
+import { readFileSync } from "node:fs";
+import type { Within } from "../linux/namespace.ts";
+import { VXLAN_PREFIX } from "../planning/names.ts";
+import { VETH } from "../planning/veth.ts";
+
+/** Reads the kernel's byte counters of the uplinks, and tells whether the host carries traffic. */
+
+export interface Traffic {
+  readonly bytesIn: number;
+  readonly bytesOut: number;
+}
+
+interface Sample {
+  readonly at: number;
+  readonly byLink: ReadonlyMap<string, Traffic>;
+}
+
+const RATE_WINDOW_MS = 2_000;
+const BUSY_FOR_MS = 10_000;
+/** The fast probes cost a twentieth of this. */
+const BUSY_BPS = 1_000_000;
+const NONE: Traffic = { bytesIn: 0, bytesOut: 0 };
+
+export class LinkTraffic {
+  readonly #uplinks: readonly string[];
+  readonly #within: Within;
+  #samples: readonly Sample[] = [];
+  #tunnelBytes: number | undefined;
+  #busyAt = Number.NEGATIVE_INFINITY;
+
+  /** @param within enters the namespace of the tunnel's interface. */
+  constructor(uplinks: readonly string[], within: Within) {
+    this.#uplinks = uplinks;
+    this.#within = within;
+  }
+
+  /** Whether services have lately sent anything through the tunnel, or an uplink has been loaded. */
+  isBusy(now: number): boolean {
+    return now - this.#busyAt < BUSY_FOR_MS;
+  }
+
+  sample(now: number): void {
+    this.#samples = [...this.#samples.filter(({ at }) => now - at <= RATE_WINDOW_MS), { at: now, byLink: readLinks() }];
+    const tunnelBytes = [...this.#within(readLinks)]
+      .filter(([name]) => name.startsWith(VXLAN_PREFIX) && name !== VETH.host.name && name !== VETH.inner.name)
+      .reduce((sum, [, { bytesIn, bytesOut }]) => sum + bytesIn + bytesOut, 0);
+    const isLoaded = this.#uplinks.some((name) => Math.max(...this.bitsPerSecond(name)) > BUSY_BPS);
+    if (isLoaded || tunnelBytes > (this.#tunnelBytes ?? tunnelBytes)) this.#busyAt = now;
+    this.#tunnelBytes = tunnelBytes;
+  }
+
+  totalOf(name: string): Traffic {
+    return this.#samples.at(-1)?.byLink.get(name) ?? NONE;
+  }
+
+  bitsPerSecond(name: string): readonly [inward: number, outward: number] {
+    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
+    if (first === undefined || last === undefined || first.at === last.at) return [0, 0];
+    const after = last.byLink.get(name) ?? NONE;
+    const before = first.byLink.get(name) ?? after;
+    const rate = (key: keyof Traffic) =>
+      Math.round((Math.max(0, after[key] - before[key]) * 8_000) / (last.at - first.at));
+    return [rate("bytesIn"), rate("bytesOut")];
+  }
+}
+
+/** After two lines of headings, each line has a name, eight counters for receiving and eight for sending. */
+function readLinks(): Map<string, Traffic> {
+  const lines = readFileSync("/proc/thread-self/net/dev", "utf8").trim().split("\n").slice(2);
+  return new Map(
+    lines.map((line) => {
+      const [name = "", ...counters] = line.trim().split(/[:\s]+/);
+      return [name, { bytesIn: Number(counters[0]), bytesOut: Number(counters[8]) }];
+    }),
+  );
+}

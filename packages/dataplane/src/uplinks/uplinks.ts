@@ -1,0 +1,259 @@
+import type { NetworkPlan } from "../contract/plan.ts";
+import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
+import { messageOf } from "../linux/log.ts";
+import type { Within } from "../linux/namespace.ts";
+import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import type { TunnelController } from "../tempest/tunnel-controller.ts";
+import type { WireguardEndpoint } from "../tempest/wireguard.ts";
+import { type HostLine, hostLine, sourceFor, type Target, tcpTargets, udpTargets } from "./host-lines.ts";
+import type { Probe } from "./line-health.ts";
+import { LineSelector } from "./line-selector.ts";
+import { LinkTraffic } from "./link-traffic.ts";
+import { askByTcp } from "./tcp-probe.ts";
+import { type Steering, type SteeringAccess, SteeringTable, steeringRules } from "./tunnel-steering.ts";
+import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
+
+export interface UplinksOptions extends SteeringAccess {
+  readonly uplinkSettings: readonly UplinkSetting[];
+  readonly host: HostConfig;
+  /** Enters the namespace of the tunnel's interface. */
+  readonly within: Within;
+}
+
+export interface UplinksUser {
+  readonly tunnel: Pick<TunnelController, "endpoints" | "greetPeers">;
+  /** Called when {@link Uplinks.usable} has changed. */
+  readonly onChange: () => void;
+}
+
+const SURVEY_EVERY_MS = 250;
+const INVITE_EVERY_MS = 5_000;
+/** A line that loses this much also gives up the peers that answer no probes. */
+const POOR_LOSS = 0.03;
+
+const REASONS: Readonly<Partial<Record<UplinkState, string>>> = {
+  tcp_only: "peers answer TCP on it, but no UDP: let UDP pass to their tunnel ports",
+  unknown: "no peer answers on any uplink, so this one cannot be judged",
+  down: "peers answer on another uplink, but not on this one: check the line, and its default route",
+};
+
+/** Runs the probes of this host's uplinks, and keeps the tunnel on the best one. A host without uplinks only answers probes. */
+export class Uplinks {
+  readonly #options: UplinksOptions;
+  readonly #names: readonly string[];
+  readonly #selector: LineSelector;
+  readonly #probes: UdpProbes;
+  readonly #table: SteeringTable;
+  readonly #traffic: LinkTraffic;
+  #user: UplinksUser | undefined;
+  #known: { readonly plan: NetworkPlan; readonly hostInfo: HostInfo } | undefined;
+  #lineByName: ReadonlyMap<string, HostLine> = new Map();
+  #udpTargets: ReadonlyMap<string, Target> = new Map();
+  #tcpTargets: ReadonlyMap<string, WireguardEndpoint> = new Map();
+  /** The tunnel's endpoints that the targets were made from. */
+  #endpoints: ReadonlyMap<string, WireguardEndpoint> | undefined;
+  /** By this host's own address: the address that peers see. */
+  readonly #publicByAddress = new Map<string, string>();
+  readonly #stateByName = new Map<string, UplinkState>();
+  #usableText = "";
+  #surveyedAt = Number.NEGATIVE_INFINITY;
+  #invitedAt = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
+
+  constructor(options: UplinksOptions) {
+    this.#options = options;
+    this.#names = options.uplinkSettings.map(({ name }) => name);
+    this.#selector = new LineSelector(options.uplinkSettings);
+    // Peers must not keep an idle backup busy.
+    this.#probes = new UdpProbes((address) => !this.#standby.some(({ addresses }) => addresses.includes(address)));
+    this.#table = new SteeringTable(options);
+    this.#traffic = new LinkTraffic(this.#names, options.within);
+  }
+
+  /** The names of all uplinks, the best one first. Empty after the stop. */
+  get ranking(): readonly string[] {
+    return this.#isStopped ? [] : [...new Set([...this.#selector.usable.map(({ name }) => name), ...this.#names])];
+  }
+
+  /** The lines that TCP may use now, the best one first. */
+  get usable(): readonly HostLine[] {
+    return this.#selector.usable.flatMap(({ name, state }) =>
+      state === "missing" ? [] : (this.#lineByName.get(name) ?? []),
+    );
+  }
+
+  async start(user: UplinksUser): Promise<void> {
+    this.#user = user;
+    if (this.#names.length === 0) await this.#table.remove();
+  }
+
+  /** To be called when the kernel has the routes for this plan and this state of the host. */
+  follow(plan: NetworkPlan, hostInfo: HostInfo): void {
+    if (this.#isStopped) return;
+    if (this.#names.length === 0) {
+      this.#probes.listen(plan.peers.length === 0 ? [] : ["0.0.0.0", "::"], plan);
+      return;
+    }
+    this.#known = { plan, hostInfo };
+    this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, hostInfo)]));
+    this.#probes.listen(
+      [...this.#lineByName.values()].flatMap(({ addresses }) => addresses),
+      plan,
+    );
+    this.#tcpTargets = tcpTargets(plan, this.#names, hostInfo);
+    this.#selector.tcp.setTargets([...this.#tcpTargets.keys()]);
+    this.#endpoints = undefined;
+    this.#surveyedAt = Number.NEGATIVE_INFINITY;
+    this.#schedule(0);
+  }
+
+  /** Undefined without the setting. */
+  observe(): UplinkObservation[] | undefined {
+    if (this.#names.length === 0) return undefined;
+    const { lines, usable } = this.#selector;
+    return lines.map((line) => {
+      const { name, state, rttMs, loss } = line;
+      const { addresses = [], fault = REASONS[state] } = this.#lineByName.get(name) ?? {};
+      const { bytesIn, bytesOut } = this.#traffic.totalOf(name);
+      const [rateIn, rateOut] = this.#traffic.bitsPerSecond(name);
+      const place = state === "down" || state === "missing" ? -1 : usable.indexOf(line);
+      return {
+        ...{ name, is_backup: line.isBackup, state, reason: fault, addresses: [...addresses], loss },
+        carries: place < 0 ? "nothing" : place === 0 ? "all" : "tcp",
+        rtt_ms: rttMs === undefined ? undefined : Math.round(rttMs * 10) / 10,
+        ...{ bytes_in: bytesIn, bytes_out: bytesOut, rate_in_bps: rateIn, rate_out_bps: rateOut },
+      };
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    this.#probes.close();
+    await this.#table.remove();
+  }
+
+  get #standby(): HostLine[] {
+    const { lines, usable } = this.#selector;
+    if (usable[0]?.isBackup === true) return [];
+    return lines.flatMap(({ name, isBackup }) => (isBackup ? (this.#lineByName.get(name) ?? []) : []));
+  }
+
+  #schedule(delayMs: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(
+      () => {
+        const now = performance.now();
+        // The event loop reads the sockets in between. So a busy host does not take waiting answers for lost ones.
+        setImmediate(() => {
+          if (this.#isStopped) return;
+          try {
+            this.#advance(now);
+          } catch (error) {
+            this.#options.log.error({ reason: messageOf(error) }, "uplinks_not_measured");
+          }
+          this.#schedule(this.#selector.udp.dueAt - performance.now());
+        });
+      },
+      Math.max(1, delayMs),
+    );
+  }
+
+  #advance(now: number): void {
+    const isSurveyDue = now - this.#surveyedAt >= SURVEY_EVERY_MS;
+    if (isSurveyDue) this.#survey(now);
+    const present = [...this.#lineByName.values()].flatMap(({ name, fault }) => (fault === undefined ? name : []));
+    const { udp, tcp } = this.#selector.advance(new Set(present), this.#traffic.isBusy(now), now);
+    for (const probe of udp) this.#sendUdp(probe);
+    for (const probe of tcp) this.#sendTcp(probe);
+    this.#logStates();
+    const usableText = JSON.stringify(this.usable);
+    const hasChanged = usableText !== this.#usableText;
+    this.#usableText = usableText;
+    if ((hasChanged || isSurveyDue) && this.#options.host.cannotRewritePorts !== true)
+      this.#table.set(steeringRules(this.#steering(now)), () => this.#user?.tunnel.greetPeers());
+    if (!hasChanged) return;
+    this.#options.log.info({ uplinks: this.usable.map(({ name }) => name) }, "uplinks_chosen");
+    this.#user?.onChange();
+  }
+
+  /** The work that can wait a moment. */
+  #survey(now: number): void {
+    this.#surveyedAt = now;
+    const endpoints = this.#user?.tunnel.endpoints;
+    if (this.#known !== undefined && endpoints !== undefined && endpoints !== this.#endpoints) {
+      this.#endpoints = endpoints;
+      this.#udpTargets = udpTargets(this.#known.plan, endpoints, this.#names, this.#known.hostInfo);
+      this.#selector.udp.setTargets([...this.#udpTargets.keys()]);
+    }
+    this.#traffic.sample(now);
+    this.#table.repair();
+    if (now - this.#invitedAt >= INVITE_EVERY_MS) this.#invite(now);
+  }
+
+  #udpProbe(name: string, key: string): UdpProbe | undefined {
+    const { peerId = "", endpoints = [] } = this.#udpTargets.get(key) ?? {};
+    return endpoints.flatMap((to) => {
+      const from = sourceFor(this.#lineByName.get(name), to.address);
+      return from === undefined ? [] : { from, to, peerId };
+    })[0];
+  }
+
+  #sendUdp(probe: Probe): void {
+    const way = this.#udpProbe(probe.line, probe.target);
+    if (way === undefined) return;
+    this.#probes.ask(way, (seen) => {
+      this.#publicByAddress.set(way.from, seen);
+      this.#selector.udp.receive(probe, performance.now());
+    });
+  }
+
+  #sendTcp(probe: Probe): void {
+    const to = this.#tcpTargets.get(probe.target);
+    const from = to && sourceFor(this.#lineByName.get(probe.line), to.address);
+    if (to !== undefined && from !== undefined)
+      askByTcp(from, to, () => this.#selector.tcp.receive(probe, performance.now()));
+  }
+
+  /** A peer behind NAT gets nothing from a line until it has sent something there. */
+  #invite(now: number): void {
+    this.#invitedAt = now;
+    const standby = this.#standby;
+    const lines = [...this.#lineByName.values()].filter((line) => !standby.includes(line));
+    for (const key of this.#udpTargets.keys()) {
+      const reaches = ({ name }: HostLine) => this.#selector.udp.healthOf(name)?.reaches(key, now);
+      const way = this.#udpProbe(lines.find(reaches)?.name ?? "", key);
+      if (way === undefined) continue;
+      for (const own of lines.flatMap((line) => (reaches(line) === false && sourceFor(line, way.from)) || []))
+        this.#probes.invite(way, this.#publicByAddress.get(own) ?? own);
+    }
+  }
+
+  #steering(now: number): Steering {
+    const { lines, usable } = this.#selector;
+    const sources = [...this.#udpTargets].flatMap(([key, { endpoints }]) => {
+      const way = this.#udpProbe(this.#selector.lineTo(key, now) ?? "", key);
+      return way !== undefined && way.to === endpoints[0] ? way : [];
+    });
+    const proven = usable.filter(({ state }) => state === "up" || state === "tcp_only");
+    const left = lines.filter((line) => line !== usable[0] && (!usable.includes(line) || (line.loss ?? 0) > POOR_LOSS));
+    const evictions = left.flatMap((line) =>
+      (this.#lineByName.get(line.name)?.addresses ?? []).flatMap((address) => {
+        const others = proven.filter((other) => other !== line);
+        const [to] = others.flatMap(({ name }) => sourceFor(this.#lineByName.get(name), address) ?? []);
+        return to === undefined ? [] : { address, to };
+      }),
+    );
+    return { tunnelPort: this.#options.host.tunnelPort, uplinks: this.#names, sources, evictions };
+  }
+
+  #logStates(): void {
+    for (const { name, state } of this.#selector.lines) {
+      if ((this.#stateByName.get(name) ?? "unknown") === state) continue;
+      this.#stateByName.set(name, state);
+      const reason = this.#lineByName.get(name)?.fault ?? REASONS[state];
+      this.#options.log[state === "up" ? "info" : "warn"]({ uplink: name, state, reason }, "uplink_changed");
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import { createRandom, type Random } from "../../../../../test/simulation/random.ts";
+import type { Probe } from "../../../src/uplinks/line-health.ts";
+import { LineSelector } from "../../../src/uplinks/line-selector.ts";
+
+export interface SimulatedLine {
+  readonly name: string;
+  readonly isBackup?: boolean;
+  rttMs: number;
+  jitterMs?: number;
+  /** Of a round trip. */
+  loss?: number;
+  isDead?: boolean;
+  blocksUdp?: boolean;
+}
+
+export interface SimulatedPeer {
+  isDead?: boolean;
+  /** It answers no UDP probes. */
+  isOld?: boolean;
+  /** It answers nothing before this time, and then all that waited. */
+  busyUntil?: number;
+  /** The only line that its NAT lets in. */
+  onlyFrom?: string;
+}
+
+/** A selector on virtual time. Tests change the lines and the peers between runs. */
+export class SimulatedLines {
+  readonly selector: LineSelector;
+  readonly random: Random;
+  now = 0;
+  isBusy = true;
+  /** Each change of the best line. */
+  readonly moves: string[] = [];
+  /** By line, with the headers of Ethernet and IPv6. */
+  readonly bytesByLine = new Map<string, number>();
+  readonly #lines: readonly SimulatedLine[];
+  readonly #peers: readonly SimulatedPeer[];
+  #answers: { readonly at: number; readonly take: () => void }[] = [];
+
+  constructor(seed: number, lines: readonly SimulatedLine[], peers: readonly SimulatedPeer[] = [{}]) {
+    this.#lines = lines;
+    this.#peers = peers;
+    this.random = createRandom(seed);
+    this.selector = new LineSelector(lines.map(({ name, isBackup = false }) => ({ name, isBackup })));
+    for (const monitor of [this.selector.udp, this.selector.tcp]) monitor.setTargets(peers.map((_, at) => String(at)));
+  }
+
+  get best(): string | undefined {
+    return this.selector.usable[0]?.name;
+  }
+
+  get states(): string[] {
+    return this.selector.lines.map(({ state }) => state);
+  }
+
+  /** Runs for so long, or until the condition holds. Returns the time that has passed. */
+  run(limitMs: number, until: () => boolean = () => false): number {
+    const startedAt = this.now;
+    const present = new Set(this.#lines.map(({ name }) => name));
+    while (this.now - startedAt < limitMs && !until()) {
+      this.now = this.selector.udp.dueAt;
+      for (const { take } of this.#answers.filter(({ at }) => at <= this.now).sort((a, b) => a.at - b.at)) take();
+      this.#answers = this.#answers.filter(({ at }) => at > this.now);
+      const before = this.best;
+      const probes = this.selector.advance(present, this.isBusy, this.now);
+      for (const kind of ["udp", "tcp"] as const) for (const probe of probes[kind]) this.#send(kind, probe);
+      if (before !== undefined && this.best !== before) this.moves.push(this.best ?? "");
+    }
+    return this.now - startedAt;
+  }
+
+  #send(kind: "udp" | "tcp", probe: Probe): void {
+    const line = this.#lines.find(({ name }) => name === probe.line);
+    const peer = this.#peers[Number(probe.target)];
+    if (line === undefined || peer === undefined) return;
+    this.bytesByLine.set(line.name, (this.bytesByLine.get(line.name) ?? 0) + (kind === "udp" ? 188 : 360));
+    if (line.isDead || peer.isDead || (peer.onlyFrom ?? line.name) !== line.name) return;
+    if ((kind === "udp" && (line.blocksUdp || peer.isOld)) || this.random.next() < (line.loss ?? 0)) return;
+    const oneWayMs = (line.rttMs + this.random.next() * (line.jitterMs ?? 2)) / 2;
+    const at = Math.max(this.now + oneWayMs, peer.busyUntil ?? 0) + oneWayMs;
+    this.#answers.push({ at, take: () => this.selector[kind].receive(probe, at) });
+  }
+}
