@@ -78,6 +78,13 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} and {{ $labels.peer_id }} have had different records for {{ $value | humanizeDuration }}: arctic cluster status"
+      - alert: ArcticUplinkDown
+        expr: sum by (instance, uplink) (arctic_uplink_state{state=~"down|missing"}) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The uplink {{ $labels.uplink }} of {{ $labels.instance }} does not work: arctic peers get says why."
       - alert: ArcticServiceNotActive
         expr: arctic_service_active == 0
         for: 5m

@@ -99,6 +99,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     clock,
     allowLoopback: fixed.allowLoopbackPeers,
     createLinkId: () => base64urlFromBytes(crypto.randomBytes(12)),
+    uplinks: () => peer?.dataplane.uplinks,
   });
   const hashWatch = new HashWatch(clock, () => peer?.node);
   const loopWatch = new LoopWatch(clock);
@@ -220,6 +221,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
         });
       },
       onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
+      linkPort: () => peer?.dataplane.linkPort,
     });
     port = server.port;
     log.info("agent.listening", { port, version: AGENT_VERSION, tls_fingerprint: tlsFingerprint });

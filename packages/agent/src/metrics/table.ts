@@ -33,6 +33,7 @@ const counter = (help: string, labels: readonly string[] = [], more: Pick<Metric
 
 const PEER = ["peer_id"];
 const SERVICE = ["service_id", "role"];
+const UPLINK = ["uplink"];
 const AT = "{{ $labels.instance }}";
 
 /** The metrics of `/metrics`, without the prefix `arctic_`. The monitoring dashboard and the alerts are made from this table. */
@@ -192,6 +193,37 @@ export const METRICS = {
   }),
   peer_link_bytes_total: counter("Bytes over the present link", [...PEER, "direction"]),
   peers_unreachable_total: counter("Peers that this peer stopped dialling after several attempts"),
+  uplink_state: gauge("1 at the state that the uplink is in", [...UPLINK, "state"], {
+    panel: {
+      group: "Cluster",
+      title: "Uplinks that are down",
+      unit: "none",
+      expression: 'sum by (instance, uplink) (METRIC{state=~"down|missing"})',
+      legend: "{{instance}} {{uplink}}",
+    },
+    alert: {
+      name: "ArcticUplinkDown",
+      when: 'sum by (instance, uplink) (METRIC{state=~"down|missing"}) > 0',
+      pendingFor: "2m",
+      severity: "warning",
+      text: `The uplink {{ $labels.uplink }} of ${AT} does not work: arctic peers get says why.`,
+    },
+  }),
+  uplink_carries: gauge("1 at what the uplink carries: all, tcp or nothing", [...UPLINK, "carries"]),
+  uplink_rtt_seconds: gauge("Round trip of the uplink's probes", UPLINK, {
+    panel: { group: "Cluster", title: "Round trip of uplinks", unit: "s", legend: "{{instance}} {{uplink}}" },
+  }),
+  uplink_loss_ratio: gauge("The share of the uplink's recent probes that were lost", UPLINK, {
+    panel: { group: "Cluster", title: "Loss on uplinks", unit: "percentunit", legend: "{{instance}} {{uplink}}" },
+  }),
+  uplink_bytes_total: counter("Bytes on the uplink, with those of other programs", [...UPLINK, "direction"], {
+    panel: {
+      group: "Cluster",
+      title: "Traffic on uplinks",
+      unit: "Bps",
+      legend: "{{instance}} {{uplink}} {{direction}}",
+    },
+  }),
   service_info: gauge("The name of a service that has an end here", ["service_id", "name"]),
   service_active: gauge("1 if everything that the service needs is in place", SERVICE, {
     alert: {

@@ -5,6 +5,7 @@ import type {
   NetworkPlan,
   Observation,
   ServiceObservation,
+  UplinkObservation,
 } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
@@ -56,6 +57,7 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #flowsAtMost: number | undefined;
+  #uplinks: readonly UplinkObservation[] | undefined;
   #appliedText: string | undefined;
   #appliedAtMs = 0;
   #failures = 0;
@@ -77,6 +79,16 @@ export class DataplaneSync {
   /** The number of TCP flows that this host has file descriptors for. `undefined` until the data plane reports it. */
   get flowsAtMost(): number | undefined {
     return this.#flowsAtMost;
+  }
+
+  /** The data plane's last report on this host's uplinks. `undefined` if it has no such setting. */
+  get uplinks(): readonly UplinkObservation[] | undefined {
+    return this.#uplinks;
+  }
+
+  /** The port at which the data plane takes links. `undefined` while it is not reached. */
+  get linkPort(): number | undefined {
+    return this.#status.type === "connected" ? this.#status.identity.pegasus.port : undefined;
   }
 
   /** The data plane's last report on a service. */
@@ -160,6 +172,7 @@ export class DataplaneSync {
     this.#observationById.clear();
     this.#linkByPeer.clear();
     this.#flowsAtMost = undefined;
+    this.#uplinks = undefined;
     this.#options.log.warn("dataplane.lost", { reason });
     this.#retry(reason);
   }
@@ -191,6 +204,7 @@ export class DataplaneSync {
     this.#observationById = new Map(observation.services.map((service) => [service.service_id, service]));
     this.#linkByPeer = new Map(observation.peers.map((peer) => [peer.peer_id, peer]));
     this.#flowsAtMost = observation.flows_at_most;
+    this.#uplinks = observation.uplinks;
     if (this.#status.type === "connected") this.#status = { ...this.#status, refusal: undefined };
     this.#options.onObserved();
   }

@@ -159,8 +159,20 @@ function planPeer(source: PlanSource, peer: PeerId, isRelay: boolean): PlanPeer 
     addresses: addressesOf(source, peer, body),
     ...given("pegasus", body.pegasus && { port: body.pegasus.port, tls_fingerprint: body.pegasus.tls_fingerprint }),
     ...given("tunnel", body.tunnel && { public_key: body.tunnel.public_key, port: body.tunnel.port }),
+    ...given("agent_endpoints", body.pegasus && agentEndpointsOf(source, peer, body)),
     ...(isRelay ? { is_relay: true } : {}),
   };
+}
+
+/** Where the peer's agent listens: first the endpoints that worked, then those that it announces. */
+function agentEndpointsOf(source: PlanSource, peer: PeerId, body: PeerBody): NetworkPlan["cluster_endpoints"] {
+  const named = [...(source.peerView(peer)?.provenAddresses ?? []), ...body.addresses];
+  const endpoints = named
+    .flatMap((text) => parseHostPort(text) ?? [])
+    .flatMap(({ host, port }) =>
+      (isIP(host) === 0 ? source.resolved(host) : [host]).map((address) => ({ address, port })),
+    );
+  return [...new Map(endpoints.map((one) => [`${one.address} ${one.port}`, one])).values()].slice(0, MAX_ADDRESSES);
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   type Voucher,
 } from "@arctic/core";
 import type { DialRequest, Transport as NodeTransport, TransportEvent } from "@arctic/core/host";
+import type { UplinkObservation } from "@arctic/dataplane";
 import { type ClientOptions, WebSocket, WebSocketServer } from "ws";
 import type { Clock } from "../host/clock.ts";
 import { type HostPort, hostPortText, isLoopback, parseHostPort, plainAddress, resolvePermitted } from "./address.ts";
@@ -52,6 +53,8 @@ export interface WebSocketTransportOptions {
   readonly allowLoopback: boolean;
   /** Returns a new, unique id for each link. */
   readonly createLinkId: () => LinkId;
+  /** The data plane's last report on this host's uplinks. */
+  readonly uplinks?: () => readonly Pick<UplinkObservation, "addresses" | "carries" | "is_backup">[] | undefined;
 }
 
 /** Carries links as WebSockets over TLS 1.3. The API's server passes upgrade requests to `acceptUpgrade`. */
@@ -68,6 +71,8 @@ export class WebSocketTransport implements Transport {
     ...WIRE_LIMITS,
   });
   #listener: ((event: TransportEvent) => void) | undefined;
+  /** The addresses of the uplinks that carried nothing at the last check. */
+  #unused: readonly string[] = [];
   #cancelCheck: (() => void) | undefined;
 
   constructor(options: WebSocketTransportOptions) {
@@ -154,6 +159,8 @@ export class WebSocketTransport implements Transport {
     if (this.#listener === undefined) return "503 Service Unavailable";
     if (!(socket instanceof TLSSocket)) return "426 Upgrade Required";
     if (request.url !== GOSSIP_PATH) return "404 Not Found";
+    // The peer then tries this host's other addresses, and an idle backup stays idle.
+    if (this.#unusedAddresses(true).includes(plainAddress(socket.localAddress ?? ""))) return "503 Service Unavailable";
     // Only browsers send an Origin, and web pages may not open links.
     if (request.headers.origin !== undefined) return "403 Forbidden";
     const offered = String(request.headers["sec-websocket-protocol"] ?? "").split(/\s*,\s*/);
@@ -187,13 +194,24 @@ export class WebSocketTransport implements Transport {
     this.#emit({ type: "opened", direction: "out", link, binding, dial: request.dial, address: request.address });
   }
 
-  /** Drops links from addresses that this host no longer has. TCP would notice it only after minutes. */
+  /** Drops links from addresses that this host no longer has, or whose uplink went out of use. TCP would notice it only after minutes. */
   #dropStranded(): void {
     const own = new Set(Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address)));
+    const unused = this.#unusedAddresses(false);
+    for (const address of unused) if (!this.#unused.includes(address)) own.delete(address);
+    this.#unused = unused;
     for (const [link, { localAddress }] of this.#tlsByLink) {
       const address = plainAddress(localAddress ?? "");
       if (address !== "" && !own.has(address) && !isLoopback(address)) this.#socketByLink.get(link)?.terminate();
     }
+  }
+
+  /** The addresses of the uplinks that carry nothing while another one works. */
+  #unusedAddresses(ofBackupsOnly: boolean): string[] {
+    const uplinks = this.#options.uplinks?.() ?? [];
+    const unused = uplinks.filter(({ carries }) => carries === "nothing");
+    if (unused.length === uplinks.length) return [];
+    return unused.flatMap(({ is_backup, addresses }) => (ofBackupsOnly && !is_backup ? [] : addresses));
   }
 
   #adopt(socket: WebSocket, tls: TLSSocket): LinkId {

@@ -75,12 +75,19 @@ function member(peerId: PeerId) {
 describe("the plan of a host", () => {
   it("holds an entry for its own service and an exit for one that names it, with the peers of both", () => {
     const plan = planWith([service(source, ID_2, self.peerId), service(self, ID_1, target.peerId)]);
+    const announced = { address: "192.0.2.9", port: 8080 };
     expect(plan).toEqual({
       format: 1,
       peer_id: self.peerId,
       peers: [
-        { peer_id: target.peerId, name: "target", addresses: ["192.0.2.1", "192.0.2.9"], ...KEYS },
-        { peer_id: source.peerId, name: "source", addresses: ["192.0.2.9"], ...KEYS },
+        {
+          peer_id: target.peerId,
+          name: "target",
+          addresses: ["192.0.2.1", "192.0.2.9"],
+          agent_endpoints: [{ address: "192.0.2.1", port: 8443 }, announced],
+          ...KEYS,
+        },
+        { peer_id: source.peerId, name: "source", addresses: ["192.0.2.9"], agent_endpoints: [announced], ...KEYS },
       ].sort((a, b) => (a.peer_id < b.peer_id ? -1 : 1)),
       services: [
         { service_id: ID_1, name: "service A1", role: "entry", peer_id: target.peerId, ...PLAIN },

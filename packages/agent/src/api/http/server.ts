@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import {
   createServer as createHttpServer,
   type Server as HttpServer,
@@ -5,11 +6,12 @@ import {
   type RequestListener,
 } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
-import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
+import { firstRecordBytes, offeredProtocols } from "./client-hello.ts";
 import { type Connection, connectionToEvict, sourceOf } from "./connection-limit.ts";
 
 export interface ServerOptions {
@@ -21,6 +23,8 @@ export interface ServerOptions {
   readonly allowPlain: boolean;
   readonly onRequest: RequestListener;
   readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+  /** The port at which this host's data plane takes links. Undefined while it is not known. */
+  readonly linkPort?: () => number | undefined;
 }
 
 export interface ApiServer {
@@ -34,8 +38,11 @@ const HEADERS_TIMEOUT_MS = 4_000;
 const REQUEST_TIMEOUT_MS = 8_000;
 /** RFC 8446: the first byte of a TLS connection is a handshake record's type. */
 const TLS_HANDSHAKE = 0x16;
+const LINK_PROTOCOL_PREFIX = "arctic-pegasus";
+/** The data plane closes a stranger's connection within half this time. */
+const LINK_PROVEN_AFTER_MS = 10_000;
 
-/** Serves TLS 1.3 and plain HTTP on one port. The first byte of a connection tells them apart. */
+/** Serves TLS 1.3, plain HTTP and the data plane's links on one port. The first bytes of a connection tell them apart. */
 export async function startApiServer(options: ServerOptions): Promise<ApiServer> {
   const plain = createHttpServer(HTTP_LIMITS, options.onRequest);
   const secure = createHttpsServer(
@@ -54,8 +61,12 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
   // After TLS 1.3's session tickets, Nagle's algorithm would hold each first reply back for a delayed ACK (40 ms).
   const front = createTcpServer({ pauseOnConnect: false, noDelay: true }, (socket) => {
     socket.on("error", () => socket.destroy());
-    admit(socket, open);
-    route(socket, plain, secure, options);
+    const connection = admit(socket, open);
+    peek(socket, options.clock, (first) => {
+      const isLink = first[0] === TLS_HANDSHAKE && offeredProtocols(first)[0]?.startsWith(LINK_PROTOCOL_PREFIX);
+      if (isLink === true) passLink(connection, options);
+      else route(socket, first[0] === TLS_HANDSHAKE ? secure : plain, first, options);
+    });
   });
   await listen(front, options.port, options.host);
 
@@ -65,6 +76,7 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
       const closed = new Promise<void>((resolve) => front.close(() => resolve()));
       plain.closeIdleConnections();
       secure.closeIdleConnections();
+      for (const { socket, isLink } of open) if (isLink) socket.destroy();
       const cancel = options.clock.after(graceMs, () => {
         for (const { socket } of open) socket.destroy();
       });
@@ -86,6 +98,7 @@ export function markProven(socket: Socket): void {
 interface OpenConnection extends Connection {
   readonly socket: Socket;
   isProven: boolean;
+  isLink: boolean;
 }
 
 const connectionByTuple = new Map<string, OpenConnection>();
@@ -112,9 +125,9 @@ function prepare(server: HttpServer, onUpgrade: ServerOptions["onUpgrade"]): voi
   server.emit("listening");
 }
 
-function admit(socket: Socket, open: Set<OpenConnection>): void {
+function admit(socket: Socket, open: Set<OpenConnection>): OpenConnection {
   const source = sourceOf(plainAddress(socket.remoteAddress ?? ""));
-  const connection: OpenConnection = { socket, source, isProven: false };
+  const connection: OpenConnection = { socket, source, isProven: false, isLink: false };
   const tuple = fourTuple(socket);
   connectionByTuple.set(tuple, connection);
   open.add(connection);
@@ -123,29 +136,63 @@ function admit(socket: Socket, open: Set<OpenConnection>): void {
     if (connectionByTuple.get(tuple) === connection) connectionByTuple.delete(tuple);
   });
   const ending = connectionToEvict(open);
-  if (ending === undefined) return;
-  open.delete(ending);
-  ending.socket.destroy();
+  if (ending !== undefined) {
+    open.delete(ending);
+    ending.socket.destroy();
+  }
+  return connection;
 }
 
-function route(socket: Socket, plain: HttpServer, secure: HttpServer, options: ServerOptions): void {
-  const { clock, allowPlain } = options;
+/** Calls `decide` with the first bytes, and for TLS with the whole first record. The socket is paused then, and still has them. */
+function peek(socket: Socket, clock: Clock, decide: (first: Buffer) => void): void {
   const cancel = clock.after(FIRST_BYTE_TIMEOUT_MS, () => socket.destroy());
   socket.once("close", cancel);
-  socket.once("data", (first: Buffer) => {
+  let first: Buffer = Buffer.alloc(0);
+  const take = (chunk: Buffer): void => {
+    first = first.length === 0 ? chunk : Buffer.concat([first, chunk]);
+    if (first[0] === TLS_HANDSHAKE && first.length < firstRecordBytes(first)) return;
     cancel();
-    socket.pause();
-    socket.unshift(first);
-    const isTls = first[0] === TLS_HANDSHAKE;
-    if (!isTls && !allowPlain && !isLoopback(plainAddress(socket.remoteAddress ?? ""))) {
-      // The caller might never close its half of the connection.
-      socket.once("finish", () => socket.destroy());
-      socket.end(PLAIN_REFUSED);
-      return;
-    }
-    (isTls ? secure : plain).emit("connection", socket);
-    process.nextTick(() => socket.resume());
+    socket.off("data", take).pause().unshift(first);
+    decide(first);
+  };
+  socket.on("data", take);
+}
+
+function route(socket: Socket, server: HttpServer, first: Buffer, { allowPlain }: ServerOptions): void {
+  if (first[0] !== TLS_HANDSHAKE && !allowPlain && !isLoopback(plainAddress(socket.remoteAddress ?? ""))) {
+    // The caller might never close its half of the connection.
+    socket.once("finish", () => socket.destroy());
+    socket.end(PLAIN_REFUSED);
+    return;
+  }
+  server.emit("connection", socket);
+  process.nextTick(() => socket.resume());
+}
+
+/** Pipes a link to the data plane, whose own TLS authenticates the peer. */
+function passLink(connection: OpenConnection, { clock, linkPort }: ServerOptions): void {
+  const { socket, source } = connection;
+  const port = linkPort?.();
+  if (port === undefined) {
+    socket.destroy();
+    return;
+  }
+  connection.isLink = true;
+  // The data plane limits handshakes by their source. So each source gets a loopback address of its own.
+  const [high = 0, middle, low = 0] = createHash("sha256").update(source).digest();
+  const localAddress = `127.${high | 0x80}.${middle}.${low & 0xfe}`;
+  const inner = connect({ host: "127.0.0.1", port, localAddress, noDelay: true });
+  const cancel = clock.after(LINK_PROVEN_AFTER_MS, () => {
+    connection.isProven = true;
   });
+  inner.on("error", () => socket.destroy());
+  // The caller might never close its half of the connection.
+  socket.once("finish", () => socket.destroy());
+  socket.once("close", () => {
+    cancel();
+    inner.destroy();
+  });
+  socket.pipe(inner).pipe(socket);
 }
 
 const REFUSAL = JSON.stringify({ error: "plain HTTP works only from this host: use https://", code: "FORBIDDEN" });

@@ -1,5 +1,5 @@
 import { isTombstone, msFromRfc3339 } from "@arctic/core";
-import { CONNECT_OUTCOMES } from "@arctic/dataplane";
+import { CONNECT_OUTCOMES, UPLINK_STATES } from "@arctic/dataplane";
 import { Counter, Gauge, Registry } from "prom-client";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { describedAs } from "../../metrics/meters.ts";
@@ -17,6 +17,7 @@ export async function metricsText(context: ApiContext): Promise<string> {
     measurePeer(context, peer, read);
     measureMembers(context, peer, read);
     measureServices(peer, read);
+    measureUplinks(peer, read);
   }
   return `${await meters.registry.metrics()}\n${await read.registry.metrics()}`;
 }
@@ -131,6 +132,20 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
     if (carried === undefined) continue;
     bytes.inc({ ...labels, direction: "sent" }, carried.sentBytes);
     bytes.inc({ ...labels, direction: "received" }, carried.receivedBytes);
+  }
+}
+
+function measureUplinks(peer: LocalPeer, { gauge, counter }: Readings): void {
+  const [states, carried] = [gauge("uplink_state"), gauge("uplink_carries")];
+  const [rtt, lost] = [gauge("uplink_rtt_seconds"), gauge("uplink_loss_ratio")];
+  const bytes = counter("uplink_bytes_total");
+  for (const { name: uplink, state, carries, rtt_ms, loss, bytes_in, bytes_out } of peer.dataplane.uplinks ?? []) {
+    for (const name of UPLINK_STATES) states.set({ uplink, state: name }, state === name ? 1 : 0);
+    carried.set({ uplink, carries }, 1);
+    if (rtt_ms !== undefined) rtt.set({ uplink }, rtt_ms / 1000);
+    if (loss !== undefined) lost.set({ uplink }, loss);
+    bytes.inc({ uplink, direction: "in" }, bytes_in);
+    bytes.inc({ uplink, direction: "out" }, bytes_out);
   }
 }
 

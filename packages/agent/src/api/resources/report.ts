@@ -34,6 +34,7 @@ function stateReport(call: Call<"getReport">): Report {
     at: rfc3339FromMs(context.clock.now()),
     checks: checksOf(peer, context),
     networks: interfaceNetworks(),
+    ...(peer.dataplane.uplinks === undefined ? {} : { uplinks: [...peer.dataplane.uplinks] }),
     links: linksOf(peer),
     faults: includesScope(call.caller?.scopes ?? [], "services.read") ? faultsOf(peer) : [],
   };

@@ -13,6 +13,28 @@ const address = readBy(readHost, z.union([z.ipv4(), z.ipv6()]));
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs `admin`. */
 const reportQuery = z.strictObject({ detail: choice(["state", "host", "texts"]).optional() });
 
+/** One of the links that a host's data plane uses side by side. */
+const uplinkSchema = z.object({
+  name: z.string(),
+  is_backup: z.boolean(),
+  /** `tcp_only`: it blocks UDP. `unknown`: no peer answers on any uplink. `missing`: no link, carrier, address or route. */
+  state: z.enum(["up", "tcp_only", "unknown", "down", "missing"]),
+  /** Present unless it is up: what is wrong and what to do. */
+  reason: z.string().optional(),
+  /** `all`: the best uplink, which carries TCP and everything else. `tcp`: it carries a share of TCP. */
+  carries: z.enum(["all", "tcp", "nothing"]),
+  addresses: z.array(z.string()),
+  rtt_ms: z.number().optional(),
+  /** The share of recent probes that got no answer, from 0 to 1. */
+  loss: z.number().optional(),
+  /** The kernel's counters of the link. They include other programs' traffic. */
+  bytes_in: count,
+  bytes_out: count,
+  /** Bits per second, over the last two seconds. */
+  rate_in_bps: count,
+  rate_out_bps: count,
+});
+
 /** A peer's report about itself and its links. */
 const reportSchema = z.object({
   peer_id: peerId,
@@ -23,6 +45,8 @@ const reportSchema = z.object({
   checks: z.array(checkSchema),
   /** The host's own address in each network that it is connected to, with the prefix length. */
   networks: z.array(z.object({ link: z.string(), cidr: z.string() })),
+  /** Absent unless the data plane has the setting `ARCTIC_UPLINKS`. */
+  uplinks: z.array(uplinkSchema).optional(),
   links: z.array(
     z.object({
       peer_id: peerId,
