@@ -9,6 +9,7 @@ const coreOrder = [
   "registry",
   "kinds",
   "trust",
+  "access",
   "gossip",
   "node",
   "host",
@@ -63,10 +64,10 @@ module.exports = {
     {
       name: "dataplane-knows-no-cluster",
       comment:
-        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser and the readers.",
+        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match and the readers.",
       severity: "error",
       from: { path: "^packages/dataplane/src" },
-      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|readers)\\.ts$" },
+      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|access/match|readers)\\.ts$" },
     },
     {
       name: "cli-speaks-to-the-api",
@@ -88,7 +89,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|encoding/cidr\\.ts|api/client/index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -1,7 +1,16 @@
 import { defineConfig } from "tsup";
 
 export default defineConfig({
-  entry: ["src/index.ts", "src/verify.ts", "src/host.ts", "src/channel.ts", "src/readers.ts", "src/encoding/cidr.ts"],
+  entry: [
+    "src/index.ts",
+    "src/verify.ts",
+    "src/host.ts",
+    "src/channel.ts",
+    "src/readers.ts",
+    "src/access.ts",
+    "src/access/match.ts",
+    "src/encoding/cidr.ts",
+  ],
   format: "esm",
   target: "es2023",
   platform: "neutral",

@@ -11,7 +11,7 @@ from .encoding.text import bytes_or_none, lp, ms_from_time
 DECISIONS = ("credential", "rotation", "admission", "revocation")
 SCOPES = (
     "admin", "peers.read", "peers.write", "peers.own", "services.read", "services.write", "credentials.read",
-    "credentials.write",
+    "credentials.write", "access.read", "access.write",
 )
 SCOPE_PREFIX = "urn:tillered:arctic:"
 ENDLESS = float("inf")

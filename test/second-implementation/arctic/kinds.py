@@ -107,6 +107,7 @@ KINDS = {
         _decision("rotation", lambda id: ids.is_id("rot", id), ROTATION),
         _decision("admission", lambda id: ids.is_id("peer", id), obj(admitted_at=time)),
         _decision("revocation", lambda id: ids.is_id("peer", id) or ids.is_id("cli", ids.subject(id)), REVOCATION),
+        _decision("policy", lambda id: re.match(r"[0-9]{16}:[a-z]+:.", id) is not None, obj()),
         Kind("connectivity", "peer", "others", "ephemeral", False, 1, lambda id, owner: id == owner, CONNECTIVITY),
     )
 }

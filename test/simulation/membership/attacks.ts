@@ -3,8 +3,10 @@ import {
   createClient,
   createId,
   foundCluster,
+  includesScope,
   issueRecord,
   type JsonObject,
+  type LiveRecord,
   operatorKeyFrom,
   type RecordKey,
   recordKey,
@@ -13,6 +15,7 @@ import {
   rotateKey,
   type SignedRecord,
 } from "@arctic/core";
+import { signPolicy } from "@arctic/core/access";
 import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
 import type { SimPeer } from "../sim-peer.ts";
@@ -76,6 +79,32 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     const { records } = foundCluster(decider, by.identity.peerId);
     return [push(...records, revoke(decider, victim.identity.peerId, "hostile"))];
   },
+  "signs policy records without the right to": (attack) => {
+    const { state, victim, by, crypto } = attack;
+    const { clients } = victim.node.cluster;
+    const stranger = operatorKeyFrom(crypto, createId("svc", crypto, state.world.now), { now: state.world.now });
+    const limited = state.operators.all.filter(({ clientId }) => {
+      const scopes = clients.get(clientId)?.scopes;
+      return scopes !== undefined && !includesScope(scopes, "access.write");
+    });
+    const network = { cidr: "10.0.0.0/8", peer_ids: [by.identity.peerId], groups: [], masquerade: false };
+    const records = [stranger, ...limited.flatMap(({ keys }) => keys)].flatMap((key) => [
+      signPolicy(state.world.decider(key), "network:stolen", network),
+      signPolicy(state.world.decider(key), "rule:r0", { from: ["all"], to: ["all"] }),
+      signPolicy(state.world.decider(key), "rule:r1", undefined),
+    ]);
+    const asPeer = records
+      .slice(0, 3)
+      .map((record) => own(attack, "policy", record.id, { body: (record as LiveRecord).body }));
+    return [push(...records, ...asPeer)];
+  },
+  "replays rules without their deletions": ({ state }) => [
+    push(
+      ...state.operators.held.filter(
+        (record) => record.kind === "policy" && "body" in record && "value" in record.body,
+      ),
+    ),
+  ],
   "replays decisions": ({ state, number }) => {
     const { held } = state.operators;
     const from = number % Math.max(1, held.length);

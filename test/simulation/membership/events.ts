@@ -1,4 +1,5 @@
 import { admitPeer, type ClientId, type PeerId, revoke, rfc3339FromMs, type Scope } from "@arctic/core";
+import { Policy, signPolicy } from "@arctic/core/access";
 import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import type { World } from "../world.ts";
@@ -67,6 +68,18 @@ export const EVENT_KINDS = {
       const since = until === undefined ? "" : ` and its decisions of the last ${state.world.now - until} ms`;
       const isAccepted = state.operators.decide(at.peer, record);
       return `${actorName(state, at)} revokes ${clientName(state, victim)}${since}${outcome(isAccepted)}`;
+    },
+  },
+  changeRule: {
+    weight: 6,
+    run: (state, [a, b, c, d]) => {
+      const at = operatorAt(state, a, b);
+      if (at === undefined) return undefined;
+      const subject = `rule:r${c % 2}` as const;
+      const by = { ...state.world.decider(at.key), after: new Policy(at.peer.node).changedAt(subject) };
+      const value = d % 3 === 0 ? undefined : { from: ["all"], to: ["all"], ports: [`tcp/${1 + (d % 1000)}`] };
+      const isAccepted = state.operators.decide(at.peer, signPolicy(by, subject, value));
+      return `${actorName(state, at)} ${value === undefined ? "deletes" : "writes"} ${subject}${outcome(isAccepted)}`;
     },
   },
   leave: {

@@ -1,4 +1,13 @@
-import { isId, isOperatorKeyId, licenseHash, recordKey, type SignedRecord, subjectOf } from "@arctic/core";
+import {
+  isId,
+  isOperatorKeyId,
+  type LiveRecord,
+  licenseHash,
+  recordKey,
+  type SignedRecord,
+  subjectOf,
+} from "@arctic/core";
+import { Policy, type Rule } from "@arctic/core/access";
 import { createFakeCrypto } from "../fake-crypto.ts";
 import { createRandom } from "../random.ts";
 import type { SimPeer } from "../sim-peer.ts";
@@ -20,6 +29,7 @@ export function violationsOf(state: RunState): string[] {
     ),
     ...disagreements(members, world.now),
     ...lockedOut(state, members),
+    ...members.flatMap((peer) => wrongPolicy(state, peer)),
   ];
 }
 
@@ -95,6 +105,25 @@ function disagreements(members: readonly SimPeer[], now: number): string[] {
   });
 }
 
+/** Of each rule, the last change that an operator with the right has made must be in force, and nothing else. */
+function wrongPolicy({ operators }: RunState, peer: SimPeer): string[] {
+  const { networks, rules } = new Policy(peer.node);
+  const held = new Set([...peer.node.registry.all()].map(({ signature }) => signature));
+  const changes = operators.signed
+    .filter((record) => record.kind === "policy" && held.has(record.signature))
+    .filter((record) => peer.node.cluster.clients.deciderOf(record, "access.write") !== undefined)
+    .sort((a, b) => a.version - b.version) as LiveRecord[];
+  const isRight = (name: string): boolean => {
+    const own = changes.filter(({ id }) => id.endsWith(`:rule:${name}`));
+    const last = own.filter(({ version }) => version === own.at(-1)?.version);
+    const ports = last.map(({ body }) => (body.value as Rule | undefined)?.ports?.join() ?? "deleted");
+    const rule = rules.find((one) => one.name === name);
+    return (ports.length === 0 ? ["deleted"] : ports).includes(rule === undefined ? "deleted" : String(rule.ports));
+  };
+  const wrong = [...networks.map(({ name }) => name), ...["r0", "r1"].filter((name) => !isRight(name))];
+  return wrong.map((name) => `${nameOf(peer)} does not have ${name} as its operators left it`);
+}
+
 function isCountedBy(peer: SimPeer, other: SimPeer): boolean {
   return other === peer || peer.node.peers.isMember(other.identity.peerId);
 }
@@ -134,6 +163,7 @@ function viewOf({ node, identity }: SimPeer): Readonly<Record<string, string>> {
       .live("service")
       .map(({ id, version }) => `${id} ${version}`)
       .join(),
+    rules: JSON.stringify(new Policy(node).rules),
     records: JSON.stringify(registry.hashes),
   };
 }

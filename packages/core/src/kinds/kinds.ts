@@ -4,16 +4,17 @@ import { admissionKind } from "./admission.ts";
 import { connectivityKind } from "./connectivity.ts";
 import { credentialKind } from "./credential.ts";
 import { peerKind } from "./peer.ts";
+import { policyKind } from "./policy.ts";
 import { revocationKind } from "./revocation.ts";
 import { rotationKind } from "./rotation.ts";
 import { serviceKind } from "./service.ts";
 
 /** Arctic's kinds and the embedder's, by name. Throws if an embedder's name is taken or does not begin with `app.`. */
 export function kindTable(embedded: readonly KindDefinition[] = []): KindTable {
-  return kindTableWith(serviceKind, embedded);
+  return new Map([...kindTableWith(serviceKind, embedded), [policyKind.name, policyKind]]);
 }
 
-/** As `kindTable`, with this definition of services. */
+/** As `kindTable`, with this definition of services, and without policy records. */
 export function kindTableWith(service: KindDefinition, embedded: readonly KindDefinition[] = []): KindTable {
   for (const kind of embedded) {
     if (

@@ -11,6 +11,8 @@ export const SCOPES = [
   "services.write",
   "credentials.read",
   "credentials.write",
+  "access.read",
+  "access.write",
 ] as const;
 /** The short name of a scope. */
 export type Scope = (typeof SCOPES)[number];

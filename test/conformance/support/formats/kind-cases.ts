@@ -97,6 +97,8 @@ function ids() {
     of("credential", next.keyId, false),
     of("connectivity", alice, true),
     of("connectivity", bob, false),
+    of("policy", "9005388401639423:rule:web", true),
+    of("policy", "rule:web", false),
     of("rotation", next.keyId, true),
     of("rotation", founder.clientId, false),
   ];

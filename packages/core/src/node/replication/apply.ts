@@ -164,7 +164,8 @@ export class Apply {
     const kind = kinds.get(record.kind);
     const isDurableRecord = isDurable(kind, record);
     if (isAhead(record, this.#state.now.wall, LIMITS.recordAheadMs)) return err("record_ahead");
-    if (!isDurableRecord && this.#isTooOld(record, held)) return err("record_too_old");
+    if (isDurableRecord ? this.#state.policy?.isObsolete(record) : this.#isTooOld(record, held))
+      return err("record_too_old");
     const owner = this.#validateOwner(record, isDurableRecord, from);
     if (!owner.ok) return owner;
     const head = kind === undefined ? ok(record) : checkHead(kind, record);

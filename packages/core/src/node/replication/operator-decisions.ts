@@ -1,11 +1,11 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { type Millis, rfc3339FromMs } from "../../base/time.ts";
-import { type ClientId, isId, type OperatorKeyId, type PeerId } from "../../identity/id.ts";
+import { type ClientId, isId, isOperatorKeyId, type OperatorKeyId, type PeerId } from "../../identity/id.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
 import { checkRecordProof, checkRecordShape, type SignedRecord, versionAt } from "../../registry/record.ts";
+import type { Registry } from "../../registry/registry.ts";
 import type { Authority } from "../../trust/authority.ts";
-import { allDecisions } from "../../trust/decision.ts";
 import { hasEnded } from "../membership/admission-policy.ts";
 import { checkLicensed } from "../membership/licensing.ts";
 import type { NodeState } from "../state/state.ts";
@@ -19,7 +19,7 @@ export function applyOperatorDecisions(
 ): Rejection | undefined {
   // A peer that has left passes nothing on.
   if (!state.isTakingPart()) return rejectionOf("peer_left");
-  const held = allDecisions(state.registry).map(({ record }) => record);
+  const held = signedByOperators(state.registry);
   const { wall } = state.now;
   const latest = Math.max(wall, latestOf(held));
   for (const record of records) {
@@ -36,7 +36,7 @@ export function applyOperatorDecisions(
     if (!licensed.ok) return licensed.rejection;
   }
   const authority = state.authorityOf(state.cluster, [...held, ...records]);
-  const ineffective = records.find((record) => !hasEffect(authority, record));
+  const ineffective = records.find((record) => !hasEffect(authority, record) && !state.policy?.counts(record));
   if (ineffective !== undefined)
     return rejectionOf("decision_without_right", `${ineffective.kind} of ${ineffective.id}`);
   const readmission = records.find(({ kind, id }) => kind === "admission" && hasEnded(authority, id as PeerId));
@@ -56,8 +56,12 @@ export function applyOperatorDecisions(
 /** The date of the latest decision that a key of the client signed, or that gave it a key. */
 export function decidedUntil({ authority, registry }: NodeState, client: ClientId): Millis {
   const isItsKey = (id: string) => authority.clients.key(id as OperatorKeyId)?.clientId === client;
-  const held = allDecisions(registry).map(({ record }) => record);
+  const held = signedByOperators(registry);
   return latestOf(held.filter(({ kind, owner, id }) => isItsKey(owner) || (kind === "rotation" && isItsKey(id))));
+}
+
+function signedByOperators(registry: Registry): SignedRecord[] {
+  return [...registry.all()].map(({ record }) => record).filter(({ owner }) => isOperatorKeyId(owner));
 }
 
 function latestOf(records: readonly SignedRecord[]): Millis {

@@ -56,6 +56,8 @@ export class NodeState {
    */
   open: { readonly until: Millis; readonly acceptKey: string | undefined } | undefined;
   flags: NodeFlags;
+  /** Judges policy records. Absent in a cluster that only shares records. */
+  declare policy?: Readonly<Record<"counts" | "isObsolete", (record: SignedRecord) => boolean>>;
   #authority: Authority | undefined;
   #isAuthorityOutdated = false;
   /** Results of consent checks, by signature. The authority is computed again after every change. */

@@ -1,0 +1,211 @@
+/** What networks and rules mean together: who reaches whom. Rules only allow, so their order does not matter. */
+import { type Cidr, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
+import {
+  contains,
+  formatPorts,
+  isMatch,
+  joinPorts,
+  type Match,
+  overlaps,
+  parsePorts,
+  type Traffic,
+  without,
+} from "./match.ts";
+import { ALL, type Network, type Rule } from "./values.ts";
+
+/** A network in force. */
+export interface Site extends Network {
+  /** Its addresses as other sites and rules use them. */
+  readonly addresses: Cidr;
+  readonly isInternet: boolean;
+}
+
+/** What one item of a rule's side stands for. */
+export interface Selection {
+  readonly selector: string;
+  readonly networks: readonly Site[];
+  /** They do not overlap. */
+  readonly addresses: readonly Cidr[];
+}
+
+/** A rule whose names are resolved. */
+export interface ResolvedRule {
+  readonly name: string;
+  readonly from: readonly Selection[];
+  readonly to: readonly Selection[];
+  readonly ports: Match["ports"];
+}
+
+/** Clients in one network, or in a part of it, may connect to servers in another. */
+export interface Connection {
+  readonly from: string;
+  readonly to: string;
+  /** Absent: every protocol. */
+  readonly ports?: readonly string[] | undefined;
+  readonly rules: readonly string[];
+}
+
+/** Whether rules allow a connection. */
+export interface Verdict {
+  /** The networks of its two ends. Absent if an address is in none. */
+  readonly from: Site | undefined;
+  readonly to: Site | undefined;
+  /** The rules that allow it. */
+  readonly rules: readonly string[];
+}
+
+/** Addresses that are not on the internet (RFC 6890). */
+const NOT_PUBLIC = [
+  ...["0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12"],
+  ...["192.0.0.0/24", "192.168.0.0/16", "224.0.0.0/3", "::/3", "4000::/2", "8000::/1"],
+];
+
+/** Networks and rules, resolved. Pure. */
+export class Access {
+  /** The networks in force. They do not overlap, except that the internet surrounds the others. */
+  readonly networks: readonly Site[];
+  readonly #problemByNetwork = new Map<string, string>();
+  readonly #selections = new Map<string, Selection>();
+  readonly rules: readonly ResolvedRule[];
+
+  /** @param networks the oldest first: of two that overlap, the later one is not in force. */
+  constructor(networks: readonly Network[], rules: readonly Rule[]) {
+    const sites: Site[] = [];
+    for (const site of networks.flatMap((network) => siteOf(network) ?? [])) {
+      const problem = conflictOf(site, sites);
+      if (problem === undefined) sites.push(site);
+      else this.#problemByNetwork.set(site.name, problem);
+    }
+    this.networks = sites;
+    this.rules = rules.map((rule) => this.resolve(rule));
+  }
+
+  /** The rule with its names resolved. Clients on the internet never connect. */
+  resolve({ name, from, to, ports }: Rule): ResolvedRule {
+    return {
+      name,
+      from: from.map((selector) => this.select(selector)).filter(({ networks }) => !networks[0]?.isInternet),
+      to: to.map((selector) => this.select(selector)),
+      ports: joinPorts([ports?.flatMap((text) => parsePorts(text) ?? [])]),
+    };
+  }
+
+  /** What an item of a rule's side stands for. Nothing, if it is unknown. */
+  select(selector: string): Selection {
+    const selection = this.#selections.get(selector) ?? this.#select(selector);
+    this.#selections.set(selector, selection);
+    return selection;
+  }
+
+  /** Decides a connection between two sites. */
+  check(traffic: Traffic): Verdict {
+    const isAllowing = ({ from, to, ports }: ResolvedRule) =>
+      from.some((source) =>
+        to.some(({ addresses }) => isMatch({ sources: source.addresses, destinations: addresses, ports }, traffic)),
+      );
+    const [from, to] = [traffic.source, traffic.destination].map((address) => this.#networkAt(address));
+    return { from, to, rules: this.rules.filter(isAllowing).map(({ name }) => name) };
+  }
+
+  /** Each pair of networks that some rule connects. */
+  connections(): Connection[] {
+    const byPair = new Map<string, { from: string; to: string; rules: Set<ResolvedRule> }>();
+    for (const rule of this.rules)
+      for (const from of rule.from.flatMap(({ networks }) => networks))
+        for (const to of rule.to.flatMap(({ networks }) => networks)) {
+          if (!isCarried(from, to)) continue;
+          const key = `${from.name} ${to.name}`;
+          const pair = byPair.get(key) ?? { from: from.name, to: to.name, rules: new Set() };
+          pair.rules.add(rule);
+          byPair.set(key, pair);
+        }
+    return [...byPair.values()].map(({ from, to, rules }) => ({
+      ...{ from, to, rules: [...rules].map(({ name }) => name) },
+      ports: joinPorts([...rules].map(({ ports }) => ports))?.map(formatPorts),
+    }));
+  }
+
+  /** Why a network is not in force, or would not be in place of the one of its name. It completes "the network NAME …". */
+  problemOfNetwork(network: Network): string | undefined {
+    const site = siteOf(network);
+    const others = this.networks.filter(({ name }) => name !== network.name);
+    return site === undefined ? "has no valid CIDR" : conflictOf(site, others);
+  }
+
+  /** Why a network of the constructor's list is not in force. */
+  conflictOf(name: string): string | undefined {
+    return this.#problemByNetwork.get(name);
+  }
+
+  /** Why a part of a rule has no effect. It completes "the rule NAME …". */
+  problemOfRule({ from, to }: Rule): string | undefined {
+    const unknown = [...from, ...to].find((selector) => this.select(selector).addresses.length === 0);
+    if (unknown === ALL) return "names all, but there is no network yet: add one with arctic networks add";
+    if (unknown !== undefined && parseCidr(unknown) !== undefined)
+      return `names ${unknown}, which is not inside a network: name a part of one network, or add it with arctic networks add`;
+    if (unknown !== undefined)
+      return `names ${unknown}, which is neither a network nor a group with a network in it: see arctic networks list`;
+    const outside = from.find((selector) => this.select(selector).networks[0]?.isInternet);
+    if (outside === undefined) return undefined;
+    return `has ${outside} as its source, but connections from the internet are never carried: name a LAN`;
+  }
+
+  #select(selector: string): Selection {
+    const part = parseCidr(selector);
+    const networks = part === undefined ? this.#named(selector) : this.#around(part);
+    const addresses = networks.flatMap(({ addresses, isInternet }) =>
+      isInternet ? this.#publicPartOf(part ?? addresses) : [part ?? addresses],
+    );
+    return { selector, networks: addresses.length === 0 ? [] : networks, addresses };
+  }
+
+  #named(selector: string): Site[] {
+    return this.networks.filter(({ name, groups, isInternet }) =>
+      selector === ALL ? !isInternet : name === selector || groups.includes(selector),
+    );
+  }
+
+  /** The network that contains these addresses, if there is one. */
+  #around(part: Cidr): Site[] {
+    const around = this.networks.filter(({ addresses }) => contains(addresses, part));
+    return around.sort((a, b) => b.addresses.prefix - a.addresses.prefix).slice(0, 1);
+  }
+
+  #publicPartOf(part: Cidr): Cidr[] {
+    const named = this.networks.filter(({ isInternet }) => !isInternet).flatMap(({ cidr, as }) => [cidr, as ?? cidr]);
+    const holes = [...NOT_PUBLIC, ...named].flatMap((text) => parseCidr(text) ?? []);
+    return without(part, holes);
+  }
+
+  #networkAt(address: IpAddress): Site | undefined {
+    const around = this.networks.filter(({ addresses }) => isInCidr(addresses, address));
+    const isPublic = ({ name }: Site) => this.select(name).addresses.some((part) => isInCidr(part, address));
+    return around.find(({ isInternet }) => !isInternet) ?? around.find(isPublic);
+  }
+}
+
+/** True if traffic between two networks crosses the cluster. A gateway of both routes it by itself. */
+export function isCarried(from: Site, to: Site): boolean {
+  return from.addresses.family === to.addresses.family && from.peer_ids.some((peer) => !to.peer_ids.includes(peer));
+}
+
+function siteOf(network: Network): Site | undefined {
+  const addresses = parseCidr(network.as ?? network.cidr);
+  return addresses && { ...network, addresses, isInternet: addresses.prefix === 0 };
+}
+
+function conflictOf(site: Site, others: readonly Site[]): string | undefined {
+  if (site.name === ALL || site.groups.includes(ALL)) return `uses the name ${ALL}, which stands for every network`;
+  if (site.isInternet && site.groups.length > 0) return "is the internet, which is in no group: name it in rules";
+  if (site.groups.includes(site.name)) return "is in a group of its own name: rename one of them";
+  for (const other of others) {
+    if (other.groups.includes(site.name)) return `has the name of a group of ${other.name}: choose another name`;
+    if (site.groups.includes(other.name)) return `is in the group ${other.name}, but that is the name of a network`;
+    if (site.isInternet !== other.isInternet || !overlaps(site.addresses, other.addresses)) continue;
+    const remedy = site.isInternet
+      ? `add its peer to ${other.name} as a second gateway`
+      : "give it other addresses with --as";
+    return `(${site.as ?? site.cidr}) overlaps the network ${other.name} (${other.as ?? other.cidr}): ${remedy}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,129 @@
+/** From operators' policy records to what is in force: for each subject, the latest record that counts. */
+import { type Millis, rfc3339FromMs } from "../base/time.ts";
+import type { JsonObject } from "../encoding/json.ts";
+import { hasShape, type Shape } from "../encoding/shape.ts";
+import { type ClientId, type ClusterId, founderOf, type PeerId, ulidOf } from "../identity/id.ts";
+import { policySubjectOf } from "../kinds/policy.ts";
+import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versionAt } from "../registry/record.ts";
+import type { Client, Clients } from "../trust/clients.ts";
+import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
+import { Access } from "./access.ts";
+import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
+
+/** What a policy record is about. An approval is named by its service's id. */
+export type Subject = `${"network" | "rule" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
+
+/** Once a record of this subject counts, every service needs an approval. */
+export const APPROVALS_REQUIRED = "setting:approvals";
+
+/** Who last changed something, and when. */
+export interface Authored {
+  readonly changed_at: string;
+  readonly changed_by: ClientId;
+}
+
+/** The parts of a node that the policy follows from. */
+export interface PolicySource {
+  readonly registry: { live(kind: string): readonly LiveRecord[] };
+  readonly cluster: { readonly id: ClusterId; readonly clients: Clients };
+}
+
+interface Statement {
+  readonly record: LiveRecord;
+  readonly author: Client;
+}
+
+/** The networks, rules and approvals of a cluster. The order in which their records arrived does not matter. */
+export class Policy {
+  /** The oldest first. */
+  readonly networks: readonly (Network & Authored)[];
+  /** By name. */
+  readonly rules: readonly (Rule & Authored)[];
+  /** Whether services need an approval. In a cluster from before 0.3 they do not, until an operator says so. */
+  readonly requiresApproval: boolean;
+  readonly #latestBySubject = new Map<string, Statement>();
+  #access: Access | undefined;
+
+  constructor({ registry, cluster }: PolicySource) {
+    for (const record of registry.live("policy").toSorted(byPrecedence)) {
+      const author = authorOf(record, cluster.clients);
+      if (author === undefined) continue;
+      this.#latestBySubject.delete(policySubjectOf(record.id));
+      this.#latestBySubject.set(policySubjectOf(record.id), { record, author });
+    }
+    this.networks = this.#valuesOf("network:", networkShape);
+    this.rules = this.#valuesOf("rule:", ruleShape).sort((a, b) => (a.name < b.name ? -1 : 1));
+    const founder = founderOf(cluster.id);
+    const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
+    this.requiresApproval = founding?.body.requires_approval === true || this.#latestBySubject.has(APPROVALS_REQUIRED);
+  }
+
+  get access(): Access {
+    this.#access ??= new Access(this.networks, this.rules);
+    return this.#access;
+  }
+
+  /** A service's approval. `ended`: an operator has ended the service. */
+  approvalOf(serviceId: string): Approval | "ended" | undefined {
+    const body = this.#latestBySubject.get(`approval:${serviceId}`)?.record.body;
+    if (body?.deleted === true) return "ended";
+    return hasShape(approvalShape, body?.value) ? body?.value : undefined;
+  }
+
+  /** The date of a subject's latest record, or 0. The next one must be later. */
+  changedAt(subject: Subject): Millis {
+    return versionAt(this.#latestBySubject.get(subject)?.record.version ?? 0);
+  }
+
+  #valuesOf<T>(prefix: string, shape: Shape<T>): (T & Authored & { name: string })[] {
+    return [...this.#latestBySubject].flatMap(([subject, { record, author }]) => {
+      const [name, value] = [subject.slice(prefix.length), record.body.value as unknown];
+      if (!subject.startsWith(prefix) || !isName(name) || isDeletion(record) || !hasShape(shape, value)) return [];
+      return [{ ...value, name, changed_at: rfc3339FromMs(versionAt(record.version)), changed_by: author.clientId }];
+    });
+  }
+}
+
+/** The client that signed a policy record, if the record counts. */
+export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">, clients: Clients): Client | undefined {
+  return clients.deciderOf(
+    record,
+    policySubjectOf(record.id).startsWith("approval:") ? "services.write" : "access.write",
+  );
+}
+
+/**
+ * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the subject. Any
+ * operator with the scope may replace or delete what another one has signed.
+ */
+export function signPolicy(by: Decider, subject: Subject, value: object | undefined): SignedRecord {
+  const { crypto, operator, customerId, now, after = 0 } = by;
+  const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
+  // Peers of 0.2 keep the 256 lowest ids of an owner. With a falling stamp these are the latest records.
+  const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
+  return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, { body: policyBody(value) });
+}
+
+/** The body of the record that {@link signPolicy} signs. */
+export function policyBody(value: object | undefined): JsonObject {
+  return value === undefined ? { deleted: true } : JSON.parse(JSON.stringify({ value }));
+}
+
+/** As `foundCluster`, for a cluster whose services need an approval from the start. */
+export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: ClusterId; records: SignedRecord[] } {
+  const { crypto, operator, customerId } = by;
+  const { kind, id, version, body } = createClient(by, operator, ["admin"]) as LiveRecord;
+  const head = { kind, id, version, customerId };
+  const founding = issueRecord(crypto, operator, head, { body: { ...body, requires_approval: true } });
+  return { clusterId: `clu_${ulidOf(operator.clientId)}`, records: [founding, admitPeer(by, peer)] };
+}
+
+function isDeletion({ body }: LiveRecord): boolean {
+  return body.deleted === true;
+}
+
+/** The winner comes last: the higher version, then a deletion, then the higher owner and id. */
+function byPrecedence(a: LiveRecord, b: LiveRecord): number {
+  const byText = `${a.owner}|${a.id}` < `${b.owner}|${b.id}` ? -1 : 1;
+  return a.version - b.version || Number(isDeletion(a)) - Number(isDeletion(b)) || byText;
+}

@@ -1,0 +1,97 @@
+/** What operators say in policy records. A value with a field that this version does not know has no effect: the field may restrict it. */
+import { parseCidr } from "../encoding/cidr.ts";
+import {
+  and,
+  boolean,
+  integer,
+  listOf,
+  matching,
+  object,
+  optional,
+  type Shape,
+  type Shaped,
+} from "../encoding/shape.ts";
+import { idOf } from "../identity/fields.ts";
+import type { PeerId } from "../identity/id.ts";
+import { cidr, interfaceAddress } from "../kinds/fields.ts";
+import { parsePorts } from "./match.ts";
+
+/** A LAN with a name. The network `0.0.0.0/0` or `::/0` is the internet. */
+export interface Network {
+  readonly name: string;
+  /** Its addresses at its own site. */
+  readonly cidr: string;
+  /** Its addresses for all other sites, if they differ. Both have the same size. */
+  readonly as?: string | undefined;
+  /** Its gateways, the preferred one first. */
+  readonly peer_ids: readonly PeerId[];
+  readonly groups: readonly string[];
+  /** Whether its servers see the gateway's address instead of the client's. */
+  readonly masquerade: boolean;
+}
+
+/** Allows clients to connect to servers. Each side lists networks, groups, CIDRs inside networks, or `all`. */
+export interface Rule {
+  readonly name: string;
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  /** Absent: every protocol. */
+  readonly ports?: readonly string[] | undefined;
+}
+
+/** As a side of a rule: every network except the internet. */
+export const ALL = "all";
+
+/** The longest lists in networks and rules. */
+export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64 } as const;
+
+/** True for the name of a network, a group or a rule. It cannot be mistaken for an address. */
+export function isName(text: string): boolean {
+  return /^[a-z0-9][a-z0-9._-]{0,62}$/.test(text) && /[a-z]/.test(text);
+}
+
+const name = matching((text) => isName(text) && text !== ALL, "not a name");
+const selectors = listOf(
+  matching((text) => isName(text) || parseCidr(text) !== undefined, "neither a name nor a canonical CIDR"),
+  MOST.selectors,
+  1,
+);
+const ports = matching((text) => parsePorts(text) !== undefined, "not a protocol with its ports");
+
+export const networkShape = and(
+  exactly({
+    cidr,
+    as: optional(cidr),
+    peer_ids: listOf(idOf("peer"), MOST.gateways, 1),
+    groups: listOf(name, MOST.groups),
+    masquerade: boolean,
+  }),
+  (network) => network.as === undefined || isMappable(network.cidr, network.as),
+  "as needs the family and the prefix length of cidr",
+);
+
+export const ruleShape = exactly({ from: selectors, to: selectors, ports: optional(listOf(ports, MOST.ports, 1)) });
+
+export const approvalShape = exactly({
+  source_peer_id: idOf("peer"),
+  target_peer_id: idOf("peer"),
+  requires_interface: boolean,
+  fully_transparent: boolean,
+  desired_ipv4_cidr: optional(interfaceAddress(4)),
+  desired_ipv6_cidr: optional(interfaceAddress(6)),
+  routes: listOf(exactly({ route_id: integer(1), source_cidr: optional(cidr), dest_cidr: optional(cidr) }), 256),
+});
+
+/** The most that a service may carry. */
+export type Approval = Shaped<typeof approvalShape>;
+
+/** True if two networks can be mapped one to one. */
+export function isMappable(real: string, seen: string): boolean {
+  const [one, other] = [parseCidr(real), parseCidr(seen)];
+  return one?.family === other?.family && one?.prefix === other?.prefix && one?.prefix !== 0;
+}
+
+function exactly<F extends Parameters<typeof object>[0]>(fields: F): Shape<Shaped<ReturnType<typeof object<F>>>> {
+  const isKnown = (value: object) => Object.keys(value).every((key) => Object.hasOwn(fields, key));
+  return and(object(fields), isKnown, "an unknown field") as never;
+}

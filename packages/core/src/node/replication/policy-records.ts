@@ -1,0 +1,43 @@
+import { authorOf } from "../../access/policy.ts";
+import * as LIMITS from "../../base/limits.ts";
+import { policySubjectOf } from "../../kinds/policy.ts";
+import type { SignedRecord } from "../../registry/record.ts";
+import { isExpired } from "../../registry/retention.ts";
+import type { NodeState } from "../state/state.ts";
+
+/**
+ * Erases replaced policy records, so that a peer holds one record for each subject and the changes of the last 30 days. Until then
+ * a replaced record comes back into force if its successor's author is revoked from an earlier instant.
+ */
+export class PolicyRecords {
+  readonly #state: NodeState;
+  /** The highest version of each subject that counts and is older than 30 days. */
+  readonly #settledBySubject = new Map<string, number>();
+
+  constructor(state: NodeState) {
+    this.#state = state;
+    state.timers.set(TIMER, 0, () => this.#erase());
+  }
+
+  counts(record: SignedRecord): boolean {
+    return record.kind === "policy" && authorOf(record, this.#state.authority.clients) !== undefined;
+  }
+
+  isObsolete({ kind, id, version }: SignedRecord): boolean {
+    return kind === "policy" && version < (this.#settledBySubject.get(policySubjectOf(id)) ?? 0);
+  }
+
+  #erase(): void {
+    const { registry, time, timers } = this.#state;
+    timers.set(TIMER, LIMITS.maintainedEveryMs, () => this.#erase());
+    const now = time.forExpiry;
+    const old = [...registry.ofKind("policy")].filter(({ record }) => isExpired(record, now));
+    this.#settledBySubject.clear();
+    for (const { record } of old)
+      if (!this.isObsolete(record) && this.counts(record))
+        this.#settledBySubject.set(policySubjectOf(record.id), record.version);
+    for (const { key, record } of old) if (this.isObsolete(record)) registry.drop(key);
+  }
+}
+
+const TIMER = "policy";
