@@ -101,6 +101,18 @@ export const SETTINGS = [
     fallback: "off",
     help: "on: log each TCP connection that enters here when it ends (client, destination, bytes, service)",
   },
+  {
+    flag: "route-table",
+    env: "ARCTIC_ROUTE_TABLE",
+    fallback: "0",
+    help: "number (1 to 252) of the table with the routes to other sites, for a routing daemon; 0: any free one",
+  },
+  {
+    flag: "denial-log",
+    env: "ARCTIC_DENIAL_LOG",
+    fallback: "off",
+    help: "on: log packets that no access rule allows (client, destination, port), at most 20 a second",
+  },
   { flag: "log-format", env: "LOG_FORMAT", fallback: "json", help: "json or text" },
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
 ] as const;
@@ -124,6 +136,8 @@ export interface RunSettings {
   readonly workers: number;
   /** Log each TCP connection that enters here when it ends. */
   readonly flowLog: boolean;
+  /** Log the packets that no access rule allows. */
+  readonly denialLog?: boolean;
   /** The interval between regular comparisons of the kernel with the plan. */
   readonly reconcileEveryMs: number;
   /** If the agent sends nothing for this long, all services refuse their traffic. */
@@ -174,6 +188,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
       allow: read("exit-allow", listReader(readNetwork)),
       sources: read("exit-sources", listReader(readNetwork)),
     },
+    routeTable: integer("route-table", 0, 252) || undefined,
     capturesOwnTraffic: read("own-traffic", readBoolean),
     reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
     agentSilenceLimitMs: integer("agent-silence-limit", 1, 8_760) * 3_600_000,
@@ -181,6 +196,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     tunnelKeyLifetimeMs: integer("tunnel-key-lifetime", 0, 3_650) * 86_400_000 || undefined,
     tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
     flowLog: read("flow-log", readBoolean),
+    denialLog: read("denial-log", readBoolean),
     logFormat: read("log-format", readLogFormat),
     logLevel: read("log-level", readLogLevel),
     action: actionFrom(given),

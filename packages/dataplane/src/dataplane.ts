@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { RunSettings } from "./config.ts";
+import { hasTraffic } from "./contract/access.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
@@ -170,7 +171,7 @@ export class Dataplane {
   }
 
   get #isIdle(): boolean {
-    return this.#tasks === 0 && this.#plan.services.length + (this.#options.uplinks?.ranking.length ?? 0) > 0;
+    return this.#tasks === 0 && (hasTraffic(this.#plan) || (this.#options.uplinks?.ranking.length ?? 0) > 0);
   }
 
   apply(plan: NetworkPlan): Promise<Observation> {

@@ -8,6 +8,7 @@ export {
   networkPlanSchema,
   type Observation,
   observationSchema,
+  type PlanAccess,
   type PlanPeer,
   type PlanRoute,
   type PlanService,

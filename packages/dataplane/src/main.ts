@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { release } from "node:os";
 import { removeEverything } from "./cleanup.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
+import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
@@ -10,13 +11,14 @@ import { checkHost, inspectHost, traceHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { HERE, type InnerNamespace, openInnerNamespace } from "./linux/namespace.ts";
-import { openPacketLog } from "./linux/netlink/packet-log.ts";
+import { openPacketLog, receivePackets } from "./linux/netlink/packet-log.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { runOrThrow } from "./linux/runner.ts";
 import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { wayBackKeeper } from "./reconcile/way-back-keeper.ts";
+import { denialFields, readDenials } from "./report/denials.ts";
 import { Uplinks } from "./uplinks/uplinks.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
@@ -86,7 +88,7 @@ async function run(config: Config): Promise<void> {
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
-  const access = withPacketLog(await optionsFrom(config, log));
+  const access = withDenialLog(withPacketLog(await optionsFrom(config, log)));
   const options = { ...access, uplinks: new Uplinks({ ...config, ...access, within: access.inner?.within ?? HERE }) };
   options.inner?.keep();
   const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
@@ -113,12 +115,16 @@ async function run(config: Config): Promise<void> {
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
 function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
+  const withDenials = async (observation: Observation): Promise<Observation> =>
+    dataplane.plan.access === undefined
+      ? observation
+      : { ...observation, denied_packets: await readDenials((options.inner ?? options).runner) };
   return {
     get identity() {
       return dataplane.identity;
     },
-    apply: (plan) => dataplane.apply(plan),
-    observe: () => dataplane.observe(),
+    apply: (plan) => dataplane.apply(plan).then(withDenials),
+    observe: () => dataplane.observe().then(withDenials),
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
     trace: (request) => traceHost(request, dataplane, options),
@@ -136,6 +142,13 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
     return options;
   }
   return { ...options, packetLog, host: { ...options.host, packetLogGroup: packetLog.group } };
+}
+
+function withDenialLog(options: DataplaneOptions): DataplaneOptions {
+  const packets = options.denialLog === true ? (options.inner?.within ?? HERE)(openPacketLog) : undefined;
+  if (packets === undefined) return options;
+  receivePackets(packets.fd, ({ bytes }) => options.log.info(denialFields(bytes) ?? {}, "access_denied"));
+  return { ...options, host: { ...options.host, denialLogGroup: packets.group } };
 }
 
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {

@@ -57,6 +57,7 @@ export function pegasusPlanFrom(
     ...(uplinks === undefined || uplinks.ranking.length === 0
       ? {}
       : { uplinks: uplinks.usable.map(({ name, addresses }) => ({ name, addresses })) }),
+    ...(plan.access === undefined ? {} : { access: plan.access }),
   };
 }
 
@@ -73,6 +74,7 @@ function pegasusService(service: PlanService, capturePort: number | undefined): 
     fullyTransparent: service.fully_transparent,
     limitBps: service.bandwidth_limit_mbps * 1_000_000,
     routes: service.routes,
+    ...(service.is_filtered === true ? { isFiltered: true } : {}),
     ...(service.interface === undefined
       ? {}
       : {

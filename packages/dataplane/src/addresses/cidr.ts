@@ -3,7 +3,7 @@
  * in any valid way.
  */
 
-import { type Cidr, type IpAddress, isInCidr, isIpv4Mapped, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import { type Cidr, type IpAddress, isIpv4Mapped, maskAddress, networkOf, parseAnyAddress } from "@arctic/core/cidr";
 
 export {
   type Cidr,
@@ -40,10 +40,41 @@ export function parseCidr(text: string): Cidr | undefined {
 
 /** Returns the networks that lie inside no other network of the list, without duplicates. */
 export function outermost(networks: readonly Cidr[]): Cidr[] {
-  const isInside = (one: Cidr, at: number) => (other: Cidr, otherAt: number) =>
-    isInCidr(other, { family: one.family, value: one.network }) &&
-    (other.prefix < one.prefix || (other.prefix === one.prefix && otherAt < at));
-  return networks.filter((one, at) => !networks.some(isInside(one, at)));
+  const prefixes = new Prefixes(networks);
+  const distinct = new Map(networks.map((one) => [`${one.family} ${one.network} ${one.prefix}`, one]));
+  return [...distinct.values()].filter(
+    (one) => prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
+  );
+}
+
+/** A set of networks, for finding the longest one that contains another. */
+export class Prefixes {
+  readonly #keys = new Set<string>();
+  readonly #lengths: readonly number[];
+
+  constructor(networks: readonly Cidr[]) {
+    for (const { family, network, prefix } of networks) this.#keys.add(`${family} ${network} ${prefix}`);
+    this.#lengths = [...new Set(networks.map(({ prefix }) => prefix))].sort((a, b) => b - a);
+  }
+
+  /** The longest network that contains this one or equals it. */
+  longestAround({ family, network: value, prefix: most }: Cidr): Cidr | undefined {
+    for (const prefix of this.#lengths) {
+      if (prefix > most) continue;
+      const network = maskAddress({ family, value }, prefix);
+      if (this.#keys.has(`${family} ${network} ${prefix}`)) return { family, network, prefix };
+    }
+    return undefined;
+  }
+
+  /** All networks that contain the address, the longest first. */
+  around({ family, value }: IpAddress): Cidr[] {
+    const found = this.longestAround({ family, network: value, prefix: family === 4 ? 32 : 128 });
+    const all: Cidr[] = [];
+    for (let next = found; next !== undefined; next = this.longestAround({ ...next, prefix: next.prefix - 1 }))
+      all.push(next);
+    return all;
+  }
 }
 
 /** The address in network order: 4 or 16 bytes. */

@@ -14,6 +14,8 @@ export interface RoutedService {
   readonly isOut?: boolean;
   /** The path's round-trip time. It decides between exits of equal priority. */
   readonly roundTripMs?: number;
+  /** Whether its routes take only what access rules allow. */
+  readonly isFiltered?: boolean;
 }
 
 /** The addresses of a packet or flow. If their families differ, nothing matches. */
@@ -54,13 +56,13 @@ export function matchRoute<S extends RoutedService>(services: readonly S[], pack
  * Sorts all routes that can match, most specific first: source and destination, then source only, then destination only.
  * Inside a class the longer destination wins, then the longer source. Routes between the same networks are alternatives:
  * those with a usable exit go first, then the higher priority, those with a weight, the shorter round trip, the older
- * service and the lower route id. Routes without a network, with two families, or not in canonical form never match and
+ * service and the lower route id. A filtered route ranks by its destination alone, after the others to that destination. Routes without a network, with two families, or not in canonical form never match and
  * are left out.
  */
 export function rankRoutes<S extends RoutedService>(services: readonly S[]): RankedRoute<S>[] {
   const ranked = services.flatMap((service) =>
     service.routes.flatMap((route): RankedRoute<S>[] => {
-      const networks = networksOf(route);
+      const networks = networksOf(route, service.isFiltered === true);
       return networks === undefined ? [] : [{ service, route, ...networks }];
     }),
   );
@@ -69,16 +71,17 @@ export function rankRoutes<S extends RoutedService>(services: readonly S[]): Ran
 
 /**
  * Builds one hash table per family, class and prefix lengths, and searches them from the most specific on. The matcher
- * returns the alternatives for a packet, the one to use first. The list is empty if no route matches.
+ * returns the alternatives for a packet, the one to use first. The list is empty if no route matches. It skips filtered routes
+ * unless access rules allow the packet.
  */
 export function createMatcher<S extends RoutedService>(
   services: readonly S[],
-): (packet: Packet) => readonly RouteMatch<S>[] {
+): (packet: Packet, isAllowed?: boolean) => readonly RouteMatch<S>[] {
   const tables = tablesFrom(rankRoutes(services));
-  return (packet) => {
+  return (packet, isAllowed = true) => {
     if (packet.source.family !== packet.destination.family) return [];
     for (const table of tables) {
-      if (table.family !== packet.source.family) continue;
+      if (table.family !== packet.source.family || (table.isFiltered && !isAllowed)) continue;
       const found = table.alternativesByKey.get(keyOf(packet, table.destinationLength, table.sourceLength));
       if (found !== undefined) return orderFor(packet.source, found);
     }
@@ -131,7 +134,7 @@ function orderFor<S extends RoutedService>(
   return own === undefined || own === all[0] ? all : [own, ...all.filter((one) => one !== own)];
 }
 
-function networksOf(route: PlanRoute): RouteNetworks | undefined {
+function networksOf(route: PlanRoute, isFiltered: boolean): RouteNetworks | undefined {
   const source = route.source_cidr === undefined ? undefined : parseCidr(route.source_cidr);
   const destination = route.dest_cidr === undefined ? undefined : parseCidr(route.dest_cidr);
   if (source === undefined && route.source_cidr !== undefined) return undefined;
@@ -140,21 +143,30 @@ function networksOf(route: PlanRoute): RouteNetworks | undefined {
   const family = (source ?? destination)?.family;
   if (family === undefined) return undefined;
   const routeClass =
-    source === undefined ? "destination" : destination === undefined ? "source" : "source_and_destination";
+    source === undefined || isFiltered
+      ? "destination"
+      : destination === undefined
+        ? "source"
+        : "source_and_destination";
   return {
     family,
     class: routeClass,
-    place: placeOf(routeClass, source, destination),
+    place: placeOf(routeClass, source, destination, isFiltered),
     key: keyText(destination?.network, source?.network),
     source,
     destination,
   };
 }
 
-/** By class, then the longer destination, then the longer source. */
-function placeOf(routeClass: RouteClass, source: Cidr | undefined, destination: Cidr | undefined): number {
+/** By class, then the longer destination, then not filtered, then the longer source. */
+function placeOf(
+  routeClass: RouteClass,
+  source: Cidr | undefined,
+  destination: Cidr | undefined,
+  isFiltered: boolean,
+): number {
   const shortness = (cidr: Cidr | undefined): number => 128 - (cidr?.prefix ?? -1);
-  return (CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 256 + shortness(source);
+  return ((CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 2 + Number(isFiltered)) * 256 + shortness(source);
 }
 
 const keyText = (destination: bigint | undefined, source: bigint | undefined): string => `${destination} ${source}`;
@@ -181,6 +193,7 @@ interface Table<S extends RoutedService> {
   /** Undefined if the routes of this table do not restrict the destination. */
   readonly destinationLength: number | undefined;
   readonly sourceLength: number | undefined;
+  readonly isFiltered: boolean;
   readonly alternativesByKey: Map<string, Alternatives<S>>;
 }
 
@@ -195,11 +208,17 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
   const tablesByPlace = { 4: new Map<number, Table<S>>(), 6: new Map<number, Table<S>>() };
   const tables: Table<S>[] = [];
   for (const alternatives of alternativesIn(ranked)) {
-    const [{ family, place, key, source, destination }] = alternatives;
+    const [{ family, place, key, source, destination, service: first }] = alternatives;
     let table = tablesByPlace[family].get(place);
     if (table === undefined) {
       const [destinationLength, sourceLength] = [destination?.prefix, source?.prefix];
-      table = { family, destinationLength, sourceLength, alternativesByKey: new Map() };
+      table = {
+        family,
+        destinationLength,
+        sourceLength,
+        isFiltered: first.isFiltered === true,
+        alternativesByKey: new Map(),
+      };
       tablesByPlace[family].set(place, table);
       tables.push(table);
     }

@@ -1,3 +1,4 @@
+import { parsePorts } from "@arctic/core/match";
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "./connect-outcomes.ts";
 import { uplinkSchema } from "./uplinks.ts";
@@ -66,8 +67,32 @@ const planService = z.strictObject({
   bandwidth_limit_mbps: z.int().min(0),
   interface: serviceInterface.optional(),
   routes: z.array(route),
+  /** Its routes take only the connections that the plan's `access` allows, and only if no other service's route is as specific. */
+  is_filtered: z.literal(true).optional(),
   /** Present if the service must refuse its traffic. The reason, for a person. */
   refuse: z.string().optional(),
+});
+
+const index = z.int().min(0);
+
+/** The networks and access rules that concern this host. */
+const planAccess = z.strictObject({
+  /** The networks of a set do not overlap. */
+  address_sets: z.array(z.array(cidr)),
+  /** The allowed connections. Each side is an index into `address_sets`. Without `ports`, every protocol is allowed. */
+  matches: z.array(
+    z.strictObject({
+      sources: index,
+      destinations: index,
+      ports: z
+        .array(z.string().refine((text) => parsePorts(text) !== undefined, "not a protocol with its ports"))
+        .optional(),
+    }),
+  ),
+  /** Traffic that the host hands to the data plane, which refuses it unless a service takes it. */
+  captured: z.array(z.strictObject({ source_cidr: cidr.optional(), dest_cidr: cidr })),
+  /** The networks whose gateway this host is. Other sites, routes and matches know a network by `as`, if it has that. */
+  networks: z.array(z.strictObject({ cidr, as: cidr.optional() })),
 });
 
 export const networkPlanSchema = z.strictObject({
@@ -75,6 +100,7 @@ export const networkPlanSchema = z.strictObject({
   peer_id: peerId,
   peers: z.array(planPeer),
   services: z.array(planService),
+  access: planAccess.optional(),
   /** Addresses and ports of the cluster that a handshake has proven. Traffic to them is never captured. */
   cluster_endpoints: z.array(endpoint),
   /** Ports of the agent that an exit never connects to, in addition to the data plane's own. */
@@ -84,6 +110,7 @@ export const networkPlanSchema = z.strictObject({
 });
 
 export type NetworkPlan = z.infer<typeof networkPlanSchema>;
+export type PlanAccess = z.infer<typeof planAccess>;
 export type PlanPeer = NetworkPlan["peers"][number];
 export type PlanService = NetworkPlan["services"][number];
 export type PlanRoute = PlanService["routes"][number];
@@ -117,6 +144,8 @@ export const observationSchema = z.strictObject({
   flows_at_most: count,
   /** Absent without the setting. */
   uplinks: z.array(uplinkSchema).optional(),
+  /** Packets that no access rule allowed. Absent if the plan has no `access`. */
+  denied_packets: count.optional(),
   services: z.array(
     z.strictObject({
       service_id: serviceId,

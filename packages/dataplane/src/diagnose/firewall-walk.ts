@@ -1,5 +1,5 @@
+import { contains } from "@arctic/core/match";
 import { type Cidr, networkOf } from "../addresses/cidr.ts";
-import { contains } from "../gateway/captures.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 
 /** Decides what other programs' firewall rules do with packets. A condition that it cannot decide may or may not match. */

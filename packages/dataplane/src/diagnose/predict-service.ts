@@ -1,5 +1,7 @@
-import { type Cidr, formatAddress, formatCidr, isInCidr } from "../addresses/cidr.ts";
+import { formatPorts, hasPorts, type Traffic } from "@arctic/core/match";
+import { type Cidr, formatAddress, formatCidr, isInCidr, parseCidr } from "../addresses/cidr.ts";
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
+import { createAccessCheck } from "../contract/access.ts";
 import { matchRoute, type Packet, type RankedRoute, type RoutedService, rankRoutes } from "../contract/match.ts";
 import type { NetworkPlan, PlanRoute, PlanService } from "../contract/plan.ts";
 
@@ -17,7 +19,7 @@ type Ranked = RankedRoute<RoutedService & { readonly service: PlanService }>;
  */
 export function predictService(
   plan: NetworkPlan,
-  packet: Packet,
+  packet: Packet & Partial<Traffic>,
   connected: readonly Cidr[],
   exits: readonly Omit<RoutedService, "routes">[] = [],
 ): Prediction {
@@ -28,13 +30,16 @@ export function predictService(
   const kind = forbiddenKindOf(destination);
   if (kind !== undefined) return ignored(`${to} is ${kind}, and no service carries such traffic`);
   const exitByService = new Map(exits.map((exit) => [exit.serviceId, exit]));
+  const traffic = { protocol: 0, ...packet };
+  const isAllowed = createAccessCheck(plan.access)(traffic);
   const ranked: Ranked[] = rankRoutes(
     plan.services
-      .filter(({ role }) => role === "entry")
+      .filter(({ role, is_filtered }) => role === "entry" && (isAllowed || is_filtered !== true))
       .map((service) => ({
         ...exitByService.get(service.service_id),
         serviceId: service.service_id,
         routes: service.routes,
+        isFiltered: service.is_filtered === true,
         service,
       })),
   );
@@ -51,7 +56,18 @@ export function predictService(
     return ignored(
       `this host is in the network ${formatCidr(own)} itself, so it sends packets for ${to} there directly: no service is needed, or the route must be more specific`,
     );
-  return ignored(missText(leading, packet));
+  const isCaptured = plan.access?.captured.some(
+    ({ source_cidr = "", dest_cidr }) =>
+      covers(parseCidr(source_cidr), source) && covers(parseCidr(dest_cidr), destination),
+  );
+  return ignored(isCaptured === true ? denialText(traffic) : missText(leading, packet));
+}
+
+function denialText({ source, destination, protocol, port }: Traffic): string {
+  const one = hasPorts(protocol) ? port : undefined;
+  const ports = formatPorts({ protocol, first: one ?? 0, last: one ?? 65_535 });
+  const [from, to] = [formatAddress(source), formatAddress(destination)];
+  return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow --from ${from} --to ${to} --ports ${ports}`;
 }
 
 /** Names the service that comes closest: one that leads there, but for other clients. */

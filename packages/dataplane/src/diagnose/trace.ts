@@ -1,6 +1,8 @@
+import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
+import { atOtherSites, atThisSite } from "../gateway/own-networks.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
 import { createFlowFilter } from "../pegasus/ends/flow-filter.ts";
@@ -47,14 +49,16 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   const exits = context.pegasusPlan.services.map((one) =>
     one.serviceId === request.service_id ? { ...one, isOut: false } : one,
   );
-  const predict = (source: IpAddress) => predictService(plan, { source, destination }, connected, exits);
+  const ports = { protocol: PROTOCOLS[request.protocol], port: request.port };
+  const predict = (source: IpAddress) =>
+    predictService(plan, { source: atOtherSites(plan, source), destination, ...ports }, connected, exits);
   const candidates = clientsFor(request, destination, context);
   const client = candidates.find((one) => predict(one.source).type === "taken") ?? candidates[0];
   if (client === undefined)
     return { hops: [failing("service", "this host has no address of that family: give the client's address")] };
   const { source } = client;
   const connection = { ...request, source, destination, port: request.protocol === "icmp" ? undefined : request.port };
-  const from = { source: formatAddress(source) };
+  const from = { source: formatAddress(named?.role === "exit" ? source : atOtherSites(plan, source)) };
   if (named?.role === "exit")
     return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, context) };
   const prediction = predict(source);
@@ -124,7 +128,7 @@ async function entryHops(
   const { source, destination, port = ANY_PORT } = connection;
   const outcome = await context.probe(service.peer_id, {
     serviceId: service.service_id,
-    source: { address: source, port: CLIENT_PORT },
+    source: { address: atOtherSites(context.plan, source), port: CLIENT_PORT },
     destination: { address: destination, port },
     transparent: service.fully_transparent,
     byInterface,
@@ -199,14 +203,18 @@ async function exitHops(service: PlanService, connection: Connection, context: T
         byInterface,
       },
       linkFingerprint,
+      PROTOCOLS[protocol],
     );
   const byRoute = check(false);
   const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
   if (verdict.type === "denied")
-    return [failing("exit", `${verdict.reason}: change the service, or this host's exit policy`)];
-  const exit = context.hasVeth ? await exitHop(connection, context) : unknown("exit", IN_PLACE);
+    return [failing("exit", `${verdict.reason}: change the service, the access rules or this host's exit policy`)];
+  const server = atThisSite(context.plan, destination);
+  const exit = context.hasVeth
+    ? await exitHop({ ...connection, destination: server }, context)
+    : unknown("exit", IN_PLACE);
   if (exit.status === "failing" || protocol === "tcp") return [exit];
-  if (protocol === "icmp") return [exit, await echoHop(formatAddress(destination), context.runner)];
+  if (protocol === "icmp") return [exit, await echoHop(formatAddress(server), context.runner)];
   return [exit, unknown("destination", "not tested: a UDP server answers only the requests of its own protocol")];
 }
 

@@ -1,4 +1,4 @@
-import { type Cidr, formatCidr, isInCidr, maskAddress, parseAddress, parseCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, Prefixes, parseAddress, parseCidr } from "../addresses/cidr.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { LINE_PROBE_PORT, STUN_PORT } from "../planning/allocation.ts";
@@ -41,8 +41,9 @@ export interface ExemptEndpoint {
 
 /** Pure. */
 export function capturesFrom(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): Captures {
-  const entries = plan.services.filter(({ role }) => role === "entry");
-  const ranked = rankRoutes(entries.map(({ service_id, routes }) => ({ serviceId: service_id, routes })));
+  const entries = plan.services.filter(({ role, is_filtered }) => role === "entry" && is_filtered !== true);
+  const ofAccess = plan.access?.captured.map((route) => ({ route_id: 1, priority: 0, ...route })) ?? [];
+  const ranked = rankRoutes([...entries, { routes: ofAccess }].map(({ routes }) => ({ serviceId: "", routes })));
   const all = ranked.map(({ family, source, destination = everything(family) }) => ({
     source: source?.prefix === 0 ? undefined : source,
     destination,
@@ -60,32 +61,7 @@ export function capturesFrom(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   };
 }
 
-/** A set of networks, for finding the longest one that contains another. */
-export class Prefixes {
-  readonly #keys = new Set<string>();
-  readonly #lengths: readonly number[];
-
-  constructor(networks: readonly Cidr[]) {
-    for (const { family, network, prefix } of networks) this.#keys.add(`${family} ${network} ${prefix}`);
-    this.#lengths = [...new Set(networks.map(({ prefix }) => prefix))].sort((a, b) => b - a);
-  }
-
-  /** The longest network that contains this one or equals it. */
-  longestAround({ family, network: value, prefix: most }: Cidr): Cidr | undefined {
-    for (const prefix of this.#lengths) {
-      if (prefix > most) continue;
-      const network = maskAddress({ family, value }, prefix);
-      if (this.#keys.has(`${family} ${network} ${prefix}`)) return { family, network, prefix };
-    }
-    return undefined;
-  }
-}
-
 export const everything = (family: 4 | 6): Cidr => ({ family, network: 0n, prefix: 0 });
-
-/** Whether the first network contains the second or equals it. */
-export const contains = (outer: Cidr, { family, network, prefix }: Cidr): boolean =>
-  outer.prefix <= prefix && isInCidr(outer, { family, value: network });
 
 /** The destinations of a service's routes. A route without one leads to all addresses of its family. */
 export function destinationsOf({ routes }: Pick<NetworkPlan["services"][number], "routes">): Cidr[] {

@@ -1,6 +1,8 @@
 import { type Cidr, formatCidr, type IpAddress, isInCidr, parseAddress } from "../addresses/cidr.ts";
+import { hasTraffic } from "../contract/access.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type Counts, type TableParts, tableParts } from "../nftables/nft.ts";
+import { familyOf } from "../nftables/nft-objects.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../nftables/pegasus-chains.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
@@ -14,6 +16,7 @@ import { exitNetworksFrom, lostExits } from "./exit-networks.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
+import { ownNetworkParts } from "./own-networks.ts";
 import { strayChains } from "./strays.ts";
 import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
 import { hook } from "./way-back.ts";
@@ -51,7 +54,7 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   };
   const stun = { sets: [], chains: [...stunChains(config), ...lineProbeChains(config)] };
   const uplinks = uplinkRouting(plan, hostInfo);
-  if (plan.services.length === 0) {
+  if (!hasTraffic(plan)) {
     const host = { ...merged(uplinks), table: plan.is_relay === true ? () => stun : undefined };
     return { ...shared, host, inner: config.isInPlace ? undefined : { ...merged(), table: undefined } };
   }
@@ -73,6 +76,7 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   const table = joined(
     hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, routes, lans, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(plan, uplinksOf(hostInfo)) : [])] },
+    ownNetworkParts(plan.access, hostInfo.links),
   );
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
   if (config.isInPlace) {
@@ -94,9 +98,9 @@ const DRAINING: TableParts = {
   chains: [{ name: "former_workers", rules: [hook("filter", "prerouting", -150), TAKE_OPEN_CONNECTIONS] }],
 };
 
-const joined = (one: TableParts, other: TableParts): TableParts => ({
-  sets: [...one.sets, ...other.sets],
-  chains: [...one.chains, ...other.chains],
+const joined = (...parts: readonly TableParts[]): TableParts => ({
+  sets: parts.flatMap(({ sets }) => sets),
+  chains: parts.flatMap(({ chains }) => chains),
 });
 
 /** A peer's own packets may come from a network that this host is connected to, and go on into another service. */
@@ -109,7 +113,7 @@ function lansOf({ peers }: NetworkPlan, { links }: HostInfo): Cidr[] {
 const isOnLink = (link: HostLink, address: IpAddress): boolean =>
   connectedNetworksOf([link]).some(({ network }) => isInCidr(network, address));
 
-function usedFamilies({ services }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] {
+function usedFamilies({ services, access }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] {
   const used = new Set(
     services.flatMap((service) => [
       ...destinationsOf(service).map(({ family }) => family),
@@ -117,6 +121,7 @@ function usedFamilies({ services }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] 
       ...(service.interface?.ipv6_cidr === undefined ? [] : [6]),
     ]),
   );
+  for (const { dest_cidr } of access?.captured ?? []) used.add(familyOf(dest_cidr));
   return familiesOf(hostInfo).filter((family) => used.has(family));
 }
 

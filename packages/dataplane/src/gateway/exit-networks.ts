@@ -1,9 +1,10 @@
-import { type Cidr, formatCidr, parseCidr } from "../addresses/cidr.ts";
-import type { NetworkPlan } from "../contract/plan.ts";
+import { type Cidr, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
+import type { NetworkPlan, PlanService } from "../contract/plan.ts";
 import type { ServiceFault } from "../planning/desired.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { connectedNetworksOf, type HostLink } from "../planning/host-links.ts";
-import { destinationsOf, everything, Prefixes } from "./captures.ts";
+import { destinationsOf, everything } from "./captures.ts";
+import { atThisSite } from "./own-networks.ts";
 
 /**
  * The host's own networks that its exits lead into. If the route to one disappears, the exit's traffic would take the default
@@ -20,7 +21,7 @@ export function exitNetworksFrom(plan: NetworkPlan, { routes, links, exitNetwork
   const destinations = plan.services
     .filter(({ role }) => role === "exit")
     .flatMap((service) => [
-      ...destinationsOf(service),
+      ...realDestinations(service, plan),
       ...(service.interface === undefined ? [] : [everything(4), everything(6)]),
     ]);
   const [served, own] = [new Prefixes(destinations), new Prefixes(known)];
@@ -46,11 +47,19 @@ export function lostExits(plan: NetworkPlan, networks: readonly Cidr[], hostInfo
     return `this host has lost its route to ${text}, and the default route would send the traffic out unencrypted: restore the address or the route, such as by ip route add ${text} via GATEWAY`;
   };
   return plan.services.flatMap((service): ServiceFault[] => {
-    const losses = service.role === "exit" ? destinationsOf(service).map(lossOf) : [];
+    const losses = service.role === "exit" ? realDestinations(service, plan).map(lossOf) : [];
     const [reason] = losses;
     if (reason === undefined || losses.includes(undefined)) return [];
     return [{ serviceId: service.service_id, part: "exit", reason }];
   });
+}
+
+function realDestinations(service: PlanService, plan: NetworkPlan): Cidr[] {
+  const real = (one: Cidr): Cidr => ({
+    ...one,
+    network: atThisSite(plan, { family: one.family, value: one.network }).value,
+  });
+  return service.is_filtered === true ? destinationsOf(service).map(real) : destinationsOf(service);
 }
 
 function linkLoss(links: readonly HostLink[]): string | undefined {

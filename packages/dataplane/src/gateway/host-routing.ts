@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type Cidr, formatCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, Prefixes } from "../addresses/cidr.ts";
 import type {
   DesiredNeighbour,
   DesiredObjects,
@@ -10,7 +10,7 @@ import type {
 import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
 import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
-import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
+import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
 
@@ -109,7 +109,7 @@ function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, hasE
   };
 }
 
-function networkParts(family: 4 | 6, rule: MakeRule, { captures }: RoutingInput): Parts {
+function networkParts(family: 4 | 6, rule: MakeRule, { captures, config }: RoutingInput): Parts {
   const stepOf = ({ destination }: CapturedRoute) => (destination.prefix === 0 ? "everything" : "networks");
   const groups = Map.groupBy(
     captures.routes.filter(({ destination }) => destination.family === family),
@@ -119,7 +119,7 @@ function networkParts(family: 4 | 6, rule: MakeRule, { captures }: RoutingInput)
   const parts = [...groups.keys()].sort().flatMap((key): Parts[] => {
     const [route, ...others] = groups.get(key) ?? [];
     if (route === undefined) return [];
-    const table = tableFor(key, taken);
+    const table = (key === "networks all" ? config.routeTable : undefined) ?? tableFor(key, taken);
     const destinations = [route, ...others].map(({ destination }) => destination);
     const match = route.source === undefined ? {} : { source: ruleNetwork(route.source) };
     return [{ routes: tableRoutes(family, table, destinations, captures), rules: [rule(stepOf(route), match, table)] }];

@@ -1,11 +1,11 @@
-import { type Cidr, formatAddress, formatCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatAddress, formatCidr, outermost, Prefixes } from "../addresses/cidr.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
 import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostRoute } from "../planning/host-info.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
-import { type CapturedRoute, type Captures, Prefixes } from "./captures.ts";
+import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, LABEL } from "./host-marks.ts";
 import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK } from "./way-back.ts";
@@ -117,11 +117,7 @@ function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): string {
 
 /** One match for each family of these networks. */
 function addressInAny(side: "saddr" | "daddr", networks: readonly Cidr[]): string[] {
-  const prefixes = new Prefixes(networks);
-  const widest = networks.filter(
-    (one) => one.prefix === 0 || prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
-  );
-  return [...Map.groupBy(widest, ({ family }) => family).values()].map((own) => addressIn(side, own));
+  return [...Map.groupBy(outermost(networks), ({ family }) => family).values()].map((own) => addressIn(side, own));
 }
 
 /** The safeguard beside the routes: it sees a captured packet that does not go into the veth. */

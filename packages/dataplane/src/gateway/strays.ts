@@ -12,7 +12,8 @@ export function strayChains({ services }: NetworkPlan, uplinks: ReadonlySet<stri
   const isHub = exits.length > 0 && exits.length < services.length;
   const replies = [
     ...(isHub ? [`iifname ${VETH_NAME}`] : []),
-    ...exits.filter(({ fully_transparent }) => fully_transparent).flatMap(repliesOf),
+    // The host captures all packets to the clients of filtered services anyway.
+    ...exits.filter(({ fully_transparent, is_filtered }) => fully_transparent && !is_filtered).flatMap(repliesOf),
   ];
   if (replies.length === 0 || uplinks.size === 0) return [];
   return [

@@ -14,6 +14,7 @@ import {
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
+import { countDenial, denyRest, filteredChains } from "./access-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
 import {
   type Chain,
@@ -103,6 +104,7 @@ function entryChains(ruleset: Ruleset): Chain[] {
       ],
     },
     UDP_ANSWER_CHAIN,
+    ...filteredChains(ruleset, "entry", "captured"),
   ];
 }
 
@@ -120,7 +122,8 @@ function shareRules({ mark, slots }: SharedMark): string[] {
 function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
   const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(
-    ({ map, prefix }) => `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} goto exit_allowed`,
+    ({ map, prefix }) =>
+      `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.isFiltered ? "jump filtered_exit" : "goto exit_allowed"}`,
   );
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     networks.length === 0
@@ -148,7 +151,11 @@ function exitChains(ruleset: Ruleset): Chain[] {
         "accept",
       ],
     },
-    { name: "exit_lookup", rules: [...only("saddr", exitPolicy.sources), ...lookUps, "goto exit_denied"] },
+    ...filteredChains(ruleset, "exit", "exit_allowed"),
+    {
+      name: "exit_lookup",
+      rules: [...only("saddr", exitPolicy.sources), ...lookUps, ...countDenial(ruleset), "goto exit_denied"],
+    },
     {
       name: "to_host",
       rules: [
@@ -264,7 +271,10 @@ function prerouting(ruleset: Ruleset): Chain[] {
           (family) => `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} return`,
         ),
         "fib daddr type { local, broadcast, anycast, multicast } return",
-        ...ruleset.entryMaps.map((map) => `${entryLookup(ruleset, map)} goto captured`),
+        ...ruleset.entryMaps.map(
+          (map) => `${entryLookup(ruleset, map)} ${map.isFiltered ? "jump filtered_entry" : "goto captured"}`,
+        ),
+        ...denyRest(ruleset),
       ],
     },
   ];

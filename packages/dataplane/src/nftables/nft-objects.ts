@@ -38,7 +38,7 @@ export const setOf = (name: string, type: string, keys: readonly string[]): NftS
   elements: keys.map((key) => ({ key })),
 });
 
-type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength">;
+type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength" | "isFiltered">;
 
 /**
  * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
@@ -98,7 +98,7 @@ function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): 
 export function mapName(prefix: string, map: MapShape): string {
   const source = map.sourceLength === undefined ? "" : `_s${map.sourceLength}`;
   const destination = map.destinationLength === undefined ? "" : `_d${map.destinationLength}`;
-  return `${prefix}${map.family}${source}${destination}`;
+  return `${prefix}${map.family}${source}${destination}${map.isFiltered ? "_filtered" : ""}`;
 }
 
 /** An interface's network can have the same prefix lengths as a route. This gives the second map another name. */

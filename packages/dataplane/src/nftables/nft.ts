@@ -2,6 +2,7 @@ import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
+import { accessParts } from "./access-chains.ts";
 import { chains } from "./nft-chains.ts";
 import {
   type Chain,
@@ -73,7 +74,8 @@ export interface TableParts {
 
 /** The counters start with `counts`, or at zero. */
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
-  return { sets: sets(ruleset, counts), chains: chains(ruleset) };
+  const access = accessParts(ruleset);
+  return { sets: [...sets(ruleset, counts), ...access.sets], chains: [...access.chains, ...chains(ruleset)] };
 }
 
 /** The table as text. */

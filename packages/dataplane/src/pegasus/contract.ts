@@ -1,6 +1,6 @@
 import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
-import type { ExitPolicy, PlanRoute } from "../contract/plan.ts";
+import type { ExitPolicy, PlanAccess, PlanRoute } from "../contract/plan.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
 import type { OpenRequest, ResetCode } from "./flows/frame.ts";
 
@@ -38,6 +38,8 @@ export interface PegasusService {
    */
   readonly limitBps: number;
   readonly routes: readonly PlanRoute[];
+  /** Whether it carries only the flows that the plan's `access` allows. */
+  readonly isFiltered?: boolean;
   /** At an entry: whether its exit cannot be used now. At an exit: whether this host cannot reach the service's networks. */
   readonly isOut?: boolean;
   /** Entry only: the round-trip time to its exit, as reported. */
@@ -85,6 +87,7 @@ export interface PegasusPlan {
   readonly stunPort?: number;
   /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
+  readonly access?: PlanAccess;
 }
 
 export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };

@@ -1,4 +1,5 @@
 import { formatCidr, parseAddress } from "../addresses/cidr.ts";
+import { matchesOf } from "../contract/access.ts";
 import { exitStateOf } from "../contract/exit-report.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
@@ -142,6 +143,7 @@ function rulesetFrom(
   const carriedExits = exits.filter(({ service }) => linksByPeer.has(service.peer_id));
   const liveEntries = entries.filter(({ service }) => service.refuse === undefined);
   const entryMaps = matchMaps(entries.map((entry) => markedEntry(entry, hostInfo)));
+  const filtered = services.filter(({ service }) => service.is_filtered === true);
   return {
     countedMarks: services.filter(({ service }) => service.refuse === undefined).map(({ mark }) => mark),
     entryMaps: entryMaps.maps,
@@ -169,6 +171,11 @@ function rulesetFrom(
     connectedNetworks: networksByFamily(hostInfo),
     hostAddresses: hostInfo.localNetworks,
     exitPolicy: config.exitPolicy,
+    access:
+      plan.access === undefined && filtered.length === 0
+        ? undefined
+        : { matches: matchesOf(plan.access), marks: filtered.map(({ mark }) => mark) },
+    denialLogGroup: config.denialLogGroup,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
     tunnelInterface: config.tunnelInterface,
@@ -194,7 +201,14 @@ function limitsFrom(services: readonly NumberedService[], tunnelled: readonly Tu
 }
 
 function markedEntry({ service, mark }: NumberedService, { exitReports }: HostInfo): MarkedService {
-  return { serviceId: service.service_id, routes: service.routes, mark, ...exitStateOf(service, exitReports) };
+  const isFiltered = service.is_filtered === true;
+  return {
+    serviceId: service.service_id,
+    routes: service.routes,
+    isFiltered,
+    mark,
+    ...exitStateOf(service, exitReports),
+  };
 }
 
 function markedExit({ service, mark }: NumberedService): MarkedService {
@@ -205,6 +219,7 @@ function markedExit({ service, mark }: NumberedService): MarkedService {
   return {
     serviceId: service.service_id,
     routes: service.routes,
+    isFiltered: service.is_filtered === true,
     mark,
     link: vxlanName(service.peer_id),
     interfaceNetworks: networks,

@@ -19,6 +19,10 @@ export interface HostConfig {
   readonly capturesOwnTraffic: boolean;
   /** The group to which nftables logs the first packets of connections. Undefined if the kernel has no such log. */
   readonly packetLogGroup?: number;
+  /** The group to which nftables logs the packets that no access rule allows. Undefined if they are not logged. */
+  readonly denialLogGroup?: number;
+  /** The table for the routes that take every source. A routing daemon can import only a table with a small number. */
+  readonly routeTable?: number | undefined;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
   readonly cannotRewritePorts?: boolean;
 }

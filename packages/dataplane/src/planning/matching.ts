@@ -73,9 +73,14 @@ type Candidate = Pick<RankedRoute<MarkedService>, "service" | "family" | "class"
 function add(builders: Map<string, Builder>, group: "route" | "interface", candidate: Candidate): void {
   const { service, family, source, destination, mark } = candidate;
   const lengths = { sourceLength: source?.prefix, destinationLength: destination?.prefix };
-  const name = [group, family, lengths.destinationLength, lengths.sourceLength].join(" ");
+  const name = [group, family, lengths.destinationLength, lengths.sourceLength, service.isFiltered === true].join(" ");
   const builder = builders.get(name) ?? {
-    head: { family, class: candidate.class, ...lengths },
+    head: {
+      family,
+      class: candidate.class,
+      ...lengths,
+      ...(service.isFiltered === true ? { isFiltered: true as const } : {}),
+    },
     elementsByKey: new Map<string, MatchElement>(),
   };
   builders.set(name, builder);

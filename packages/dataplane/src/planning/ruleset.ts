@@ -1,3 +1,4 @@
+import type { Match } from "@arctic/core/match";
 import type { RouteClass } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 
@@ -28,6 +29,10 @@ export interface Ruleset {
   /** Networks of this host's own links. Exit services may not use addresses from them, and entries do not capture traffic to them. */
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
   readonly exitPolicy: ExitPolicy;
+  /** What access rules allow, and the marks of the services that they apply to. Undefined if the host is no network's gateway. */
+  readonly access: { readonly matches: readonly Match[]; readonly marks: readonly number[] } | undefined;
+  /** The group that gets denied packets. */
+  readonly denialLogGroup: number | undefined;
   readonly capturePort: number;
   /** The group that gets connections' first packets. */
   readonly packetLogGroup: number | undefined;
@@ -41,6 +46,8 @@ export interface MatchMap {
   readonly class: RouteClass;
   readonly sourceLength: number | undefined;
   readonly destinationLength: number | undefined;
+  /** Whether its elements count only for packets that access rules allow. */
+  readonly isFiltered?: true;
   readonly elements: readonly MatchElement[];
 }
 

@@ -1,8 +1,10 @@
 import { once } from "node:events";
 import net from "node:net";
-import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import { PROTOCOLS } from "@arctic/core/match";
+import { parseSocketAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import { createMatcher, matchRoute, type Packet, type RouteMatch } from "../../contract/match.ts";
+import { createAccessCheck } from "../../contract/access.ts";
+import { createMatcher, matchRoute, type RouteMatch } from "../../contract/match.ts";
 import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
 import type { PegasusPlan, PegasusService, ServiceEnd } from "../contract.ts";
@@ -63,7 +65,8 @@ export class Entry {
   #isStopped = false;
   /** The services that end on this host. */
   #exits: readonly PegasusService[] = [];
-  #match: (packet: Packet) => readonly RouteMatch<PegasusService>[] = () => [];
+  #match: (endpoints: AcceptedEndpoints) => readonly RouteMatch<PegasusService>[] = () => [];
+  #isAllowed: (endpoints: AcceptedEndpoints) => boolean = () => false;
   /** The timers of services whose exits are down. */
   readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
@@ -73,8 +76,8 @@ export class Entry {
     this.#options = options;
     const { metrics } = options;
     this.#connectFirst = new ConnectFirst({
-      servicesFor: ({ source, destination }, port) => {
-        const services = this.#servicesFor(source.address, destination.address, port);
+      servicesFor: (packet, port) => {
+        const services = this.#servicesFor(packet, port);
         return typeof services === "string" ? [] : services.filter(({ refuse }) => refuse === undefined);
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
@@ -104,11 +107,16 @@ export class Entry {
 
   /**
    * Applies a plan. Resets the flows of services that were removed, refuse their flows, or have a new peer or
-   * transparency.
+   * transparency, and the flows that no access rule allows any more.
    */
   async apply(plan: PegasusPlan): Promise<void> {
     const services = plan.services.filter(({ role }) => role === "entry");
-    this.#match = createMatcher(services);
+    const [match, allows] = [createMatcher(services), createAccessCheck(plan.access)];
+    this.#isAllowed = ({ source, destination: { address, port } }) =>
+      plan.access !== undefined &&
+      allows({ source: source.address, destination: address, protocol: PROTOCOLS.tcp, port });
+    this.#match = (ends) =>
+      match({ source: ends.source.address, destination: ends.destination.address }, this.#isAllowed(ends));
     this.#exits = plan.services.filter(({ role }) => role === "exit");
     this.#servicesByPort = new Map(
       services.flatMap((service) => {
@@ -170,8 +178,7 @@ export class Entry {
   #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
     for (const flow of [...this.#flows]) {
       if (flow.service.serviceId !== serviceId || flow.request.byInterface || !isDue(flow)) continue;
-      const { source, destination } = flow.request;
-      const [next] = this.#match({ source: source.address, destination: destination.address });
+      const [next] = this.#match(flow.request);
       if (next !== undefined && next.service.isOut !== true) flow.reset("link_lost");
     }
   }
@@ -183,6 +190,7 @@ export class Entry {
       const isUnchanged =
         now?.peerId === flow.service.peerId &&
         now.refuse === undefined &&
+        (now.isFiltered !== true || this.#isAllowed(flow.request)) &&
         now.fullyTransparent === flow.service.fullyTransparent;
       if (!isUnchanged) flow.reset("cancelled");
     }
@@ -231,7 +239,7 @@ export class Entry {
 
   #take(socket: net.Socket, endpoints: AcceptedEndpoints, port: number): void {
     const { source, destination } = endpoints;
-    const services = this.#servicesFor(source.address, destination.address, port);
+    const services = this.#servicesFor(endpoints, port);
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
@@ -274,15 +282,15 @@ export class Entry {
   }
 
   /** Returns the services in the order to use them, or the reason why there is none. */
-  #servicesFor(source: IpAddress, destination: IpAddress, port: number): readonly PegasusService[] | string {
+  #servicesFor(endpoints: AcceptedEndpoints, port: number): readonly PegasusService[] | string {
     // Traffic to loopback is not captured, so a process on this host has connected to the port itself.
-    if (forbiddenKindOf(destination) === "loopback")
+    if (forbiddenKindOf(endpoints.destination.address) === "loopback")
       return "a process on this host connected to the capture port itself";
     if (port !== this.#options.capturePort) {
       const service = this.#servicesByPort.get(port);
       return service === undefined ? "its service was removed" : [service];
     }
-    const services = this.#match({ source, destination }).map(({ service }) => service);
+    const services = this.#match(endpoints).map(({ service }) => service);
     if (services.length === 0) return "no route of any service matches";
     // The first exit is the best one, unless it has just lost its link.
     const isLinked = ({ refuse, peerId }: PegasusService) =>

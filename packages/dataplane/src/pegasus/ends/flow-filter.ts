@@ -1,5 +1,7 @@
+import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import { type AccessCheck, createAccessCheck } from "../../contract/access.ts";
 import { createMatcher, type Packet, type RouteMatch } from "../../contract/match.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
@@ -7,12 +9,15 @@ import type { HostAddresses } from "./host-addresses.ts";
 
 /**
  * Decides which flows an exit allows. The plan must contain the service for the peer that sent the flow, and the
- * service must cover the source and the destination. Special addresses and this host's own addresses are denied, unless
+ * service must cover the source and the destination. If it is filtered, an access rule must allow the flow. Special addresses and this host's own addresses are denied, unless
  * the host's owner allows the latter. The owner's restrictions apply too.
  */
 
-/** @param linkFingerprint of the certificate that the peer proved on the link. */
-export type FlowFilter = (request: OpenRequest, linkFingerprint: string) => Verdict;
+/**
+ * @param linkFingerprint of the certificate that the peer proved on the link
+ * @param protocol TCP by default. A trace also asks about others.
+ */
+export type FlowFilter = (request: OpenRequest, linkFingerprint: string, protocol?: number) => Verdict;
 
 type Verdict =
   | { readonly type: "allowed"; readonly service: PegasusService }
@@ -30,14 +35,17 @@ interface ExitContext {
 
 export function createFlowFilter(plan: PegasusPlan, host: HostAddresses): FlowFilter {
   const exits = plan.services.filter(({ role }) => role === "exit");
+  const allows = createAccessCheck(plan.access);
   const contextsById = new Map<string, ExitContext>(
     exits.map((service) => [service.serviceId, { plan, host, service }]),
   );
-  return (request, linkFingerprint) => {
+  return (request, linkFingerprint, protocol = PROTOCOLS.tcp) => {
     const context = contextsById.get(request.serviceId);
     if (context === undefined) return { type: "denied", reason: `service ${request.serviceId} does not end here` };
     const { service } = context;
-    const reason = checkFlow(request, linkFingerprint, context);
+    const reason =
+      checkFlow(request, linkFingerprint, context) ??
+      (service.isFiltered === true ? checkAccess(request, protocol, allows) : undefined);
     return reason === undefined ? { type: "allowed", service } : { type: "denied", service, reason };
   };
 }
@@ -59,6 +67,12 @@ function checkFlow(request: OpenRequest, linkFingerprint: string, context: ExitC
     checkAddress("destination", destination.address, context, destination.port) ??
     checkExitPolicy(request, context)
   );
+}
+
+function checkAccess({ source, destination }: OpenRequest, protocol: number, allows: AccessCheck): string | undefined {
+  const { address, port } = destination;
+  if (allows({ source: source.address, destination: address, protocol, port })) return undefined;
+  return `no access rule lets ${formatAddress(source.address)} reach port ${port} of ${formatAddress(address)}`;
 }
 
 /**

@@ -1,0 +1,29 @@
+import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/match";
+import { addressFromBytes, formatAddress } from "../addresses/cidr.ts";
+import type { Runner } from "../linux/runner.ts";
+import { DENIALS } from "../nftables/access-chains.ts";
+import { NFT_TABLE } from "../planning/names.ts";
+
+/** Packets that no access rule allows: their count, and their lines in the log. */
+
+/** The denied packets since the table was created. */
+export async function readDenials(runner: Runner): Promise<number> {
+  const { stdout } = await runner.run(["nft", "list", "set", "inet", NFT_TABLE, DENIALS]);
+  return [...stdout.matchAll(/counter packets (\d+)/g)].reduce((sum, [, packets]) => sum + Number(packets), 0);
+}
+
+/** The fields of a denied packet for the log, as `arctic access check` takes them. `bytes` begin at the IP header. */
+export function denialFields(bytes: Buffer): Readonly<Record<"source" | "destination" | "port", string>> | undefined {
+  const isIpv4 = (bytes[0] ?? 0) >> 4 === 4;
+  const [at, length, headerBytes] = isIpv4 ? [12, 4, ((bytes[0] ?? 0) & 15) * 4] : [8, 16, 40];
+  const [source, destination] = [at, at + length].map((from) => addressFromBytes(bytes.subarray(from, from + length)));
+  if (source === undefined || destination === undefined || bytes.length < headerBytes) return undefined;
+  const number = bytes[isIpv4 ? 9 : 6] ?? 0;
+  const protocol = number === ICMPV6 ? PROTOCOLS.icmp : number;
+  const port = hasPorts(protocol) && bytes.length >= headerBytes + 4 ? bytes.readUInt16BE(headerBytes + 2) : undefined;
+  return {
+    source: formatAddress(source),
+    destination: formatAddress(destination),
+    port: formatPorts({ protocol, first: port ?? 0, last: port ?? 65_535 }),
+  };
+}
