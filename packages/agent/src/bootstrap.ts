@@ -7,7 +7,6 @@ import {
   checkLicense,
   createClusterNode,
   createIdentity,
-  foundCluster,
   type Identity,
   type JsonObject,
   LIMITS,
@@ -21,11 +20,12 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
+import { foundClosedCluster } from "@arctic/core/access";
 import { createSecret } from "./api/access/secret.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
 import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
 import type { Join } from "./api/schema/ticket.ts";
-import { AGENT_VERSION } from "./host/version.ts";
+import { AGENT_VERSION, FEATURES } from "./host/version.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 
@@ -74,7 +74,7 @@ export function bootstrapPeer(parts: BootstrapParts, license: License, request: 
   const identity = createIdentity(crypto, now);
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
-  const founding = foundCluster({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
+  const founding = foundClosedCluster({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
   const metadata = {
     ...metadataOf(identity, license, founding.clusterId, now),
     ...(request.license_root === undefined ? {} : { license_root: request.license_root }),
@@ -169,6 +169,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     api_access: "full",
     tls_fingerprint: parts.tlsFingerprint,
     agent_version: AGENT_VERSION,
+    features: FEATURES,
     created_at: rfc3339FromMs(now),
   };
   const { rejection } = node.handle({ type: "write", kind: "peer", id: identity.peerId, body }, present);

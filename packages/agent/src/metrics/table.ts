@@ -264,6 +264,7 @@ export const METRICS = {
     },
   }),
   service_limit_drops_total: counter("Packets other than TCP that the bandwidth limit dropped", SERVICE),
+  access_denied_packets_total: counter("Packets that no access rule allowed"),
   flows_at_most: gauge("TCP flows that the host has file descriptors for"),
 } as const satisfies Record<string, Metric>;
 

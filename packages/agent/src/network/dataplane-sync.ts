@@ -58,6 +58,8 @@ export class DataplaneSync {
   #linkByPeer = new Map<string, PeerObservation>();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
+  #deniedPackets: number | undefined;
+  #planned: NetworkPlan["services"] = [];
   #appliedText: string | undefined;
   #appliedAtMs = 0;
   #failures = 0;
@@ -89,6 +91,16 @@ export class DataplaneSync {
   /** The port at which the data plane takes links. `undefined` while it is not reached. */
   get linkPort(): number | undefined {
     return this.#status.type === "connected" ? this.#status.identity.pegasus.port : undefined;
+  }
+
+  /** The packets that no access rule allowed. `undefined` if this host is the gateway of no network. */
+  get deniedPackets(): number | undefined {
+    return this.#deniedPackets;
+  }
+
+  /** The services of the last applied plan, also those that follow from networks and rules. */
+  get planned(): NetworkPlan["services"] {
+    return this.#planned;
   }
 
   /** The data plane's last report on a service. */
@@ -195,6 +207,7 @@ export class DataplaneSync {
     if (!isDue) return link.observe();
     const observation = await link.apply(plan);
     this.#appliedText = text;
+    this.#planned = plan.services;
     this.#appliedAtMs = clock.elapsedMs();
     if (isNew) log.info("dataplane.plan_applied", { services: plan.services.length, peers: plan.peers.length });
     return observation;
@@ -205,6 +218,7 @@ export class DataplaneSync {
     this.#linkByPeer = new Map(observation.peers.map((peer) => [peer.peer_id, peer]));
     this.#flowsAtMost = observation.flows_at_most;
     this.#uplinks = observation.uplinks;
+    this.#deniedPackets = observation.denied_packets;
     if (this.#status.type === "connected") this.#status = { ...this.#status, refusal: undefined };
     this.#options.onObserved();
   }

@@ -10,15 +10,18 @@ import {
   type PeerView,
   type ServiceBody,
 } from "@arctic/core";
+import { approvedRoutes, type Policy } from "@arctic/core/access";
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
 import type { LinkEnd } from "./peer-addresses.ts";
+import { planFromAccess } from "./plan-from-access.ts";
 
 /** The input of a plan. */
 export interface PlanSource {
   readonly self: PeerId;
   /** The live service records, in any order. */
   readonly services: readonly LiveRecord[];
+  readonly policy: Pick<Policy, "access" | "approvalOf" | "requiresApproval">;
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
   /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
@@ -33,11 +36,16 @@ export interface PlanSource {
 }
 
 /**
- * Computes the complete desired network state of this host: all services that have an end here, and the peers at their other
+ * Computes the complete desired network state of this host: all services that have an end here, those that follow from networks and rules too, and the peers at their other
  * ends. The same registry always gives the same plan. Services and peers are sorted by id.
  */
 export function planFromRegistry(source: PlanSource): NetworkPlan {
-  const services = localServices(source).map((service) => planService(source, service));
+  const { services: derived, access } = planFromAccess(source.policy.access, source.self);
+  const derivedIds = new Set(derived.map(({ service_id }) => service_id));
+  const services = [
+    ...localServices(source).flatMap((service) => (derivedIds.has(service.id) ? [] : planService(source, service))),
+    ...derived.map((service) => ({ ...service, ...given("refuse", networkRefusalOf(source, service)) })),
+  ].sort((a, b) => compareText(a.service_id, b.service_id));
   const isRelay = peerBody(source, source.self)?.is_relay === true;
   const others = source.members.map(({ peerId }) => peerId);
   const relays = services.length === 0 ? [] : relaysAmong(source, others);
@@ -47,10 +55,55 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     peer_id: source.self,
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
+    ...given("access", access),
     cluster_endpoints: clusterEndpoints(source),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),
   };
+}
+
+/** The routes of a service that its exit carries. `undefined` if it carries nothing of it. */
+export function carriedRoutes(policy: PlanSource["policy"], record: LiveRecord): ServiceBody["routes"] | undefined {
+  if (policy.requiresApproval || policy.approvalOf(record.id) === "ended") return coveredRoutes(policy, record);
+  return (record.body as unknown as ServiceBody).routes;
+}
+
+/** Whether an operator has approved all of a service. */
+export function isApproved(policy: PlanSource["policy"], record: LiveRecord): boolean {
+  return coveredRoutes(policy, record)?.length === (record.body as unknown as ServiceBody).routes.length;
+}
+
+function coveredRoutes(
+  policy: PlanSource["policy"],
+  { id, owner, body }: LiveRecord,
+): ServiceBody["routes"] | undefined {
+  const approval = policy.approvalOf(id);
+  return typeof approval === "object" ? approvedRoutes(approval, owner, body as unknown as ServiceBody) : undefined;
+}
+
+/** Whether a peer knows networks, rules and approvals. */
+export function knowsAccess(body: PeerBody): boolean {
+  const { features } = body as { readonly features?: unknown };
+  return Array.isArray(features) && features.includes("access");
+}
+
+/** Why a peer cannot be a network's gateway now, for a person. */
+export function problemOfGateway(
+  peer: PeerId,
+  standing: PeerView["standing"] | undefined,
+  body: PeerBody | undefined,
+): string | undefined {
+  if (standing === "left" || standing === "revoked")
+    return `the gateway ${peer} is no longer a member: name another one with arctic networks update --peer`;
+  if (body === undefined) return `the gateway ${peer} has not joined yet`;
+  return knowsAccess(body) ? undefined : `the gateway ${body.name} does not know networks: upgrade Arctic there`;
+}
+
+function networkRefusalOf(source: PlanSource, { role, peer_id }: PlanService): string | undefined {
+  const other = peer_id as PeerId;
+  return (
+    problemOfGateway(other, source.peerView(other)?.standing, peerBody(source, other)) ?? refusalOf(source, role, other)
+  );
 }
 
 /** Two hosts meet at a relay that both use, so all hosts choose the same ones. */
@@ -72,17 +125,21 @@ interface LocalService {
   readonly role: "entry" | "exit";
   readonly other: PeerId;
   readonly body: ServiceBody;
+  /** Undefined while it waits for an approval. */
+  readonly carried: ServiceBody["routes"] | undefined;
 }
 
-/** A plan contains each service id once. If several owners use an id, this peer's service wins, or else the smaller owner. */
+/** A plan contains each service id once. If several owners use an id, an approved service wins, then this peer's, or else the smaller owner. */
 function localServices(source: PlanSource): LocalService[] {
   const serviceById = new Map<string, LocalService>();
   const byOwner = [...source.services].sort((a, b) => compareText(rank(a, source.self), rank(b, source.self)));
   for (const record of byOwner) {
     const service = localService(source, record);
-    if (service !== undefined && !serviceById.has(service.id)) serviceById.set(service.id, service);
+    const before = serviceById.get(record.id);
+    if (service !== undefined && (before === undefined || (!before.carried && service.carried)))
+      serviceById.set(service.id, service);
   }
-  return [...serviceById.values()].sort((a, b) => compareText(a.id, b.id));
+  return [...serviceById.values()];
 }
 
 function rank(record: LiveRecord, self: PeerId): string {
@@ -94,16 +151,21 @@ function localService(source: PlanSource, record: LiveRecord): LocalService | un
   if (!isServiceBody(body)) return undefined;
   const target = body.target_peer_id;
   const { owner } = record;
-  if (!isId("peer", owner) || owner === target) return undefined;
-  const common = { id: record.id, owner, body };
+  if (!isId("peer", owner) || owner === target || ![owner, target].includes(source.self)) return undefined;
+  if (source.policy.approvalOf(record.id) === "ended") return undefined;
+  const common = { id: record.id, owner, body, carried: carriedRoutes(source.policy, record) };
   if (owner === source.self) return { ...common, role: "entry", other: target };
   // An exit serves only members. A stranger's record must not open anything on this host.
   if (target === source.self && isMember(source, owner)) return { ...common, role: "exit", other: owner };
   return undefined;
 }
 
-function planService(source: PlanSource, { id, role, other, body }: LocalService): PlanService {
-  const refusal = refusalOf(source, role, other);
+function planService(source: PlanSource, { id, role, other, body, carried }: LocalService): PlanService {
+  const waiting =
+    carried === undefined ? `it waits for an operator's approval: arctic services approve ${id}` : undefined;
+  const refusal = refusalOf(source, role, other) ?? waiting;
+  // The entry captures the routes that are not approved, too, so that their traffic does not leave unencrypted.
+  const routes = role === "exit" ? (carried ?? []) : body.routes;
   return {
     service_id: id,
     name: body.name,
@@ -120,7 +182,7 @@ function planService(source: PlanSource, { id, role, other, body }: LocalService
           },
         }
       : {}),
-    routes: body.routes.map(({ route_id, priority, weight, source_cidr, dest_cidr }) => ({
+    routes: routes.map(({ route_id, priority, weight, source_cidr, dest_cidr }) => ({
       route_id,
       priority,
       ...given("weight", weight),

@@ -22,6 +22,7 @@ import {
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
+import type { Policy } from "@arctic/core/access";
 import { Driver, type StoreError } from "@arctic/core/host";
 import type { NetworkPlan } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
@@ -29,6 +30,7 @@ import type { Log } from "../host/log.ts";
 import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
 import { PeerAddresses } from "../network/peer-addresses.ts";
 import { planFromRegistry } from "../network/plan-from-registry.ts";
+import { policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
 import { logNotice } from "./log-notice.ts";
@@ -146,6 +148,11 @@ export class LocalPeer {
 
   get licenseState(): LicenseState {
     return this.node.cluster.licenseState;
+  }
+
+  /** The networks, rules and approvals in force. */
+  get policy(): Policy {
+    return policyOf(this.node);
   }
 
   start(): void {
@@ -288,6 +295,7 @@ export class LocalPeer {
     return planFromRegistry({
       self: this.identity.peerId,
       services: node.registry.live("service"),
+      policy: this.policy,
       peerRecord: (peer) => this.peerRecord(peer),
       peerView: (peer) => node.peers.get(peer),
       linkEndOf: (peer) => this.#addresses.linkEndOf(peer),

@@ -2,6 +2,7 @@ import {
   type ClusterNode,
   canonicalJson,
   type Identity,
+  type Input,
   type JsonObject,
   type PeerBody,
   type Rejection,
@@ -10,8 +11,9 @@ import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
-import { AGENT_VERSION } from "../host/version.ts";
+import { AGENT_VERSION, FEATURES } from "../host/version.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
+import { policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata } from "../store/store.ts";
 
 /** The part of `LocalPeer` that the updater uses. */
@@ -22,6 +24,7 @@ export interface RecordOwner {
   readonly storageError: StoreError | undefined;
   ownBody(): PeerBody | undefined;
   defaultAddresses(): readonly string[];
+  feed(input: Input): Rejection | undefined;
   write(kind: string, id: string, body: JsonObject): { readonly rejection?: Rejection };
 }
 
@@ -103,6 +106,7 @@ export class OwnRecordUpdater {
     const current = this.#owner.ownBody();
     const isReady = clock.elapsedMs() >= this.#mayWriteAtMs && storageError === undefined;
     if (!isReady || node.cluster.standing !== "member" || current === undefined) return;
+    this.#deleteEndedServices();
     const details = { addresses: this.addresses(), tlsFingerprint, dataplane: this.#dataplane };
     const next = updatedPeerBody(current, details);
     if (next === undefined) return;
@@ -114,6 +118,19 @@ export class OwnRecordUpdater {
       log.warn("peer.record_not_stored", { reason: String(error) });
     }
     this.#mayWriteAtMs = clock.elapsedMs() + RETRY_MS;
+  }
+
+  /** An operator may have ended them while this peer was away. */
+  #deleteEndedServices(): void {
+    const { node, identity } = this.#owner;
+    const policy = policyOf(node);
+    try {
+      for (const { kind, id, owner } of node.registry.live("service"))
+        if (owner === identity.peerId && policy.approvalOf(id) === "ended")
+          this.#owner.feed({ type: "delete", kind, id });
+    } catch (error) {
+      this.#options.log.warn("peer.record_not_stored", { reason: String(error) });
+    }
   }
 }
 
@@ -127,11 +144,12 @@ export interface HostDetails {
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
-  const next: PeerBody = {
+  const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
     addresses: [...details.addresses],
     tls_fingerprint: details.tlsFingerprint,
     agent_version: AGENT_VERSION,
+    features: FEATURES,
     ...(details.dataplane === undefined ? {} : dataplaneFields(details.dataplane)),
   };
   return isSameBody(current, next) ? undefined : next;

@@ -41,6 +41,11 @@ export class Tickets {
     return this.#open.find(({ proof_hash, expires_at }) => proof_hash === proofHash && now < expires_at);
   }
 
+  /** Whether an open ticket invites this peer. */
+  isFor(peer: PeerId, now: Millis): boolean {
+    return this.#open.some(({ peer_id, expires_at }) => peer_id === peer && now < expires_at);
+  }
+
   /** Binds the ticket to the host that redeems it. Returns once that is on disk. Throws StoreError. */
   bind(ticket: OpenTicket, host: string): void {
     this.#keep(this.#open.map((other) => (other === ticket ? { ...other, host } : other)));

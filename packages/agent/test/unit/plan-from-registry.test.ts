@@ -1,4 +1,5 @@
 import type { LiveRecord, PeerId } from "@arctic/core";
+import { Access } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
 import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
@@ -55,6 +56,7 @@ function planWith(services: readonly LiveRecord[], change: Partial<PlanSource> =
   return planFromRegistry({
     self: self.peerId,
     services,
+    policy: { access: new Access([], []), approvalOf: () => undefined, requiresApproval: false },
     peerRecord: (peer) => records.get(peer),
     peerView: (peer) => views.get(peer),
     members: [...views.values()],

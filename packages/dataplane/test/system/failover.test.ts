@@ -1,10 +1,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { PlanService } from "@arctic/dataplane";
+import type { PeerId } from "@arctic/core";
+import { Access, type Network } from "@arctic/core/access";
+import type { PlanPeer } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { PEER_A, PEER_B, PEER_C, planOf, planPeer, SERVICE_LAN, SERVICE_ROUTED, service } from "./support/plans.ts";
+import { planFromAccess } from "../../../agent/src/network/plan-from-access.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "./support/plans.ts";
 import { LAN_SERVER, SILENCE, startTwoExits, type TwoExits } from "./support/two-exits.ts";
 import { missingForWorld } from "./support/world.ts";
 
@@ -74,8 +77,8 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
     expect(new Set(Object.values(seen).flat())).toEqual(new Set([EXIT_B, EXIT_C]));
   });
 
-  /** As examples/shared-gateway describes it. Here b and c are the entries, and the server is a client on their LAN. */
-  test.skipIf(!existsSync(KEEPALIVED))("a LAN keeps its gateway when the first of its two entries dies", async () => {
+  /** As examples/shared-gateway describes it. Here b and c are the two gateways of the server's network. */
+  test.skipIf(!existsSync(KEEPALIVED))("a network works both ways when its first gateway dies", async () => {
     const { world, on } = exits;
     const toLan = [
       "ip link add br0 type bridge && ip link set br0 up && ip link set s0 master br0 && ip link set s1 master br0",
@@ -85,21 +88,19 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
     await world.inside("server", "sh", "-c", toLan.join(" && "));
     await world.start("client", process.execPath, LAN_SERVER).waitFor(/listening/);
     const [a, b, c] = await Promise.all([on("a").identity(), on("b").identity(), on("c").identity()]);
-    const routes: PlanService["routes"] = [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/24" }];
-    const ends = [
-      { host: "b", peer: PEER_B, id: SERVICE_ROUTED, identity: b, toA: "10.71.2.1", address: "10.71.2.2" },
-      { host: "c", peer: PEER_C, id: SERVICE_LAN, identity: c, toA: "10.71.4.1", address: "10.71.4.2" },
-    ] as const;
-    const peers = ends.map(({ host, peer, address, identity }) => planPeer(peer, host, [address], identity));
-    await on("a").apply(
-      planOf(
-        PEER_A,
-        peers,
-        ends.map(({ id, peer }) => service(id, "exit", peer, { routes })),
-      ),
-    );
-    for (const { host, peer, id, toA } of ends)
-      await on(host).apply(planOf(peer, [planPeer(PEER_A, "a", [toA], a)], [service(id, "entry", PEER_A, { routes })]));
+    const lan = { groups: [], masquerade: false };
+    const networks: Network[] = [
+      { ...lan, name: "far", cidr: "10.71.1.0/24", peer_ids: [PEER_A] },
+      { ...lan, name: "shared", cidr: "10.71.9.0/24", peer_ids: [PEER_B, PEER_C] },
+    ];
+    const access = new Access(networks, [{ name: "mesh", from: ["all"], to: ["all"] }]);
+    const apply = (host: "a" | "b" | "c", self: PeerId, ...peers: PlanPeer[]) => {
+      const derived = planFromAccess(access, self);
+      return on(host).apply({ ...planOf(self, peers, [...derived.services]), access: derived.access });
+    };
+    await apply("a", PEER_A, planPeer(PEER_B, "b", ["10.71.2.2"], b), planPeer(PEER_C, "c", ["10.71.4.2"], c));
+    await apply("b", PEER_B, planPeer(PEER_A, "a", ["10.71.2.1"], a));
+    await apply("c", PEER_C, planPeer(PEER_A, "a", ["10.71.4.1"], a));
     const conf = readFileSync(KEEPALIVED_CONF, "utf8")
       .replace("10.8.0.1/24", "10.71.9.254/24")
       .replace("10.9.0.10", "10.71.1.2")
@@ -112,14 +113,15 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
     await Promise.all([share("b", 120), share("c", 100)]);
     const isAt = async (host: "b" | "c"): Promise<boolean> =>
       (await world.inside(host, "ip", "addr", "show", "dev", "lan0")).includes("10.71.9.254/24");
-    const isOverLinks = async (): Promise<boolean> => {
-      const seen: Seen = JSON.parse(
-        await world.inside("server", process.execPath, EXITS_SEEN, "10.71.1.2", "10.71.9.2"),
-      );
+    const isSeenAsItself = async (host: "client" | "server", from: string, to: string): Promise<boolean> => {
+      const seen: Seen = JSON.parse(await world.inside(host, process.execPath, EXITS_SEEN, to, from));
       return Object.values(seen)
         .flat()
-        .every((exit) => exit === "10.71.1.1");
+        .every((address) => address === from);
     };
+    const isOverLinks = async (): Promise<boolean> =>
+      (await isSeenAsItself("server", "10.71.9.2", "10.71.1.2")) &&
+      (await isSeenAsItself("client", "10.71.1.2", "10.71.9.2"));
     await expect.poll(async () => (await isAt("b")) && !(await isAt("c")) && (await isOverLinks())).toBe(true);
     await world.inside("b", "nft", SILENCE);
     await expect.poll(async () => (await isAt("c")) && (await isOverLinks())).toBe(true);

@@ -21,7 +21,7 @@ export const DECISION_HEADER = "x-arctic-decision";
 
 /** A decision that an operator has to sign before a request can be carried out. */
 export interface WantedDecision {
-  readonly kind: "admission" | "revocation" | "credential" | "rotation";
+  readonly kind: "admission" | "revocation" | "credential" | "rotation" | "policy";
   /** The id of the subject. Absent if the operator chooses it. */
   readonly id?: string;
   /** The details that a caller needs to sign the decision itself. */

@@ -24,14 +24,26 @@ import type { ClusterEvent } from "../schema/event.ts";
 import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
 import type { Peer } from "../schema/peer.ts";
 import type { Service } from "../schema/service.ts";
+import { accessMethods } from "./access.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./error.ts";
+import { allPages } from "./pages.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { differencesOf } from "../../history/describe.ts";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
+export {
+  type AccessStatus,
+  type AccessVerdict,
+  type Network,
+  type NetworkInput,
+  networkInputSchema,
+  type Rule,
+  type RuleInput,
+  ruleInputSchema,
+} from "../schema/access.ts";
 export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
 export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "../schema/cluster.ts";
 export type {
@@ -119,7 +131,11 @@ function clientOver(session: Session, extra: CallHeaders) {
     throw new ApiError(session.currentEndpoint, 409, "CONFLICT", reason);
   };
 
+  const { methods, approved } = accessMethods(session, extra);
+
   return {
+    ...methods,
+
     getLive: () => call("getLive"),
     /** Returns the checks, also if the peer is not ready (503). */
     getReady: () => session.readiness(extra),
@@ -202,19 +218,18 @@ function clientOver(session: Session, extra: CallHeaders) {
     createService: async (body: BodyOf<"createService">) => {
       // The signed request has to name the source, or a relaying peer could have another peer create the service.
       const source_peer_id = body.source_peer_id ?? extra.peer ?? (await session.answeringPeer());
-      return call("createService", { body: { ...body, source_peer_id } });
+      return approved("createService", { body: { ...body, source_peer_id } });
     },
     updateService: (serviceId: ServiceId, body: BodyOf<"updateService">) =>
-      call("updateService", { params: { service_id: serviceId }, body }),
-    deleteService: (serviceId: ServiceId) => call("deleteService", { params: { service_id: serviceId } }),
+      approved("updateService", { params: { service_id: serviceId }, body }),
 
     listRoutes: (serviceId: ServiceId) => call("listRoutes", { params: { service_id: serviceId } }),
     addRoutes: (serviceId: ServiceId, body: BodyOf<"addRoutes">) =>
-      call("addRoutes", { params: { service_id: serviceId }, body }),
+      approved("addRoutes", { params: { service_id: serviceId }, body }),
     updateRoute: (serviceId: ServiceId, routeId: number, body: BodyOf<"updateRoute">) =>
-      call("updateRoute", { params: { service_id: serviceId, route_id: routeId }, body }),
+      approved("updateRoute", { params: { service_id: serviceId, route_id: routeId }, body }),
     deleteRoute: (serviceId: ServiceId, routeId: number) =>
-      call("deleteRoute", { params: { service_id: serviceId, route_id: routeId } }),
+      approved("deleteRoute", { params: { service_id: serviceId, route_id: routeId } }),
 
     listCredentials: (query: QueryOf<"listCredentials"> = {}) => call("listCredentials", { query }),
     /** All pages of `listCredentials`. */
@@ -279,9 +294,9 @@ function clientOver(session: Session, extra: CallHeaders) {
     viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),
     /** A client for a single write that is carried out at most once under this key. 16 to 64 letters, digits, _ and -. */
     withIdempotencyKey: (key: string) => clientOver(session, { ...extra, idempotencyKey: key }),
-    /** A client that changes a service only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
+    /** A client that changes a service, network or rule only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
     ifMatch: (etag: string | undefined) => clientOver(session, { ...extra, ifMatch: etag }),
-    /** A client that creates a service only if its source peer has none of that name. */
+    /** A client that creates a service only if its source peer has none of that name, and a network or rule only if its name is free. */
     ifNew: () => clientOver(session, { ...extra, ifNoneMatch: "*" }),
     /** The endpoint that answered last. */
     currentEndpoint: () => session.currentEndpoint,
@@ -306,18 +321,3 @@ const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "getDiscovery",
   "getJwks",
 ]);
-
-/** Loads all pages of a list and returns their items. */
-async function allPages<P extends { readonly next_cursor?: string | undefined }, T>(
-  load: (cursor: { readonly cursor?: string }) => Promise<P>,
-  itemsOf: (page: P) => readonly T[],
-): Promise<T[]> {
-  const items: T[] = [];
-  let page = await load({});
-  items.push(...itemsOf(page));
-  while (page.next_cursor !== undefined) {
-    page = await load({ cursor: page.next_cursor });
-    items.push(...itemsOf(page));
-  }
-  return items;
-}

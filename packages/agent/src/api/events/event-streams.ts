@@ -105,6 +105,7 @@ const CAN_END_TOKENS: ReadonlySet<string> = new Set(["revocation", "rotation"]);
 
 const SCOPE_BY_KIND: Readonly<Record<string, Scope>> = {
   service: "services.read",
+  policy: "access.read",
   credential: "credentials.read",
   rotation: "credentials.read",
 };

@@ -88,8 +88,14 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
   return new Problem("INTERNAL", "the request failed because of a bug in the agent; its log says more");
 }
 
-/** Operations that answer with one service. */
-const WITH_ETAG: ReadonlySet<string> = new Set(["getService", "createService", "updateService"]);
+/** Operations that answer with one service, network or rule. */
+const WITH_ETAG: ReadonlySet<string> = new Set([
+  "getService",
+  "createService",
+  "updateService",
+  "putNetwork",
+  "putRule",
+]);
 
 /** Operations with a body that need no token. */
 const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket"]);

@@ -12,7 +12,7 @@ import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { type DashboardSessionReply, signInSchema } from "../schema/dashboard.ts";
+import { type DashboardSessionReply, signInSchema } from "../schema/credential.ts";
 import type { AuthState } from "./authentication.ts";
 import { requestIdFrom } from "./idempotency.ts";
 import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";

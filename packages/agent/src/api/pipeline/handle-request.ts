@@ -8,6 +8,9 @@ import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
+import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
+import { checkHandlers } from "../policy/check.ts";
+import { networkHandlers } from "../policy/networks.ts";
 import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
@@ -46,6 +49,9 @@ const HANDLERS: Handlers = {
   ...peerHandlers,
   ...ticketHandlers,
   ...serviceHandlers,
+  ...networkHandlers,
+  ...approvalHandlers,
+  ...checkHandlers,
   ...credentialHandlers,
   ...sharedClientHandlers,
   ...reportHandlers,
@@ -156,7 +162,7 @@ type Notes = Record<string, unknown>;
 async function performAndLog(state: ApiState, request: Request): Promise<Answer> {
   const { route, caller, incoming, id } = request;
   const notes: Notes = {};
-  const answer = await perform(state, request, notes).catch((error: unknown) => {
+  const answer = await performAndApprove(state, request, notes).catch((error: unknown) => {
     const problem = problemFromError(error);
     if (problem === undefined) throw error;
     notes.code = problem.code;
@@ -173,6 +179,19 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
  */
 function asksForDecision({ caller }: Request, { status, body }: Answer): boolean {
   return caller?.request !== undefined && status === 422 && /"code":"(SIGNATURE|ADMISSION)_NEEDED"/.test(body);
+}
+
+/** If this peer has the caller's key, it signs the approval of a changed service. The source peer may be another one. */
+async function performAndApprove(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
+  const answer = await perform(state, request, notes);
+  const { route, incoming, caller, bytes } = request;
+  if (caller?.operator === undefined || route.operation.access !== "services.write" || answer.status >= 300)
+    return answer;
+  const peer = () => requirePeer(state.context);
+  const decide: Call<OperationName>["decide"] = (wanted) =>
+    decisionOf(state.context, { peer: peer(), caller, headers: { get: () => null } }, wanted);
+  const write = { name: route.name, params: route.params, body: parseParts(route, incoming, bytes).body };
+  return approveWrite({ peer, decide }, write, answer);
 }
 
 async function perform(state: ApiState, request: Request, notes: Notes): Promise<Answer> {

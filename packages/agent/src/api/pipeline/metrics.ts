@@ -160,11 +160,13 @@ function measureServices(peer: LocalPeer, { gauge, counter }: Readings): void {
   const connects = counter("service_connects_total");
   const drops = counter("service_limit_drops_total");
   if (peer.dataplane.flowsAtMost !== undefined) gauge("flows_at_most").set(peer.dataplane.flowsAtMost);
-  for (const { id, body } of peer.node.registry.live("service")) {
+  if (peer.dataplane.deniedPackets !== undefined)
+    counter("access_denied_packets_total").inc(peer.dataplane.deniedPackets);
+  for (const { service_id: id, name } of peer.dataplane.planned) {
     const seen = peer.dataplane.observationOf(id);
     if (seen === undefined) continue;
     const labels = { service_id: id, role: seen.role };
-    names.set({ service_id: id, name: String(body.name) }, 1);
+    names.set({ service_id: id, name }, 1);
     active.set(labels, seen.state === "active" ? 1 : 0);
     open.set(labels, seen.pegasus.flows_open);
     flows.inc(labels, seen.pegasus.flows_total);

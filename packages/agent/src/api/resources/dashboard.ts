@@ -4,7 +4,7 @@ import { type Handlers, reply } from "./context.ts";
 import { servesDashboard } from "./peer-state.ts";
 
 /** With these scopes a browser can read everything but the clients of the API. */
-const READING = SCOPES.filter((scope) => scope === "peers.read" || scope === "services.read");
+const READING = SCOPES.filter((scope) => ["peers.read", "services.read", "access.read"].includes(scope));
 
 export const dashboardHandlers: Pick<Handlers, "createDashboardLink"> = {
   createDashboardLink: ({ context, caller, origin, body, peer }) => {

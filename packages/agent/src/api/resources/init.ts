@@ -1,12 +1,5 @@
-import {
-  foundCluster,
-  founderOf,
-  LIMITS,
-  operatorKeyFrom,
-  recordKey,
-  rfc3339FromMs,
-  type SignedRecord,
-} from "@arctic/core";
+import { founderOf, LIMITS, operatorKeyFrom, recordKey, rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import { foundClosedCluster } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
@@ -85,7 +78,7 @@ function foundNewCluster({ context }: Call<"initCluster">, peer: LocalPeer): Ini
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
   const by = { crypto, operator, customerId: peer.metadata.customer_id, now };
-  const { clusterId, records } = foundCluster(by, peer.identity.peerId);
+  const { clusterId, records } = foundClosedCluster(by, peer.identity.peerId);
   throwIfRejected(peer.feed({ type: "move", cluster: clusterId, records }));
   return { cluster_id: clusterId, client_id: operator.clientId, client_secret: secret };
 }

@@ -1,4 +1,4 @@
-import { includesScope, type PeerView, rfc3339FromMs } from "@arctic/core";
+import { includesScope, type PeerId, type PeerView, rfc3339FromMs, type ServiceId } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
 import { messageOf } from "../../host/log.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
@@ -19,8 +19,12 @@ export const reportHandlers: Pick<Handlers, "getReport" | "trace"> = {
     return reply(detail === "state" ? state : { ...state, ...(await hostReport(call, detail === "texts")) });
   },
   trace: async (call) => {
-    call.peer();
-    return reply((await askDataplane(call, (dataplane) => dataplane.trace(call.body))) as Trace);
+    const { dataplane: sync } = call.peer();
+    const trace = await askDataplane(call, (dataplane) => dataplane.trace(call.body));
+    const taking = sync.planned.find(({ service_id, is_filtered }) => is_filtered && service_id === trace.service_id);
+    const exit =
+      taking?.role === "entry" ? { id: taking.peer_id, name: call.peer().nameOf(taking.peer_id as PeerId) } : undefined;
+    return reply({ ...trace, exit } as Trace);
   },
 };
 
@@ -70,10 +74,9 @@ async function askDataplane<T>(
 /** The services between this peer and each other one, summed. */
 function linksOf(peer: LocalPeer): Report["links"] {
   const trafficByPeer = new Map<string, { bytes_sent: number; bytes_received: number; flows_open: number }>();
-  for (const record of liveServices(peer)) {
-    const seen = peer.dataplane.observationOf(record.id);
+  for (const { service_id, peer_id: other } of peer.dataplane.planned) {
+    const seen = peer.dataplane.observationOf(service_id);
     if (seen === undefined) continue;
-    const other = seen.role === "entry" ? bodyOf(record).target_peer_id : record.owner;
     const sum = trafficByPeer.get(other) ?? { bytes_sent: 0, bytes_received: 0, flows_open: 0 };
     const [sent, received] = bytesOf(seen);
     trafficByPeer.set(other, {
@@ -108,12 +111,18 @@ function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number
 }
 
 function faultsOf(peer: LocalPeer): Report["faults"] {
-  return liveServices(peer).flatMap((record) => {
+  const ofNetworks = peer.dataplane.planned.flatMap(({ service_id, name, role, is_filtered }) => {
+    const { state = "active", reason } = peer.dataplane.observationOf(service_id) ?? {};
+    if (!is_filtered || role !== "entry" || state === "active") return [];
+    return [{ service_id: service_id as ServiceId, name, state, ...(reason === undefined ? {} : { reason }) }];
+  });
+  const ofServices = liveServices(peer).flatMap((record) => {
     const { local_role, state, reason } = liveState(peer, record);
     if (local_role === "none" || state === "active") return [];
-    const service_id = record.id as Report["faults"][number]["service_id"];
+    const service_id = record.id as ServiceId;
     return [{ service_id, name: bodyOf(record).name, state, ...(reason === undefined ? {} : { reason }) }];
   });
+  return [...ofServices, ...ofNetworks];
 }
 
 function requireScope(call: Call<"getReport">, scope: "admin"): void {

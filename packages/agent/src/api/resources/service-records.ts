@@ -15,8 +15,14 @@ import type { Service } from "../schema/service.ts";
 /** A service's record. Its owner is the source peer. */
 export type ServiceRecord = LiveRecord & { readonly owner: PeerId };
 
-/** The services of members. Records of strangers do not count. */
+/** The services of members that no operator has ended. */
 export function liveServices(peer: LocalPeer): ServiceRecord[] {
+  const { policy } = peer;
+  return heldServices(peer).filter(({ id }) => policy.approvalOf(id) !== "ended");
+}
+
+/** The services of members, until their sources delete them. Records of strangers do not count. */
+export function heldServices(peer: LocalPeer): ServiceRecord[] {
   return peer.node.registry
     .live("service")
     .filter(
@@ -26,8 +32,8 @@ export function liveServices(peer: LocalPeer): ServiceRecord[] {
 }
 
 /** If several owners use one id, this peer's own service wins, or else the smaller owner, as in the network plan. */
-export function serviceRecord(peer: LocalPeer, id: ServiceId): ServiceRecord {
-  const records = liveServices(peer).filter((record) => record.id === id);
+export function serviceRecord(peer: LocalPeer, id: ServiceId, among = liveServices(peer)): ServiceRecord {
+  const records = among.filter((record) => record.id === id);
   const record = records.find(({ owner }) => owner === peer.identity.peerId) ?? records[0];
   if (record === undefined) throw new Problem("NOT_FOUND", `no service ${id} is known here`);
   return record;

@@ -1,6 +1,8 @@
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
+import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { enact } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
@@ -9,6 +11,7 @@ import { compact, newBody, sizeProblemOf } from "../service-body.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import {
   bodyOf,
+  heldServices,
   liveServices,
   type ServiceRecord,
   serviceEtag,
@@ -49,11 +52,23 @@ export const serviceHandlers: Pick<
       if (call.body.target_peer_id !== undefined) requireTarget(peer, call.body.target_peer_id);
       return serviceFrom(peer, writeService(call, call.params.service_id, merged(body, call.body)));
     }),
-  deleteService: (call) =>
-    onOwner(call, (peer) => {
-      throwIfRejected(peer.feed({ type: "delete", kind: "service", id: call.params.service_id, by: authorOf(call) }));
-      return undefined;
-    }),
+  deleteService: (call) => {
+    const peer = call.peer();
+    const { service_id: id } = call.params;
+    const record = serviceRecord(peer, id, heldServices(peer));
+    const isOwn = record.owner === peer.identity.peerId;
+    let isEnded = peer.policy.approvalOf(id) === "ended";
+    if (!isEnded) checkConditions(call.conditions, serviceEtag(record), `the service ${bodyOf(record).name}`);
+    if (!isEnded && call.caller?.operator !== undefined) {
+      enact(call, `approval:${id}`, undefined);
+      isEnded = true;
+    }
+    // The source of an ended service deletes it when it is back.
+    const canAsk = call.caller?.request !== undefined && peer.node.peers.get(record.owner)?.link !== undefined;
+    if (!isOwn) return isEnded && !canAsk ? reply(undefined) : relayTo(record.owner);
+    throwIfRejected(peer.feed({ type: "delete", kind: "service", id, by: authorOf(call) }));
+    return reply(undefined);
+  },
   listRoutes: ({ peer, params, query }) => {
     const { routes } = bodyOf(serviceRecord(peer(), params.service_id));
     const { items, ...next } = pageOf(
@@ -92,7 +107,7 @@ export const serviceHandlers: Pick<
 };
 
 /** Changes the service if this peer owns it. Otherwise the request goes on to its owner. */
-function onOwner<N extends "updateService" | "deleteService" | "addRoutes" | "updateRoute" | "deleteRoute", R>(
+function onOwner<N extends "updateService" | "addRoutes" | "updateRoute" | "deleteRoute", R>(
   call: Call<N>,
   act: (peer: LocalPeer, body: ServiceBody) => R,
 ) {
@@ -232,6 +247,7 @@ function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = serviceSt
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,
     etag: serviceEtag(record),
+    approval: isApproved(peer.policy, record) ? "approved" : "missing",
     ...stateOf(record),
   };
 }

@@ -1,7 +1,7 @@
-import { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
+import { type ClientId, type PeerId, parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
 import { OLD_FIELDS } from "../deprecated/fields.ts";
-import { clientId, clusterId, instant, nextCursor, pageQuery, queryFlag } from "./fields.ts";
+import { clientId, clusterId, instant, nextCursor, pageQuery, queryFlag, yesOrNo } from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
 
 /** A scope's short or full name. */
@@ -185,3 +185,27 @@ export const jwksSchema = z.object({
     }),
   ),
 });
+
+export const createDashboardLinkSchema = z.strictObject({
+  /** The caller's own. The agent keeps it in memory and signs the browser's requests with it. */
+  client_secret: z.string().max(256),
+  /** The browser may look at everything that the client may, and change nothing. */
+  read_only: yesOrNo.optional(),
+});
+
+export const dashboardLinkSchema = z.object({
+  /** Opens the dashboard at this agent, signed in. Works once. */
+  path: z.string(),
+  expires_at: instant,
+});
+
+/** The code of a link. */
+export const signInSchema = z.strictObject({ code: z.string().max(256) });
+
+/** The permissions of a signed-in browser. */
+export interface DashboardSessionReply {
+  readonly peer_id: PeerId;
+  readonly client_id: ClientId;
+  readonly scopes: readonly Scope[];
+  readonly expires_at: string;
+}

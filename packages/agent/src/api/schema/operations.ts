@@ -1,4 +1,5 @@
 import type * as z from "zod";
+import { accessOperations } from "./access.ts";
 import { clusterOperations } from "./cluster.ts";
 import { credentialOperations } from "./credential.ts";
 import { historyOperations } from "./event.ts";
@@ -14,6 +15,7 @@ export const OPERATIONS = {
   ...clusterOperations,
   ...peerOperations,
   ...serviceOperations,
+  ...accessOperations,
   ...credentialOperations,
   ...reportOperations,
   ...historyOperations,

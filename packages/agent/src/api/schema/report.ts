@@ -1,6 +1,6 @@
 import { readHost } from "@arctic/core/readers";
 import * as z from "zod";
-import { createDashboardLinkSchema, dashboardLinkSchema } from "./dashboard.ts";
+import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts";
 import { choice, instant, integer, peerId, readBy, serviceId } from "./fields.ts";
 import { checkSchema } from "./health.ts";
 import { base, type Operation } from "./operation.ts";
@@ -93,6 +93,8 @@ export type Hop = z.infer<typeof hopSchema>;
 const traceSchema = z.object({
   source: z.string().optional(),
   service_id: serviceId.optional(),
+  /** The gateway that the connection leaves at, if an access rule takes it. Its service has no record. */
+  exit: z.object({ id: peerId, name: z.string() }).optional(),
   /** In order, up to the first that fails. */
   hops: z.array(hopSchema),
 });

@@ -78,6 +78,8 @@ const serviceSchema = z.object({
   created_at: instant,
   /** For `If-Match`, with its quotes. It changes with the settings and the routes. Absent before 0.3. */
   etag: z.string().optional(),
+  /** `missing`: an operator has not approved it, or not all of it. Absent before 0.3. */
+  approval: z.enum(["approved", "missing"]).optional(),
   local_role: localRoleSchema,
   /** The same on every peer: that of the worse end, and `inactive` if the host of an end is down. */
   state: serviceStateSchema,

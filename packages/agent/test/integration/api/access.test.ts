@@ -87,6 +87,7 @@ describe("each route of the API", () => {
       .replace("{peer_id}", made.peer_id)
       .replace("{service_id}", createId("svc", crypto, Date.now()))
       .replace("{route_id}", "1")
+      .replace("{name}", "web")
       .replace("{client_id}", newOperator().clientId);
 
   it("refuses a token with any wrong part", async () => {
@@ -211,7 +212,7 @@ describe("each route of the API", () => {
   it("refuses malformed ids in the path", async () => {
     const token = await forge();
     for (const [name, operation] of guarded.filter(([, { path }]) => path.includes("{"))) {
-      const path = operation.path.replace(/\{\w+\}/g, "zzz");
+      const path = operation.path.replace(/\{\w+\}/g, "z!z");
       const { status, error } = await send(
         { ...operation, path },
         { token, body: operation.body === undefined ? "" : "{}" },

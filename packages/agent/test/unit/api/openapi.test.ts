@@ -49,6 +49,7 @@ describe("the OpenAPI document", () => {
   it("marks a body as required if an empty one is refused", () => {
     const optional = described.filter(({ operation }) => operation.requestBody?.required === false);
     expect(optional.map(({ operation }) => operation.operationId).sort()).toEqual([
+      "approveService",
       "createCredential",
       "initCluster",
       "reopen",

@@ -16,7 +16,7 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   const near = await tracer.trace(entry, request);
   const { service_id, source = request.source } = near;
   if (service_id === undefined) return { ...near, hops: joinHops(near.hops, []) };
-  const exit = await tracer.exitOf(service_id);
+  const exit = near.exit ?? (await tracer.exitOf(service_id));
   const far = await tracer.trace(exit.id, { ...request, source, service_id }).then(
     ({ hops }) => hops,
     (error: Error): Hop[] => [

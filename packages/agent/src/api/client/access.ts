@@ -1,0 +1,159 @@
+/** The client's methods for networks, rules and approvals. */
+import { type Decider, msFromRfc3339, type ServiceId } from "@arctic/core";
+import { APPROVALS_REQUIRED, type Subject, signPolicy } from "@arctic/core/access";
+import {
+  type Grant,
+  type Network,
+  type NetworkInput,
+  type Rule,
+  type RuleInput,
+  valueOfNetwork,
+  valueOfRule,
+} from "../schema/access.ts";
+import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
+import type { Service } from "../schema/service.ts";
+import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
+import { ApiError } from "./error.ts";
+import { allPages } from "./pages.ts";
+import type { CallHeaders, Parts, Session } from "./session.ts";
+
+/** Other operators may change the same subject between the agent's request for a signature and the answer to it. */
+const SIGNING_TRIES = 5;
+
+export function accessMethods(session: Session, extra: CallHeaders) {
+  const call = <N extends OperationName>(name: N, parts: Parts = {}, headers = extra) =>
+    session.call(OPERATIONS[name], parts, headers) as Promise<ReplyOf<N>>;
+
+  /**
+   * Sends a write, and signs the policy record that the agent asks for.
+   * @param valueFor returns the value to sign, given the one that the agent proposes
+   */
+  const signed = async <N extends OperationName>(
+    name: N,
+    parts: Parts,
+    subject: Subject,
+    valueFor: (proposed: object) => object | undefined,
+    headers = extra,
+  ): Promise<ReplyOf<N>> => {
+    let decision: Parts["decision"];
+    for (let left = SIGNING_TRIES; ; left -= 1) {
+      try {
+        return await call(name, { ...parts, decision }, headers);
+      } catch (error) {
+        const details = (error instanceof ApiError ? error.details : undefined) as Asked | undefined;
+        if (details?.subject !== subject || !session.canSign || left === 0) throw error;
+        const after = msFromRfc3339(details.after);
+        const sign = (by: Decider) => signPolicy({ ...by, after }, subject, valueFor(details.value ?? {}));
+        decision = await session.decision(sign, headers);
+      }
+    }
+  };
+
+  /** The agent that was called proposes an approval, never a peer that it relays to. */
+  const direct: CallHeaders = { peer: undefined, idempotencyKey: undefined };
+  const approve = (service_id: ServiceId, body: Grant) => {
+    const checked = (proposed: object) => withinGrant(proposed, body, session.currentEndpoint);
+    return signed("approveService", { params: { service_id }, body }, `approval:${service_id}`, checked, direct);
+  };
+  const end = (service_id: ServiceId) =>
+    signed("endService", { params: { service_id } }, `approval:${service_id}`, DELETED, {
+      ...direct,
+      ifMatch: extra.ifMatch,
+    });
+  const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
+
+  /** Carries out a write of a service, and approves what the request names. */
+  const approved = async <N extends OperationName>(name: N, parts: Parts): Promise<ReplyOf<N>> => {
+    const reply = await call(name, parts);
+    const { serviceId, grant } = (session.canSign && grantOf({ name, ...parts, reply })) || {};
+    if (serviceId === undefined || grant === undefined) return reply;
+    if (!(await approve(serviceId, grant).then(() => true, ignoreIfUnsupported))) return reply;
+    const read = () => call("getService", { params: { service_id: serviceId } }, direct).catch(() => undefined);
+    const isApproved = name === "updateService" && (await read())?.approval === "approved";
+    return withApproval({ name, reply }, isApproved) as ReplyOf<N>;
+  };
+
+  const methods = {
+    listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
+    /** All pages of `listNetworks`. */
+    allNetworks: (): Promise<Network[]> =>
+      allPages(
+        (query) => call("listNetworks", { query }),
+        (page) => page.networks,
+      ),
+    /** Names a network, or replaces the one of that name. */
+    putNetwork: (name: string, body: NetworkInput) =>
+      signed("putNetwork", { params: { name }, body }, `network:${nameOf(name)}`, () => networkValue(body)),
+    deleteNetwork: (name: string) => signed("deleteNetwork", { params: { name } }, `network:${nameOf(name)}`, DELETED),
+
+    listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),
+    /** All pages of `listRules`. */
+    allRules: (): Promise<Rule[]> =>
+      allPages(
+        (query) => call("listRules", { query }),
+        (page) => page.rules,
+      ),
+    /** Allows connections, or replaces the rule of that name. */
+    putRule: (name: string, body: RuleInput) =>
+      signed("putRule", { params: { name }, body }, `rule:${nameOf(name)}`, () => ruleValue(body)),
+    deleteRule: (name: string) => signed("deleteRule", { params: { name } }, `rule:${nameOf(name)}`, DELETED),
+    /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
+    checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
+
+    getAccess: () => call("getAccess"),
+    /** From now on, exits carry only approved services. It cannot be undone. */
+    requireApproval: () => signed("requireApproval", {}, APPROVALS_REQUIRED, () => ({})),
+    /** Approves a service as it was read: its source, target, routes and flags. */
+    approveService: (service: Service) => approve(service.id, grantOfWhole(service)),
+    /** Ends a service without its source peer. Its exit refuses it, and its source deletes it when it learns of this. */
+    endService: end,
+    /** Ends a service, also while its source peer is away. */
+    deleteService: async (service_id: ServiceId): Promise<undefined> => {
+      const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
+      const parts = { params: { service_id } };
+      if (!isEnded) return call("deleteService", parts);
+      // A source of 0.2 does not delete an ended service by itself.
+      await call("deleteService", parts).catch((error: unknown) => {
+        if (!(error instanceof ApiError)) throw error;
+      });
+    },
+  };
+  return { methods, approved };
+}
+
+interface Asked {
+  readonly subject: string;
+  readonly after: string;
+  readonly value?: object;
+}
+
+const DELETED = () => undefined;
+
+function networkValue(body: NetworkInput): object {
+  return valueOfNetwork(OPERATIONS.putNetwork.body.parse(body));
+}
+
+function ruleValue(body: RuleInput): object {
+  return valueOfRule(OPERATIONS.putRule.body.parse(body));
+}
+
+/** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */
+function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, endpoint: string): object {
+  const fields = proposed as Readonly<Record<string, unknown>>;
+  const text = (value: unknown) => JSON.stringify(value ?? null, ["route_id", "source_cidr", "dest_cidr"]);
+  const given = Object.entries(grant).filter(([, value]) => value !== undefined);
+  const [changed] = given.find(([key, value]) => text(value) !== text(fields[key])) ?? [];
+  if (changed === undefined) return proposed;
+  throw new ApiError(
+    endpoint,
+    422,
+    "REPLY_MALFORMED",
+    `the agent asks to approve another ${changed} than was requested`,
+  );
+}
+
+/** Agents of 0.2 have no approvals, and clients from 0.1 cannot sign. */
+function ignoreIfUnsupported(error: unknown): false {
+  if (error instanceof ApiError && /^there is no (PUT|DELETE) |^a client from 0\.1 /.test(error.message)) return false;
+  throw error;
+}

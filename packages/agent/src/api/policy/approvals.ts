@@ -1,0 +1,74 @@
+import type { ServiceId } from "@arctic/core";
+import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
+import { isApproved, knowsAccess } from "../../network/plan-from-registry.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { enact, isSameValue, type Signing } from "../access/enact.ts";
+import { checkConditions } from "../http/conditions.ts";
+import type { Answer } from "../http/message.ts";
+import { Problem } from "../http/problem.ts";
+import { type Handlers, reply } from "../resources/context.ts";
+import { bodyOf, liveServices, serviceEtag, serviceRecord } from "../resources/service-records.ts";
+import type { Grant } from "../schema/access.ts";
+import { grantOf, type ServiceWrite, withApproval } from "../service-grant.ts";
+
+export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {
+  getAccess: ({ peer }) =>
+    reply({ requires_approval: peer().policy.requiresApproval, outdated_peers: outdatedPeers(peer()) }),
+  requireApproval: (call) => {
+    if (!call.peer().policy.requiresApproval) enact(call, APPROVALS_REQUIRED, {});
+    return reply(undefined);
+  },
+  approveService: (call) => {
+    approve(call, call.params.service_id, call.body);
+    return reply(undefined);
+  },
+  endService: (call) => {
+    const record = serviceRecord(call.peer(), call.params.service_id);
+    checkConditions(call.conditions, serviceEtag(record), `the service ${bodyOf(record).name}`);
+    enact(call, `approval:${record.id}`, undefined);
+    return reply(undefined);
+  },
+};
+
+/** Signs the approval of a write that was carried out, for a caller whose key this peer has. Other callers send their own. */
+export function approveWrite(call: Signing, request: Omit<ServiceWrite, "reply">, answer: Answer): Answer {
+  const write = { ...request, reply: answer.body === "" ? undefined : JSON.parse(answer.body) };
+  const { serviceId, grant } = grantOf(write) ?? {};
+  if (serviceId === undefined || grant === undefined || call.peer().policy.approvalOf(serviceId) === "ended")
+    return answer;
+  approve(call, serviceId, grant);
+  const seen = liveServices(call.peer()).find(({ id }) => id === serviceId);
+  const reply = withApproval(write, seen !== undefined && isApproved(call.peer().policy, seen));
+  return reply === undefined ? answer : { ...answer, body: JSON.stringify(reply) };
+}
+
+function approve(call: Signing, id: ServiceId, grant: Grant): void {
+  const before = call.peer().policy.approvalOf(id);
+  if (before === "ended") throw new Problem("NOT_FOUND", `an operator has ended the service ${id}: create a new one`);
+  if (before !== undefined && (grant.source_peer_id ?? before.source_peer_id) !== before.source_peer_id)
+    throw new Problem("CONFLICT", `the id ${id} belongs to a service of ${before.source_peer_id}`);
+  const after = granted(before, grant);
+  if (after !== undefined && !isSameValue(before, after)) enact(call, `approval:${id}`, after);
+}
+
+/** `undefined` if the service has no approval, and the grant names only a part of it. */
+function granted(before: Approval | undefined, grant: Grant): Approval | undefined {
+  const { routes = before?.routes ?? [], changed_routes = [], ...settings } = grant;
+  const given = Object.entries(settings).filter(([, value]) => value !== undefined);
+  const changedIds = new Set(changed_routes.map(({ route_id }) => route_id));
+  const after: Partial<Approval> = {
+    ...{ requires_interface: false, fully_transparent: false, ...before },
+    ...Object.fromEntries(given.map(([key, value]) => [key, value ?? undefined])),
+    routes: [...routes.filter(({ route_id }) => !changedIds.has(route_id)), ...changed_routes].filter(
+      ({ source_cidr, dest_cidr }) => (source_cidr ?? dest_cidr) !== undefined,
+    ),
+  };
+  return after.source_peer_id === undefined || after.target_peer_id === undefined ? undefined : (after as Approval);
+}
+
+function outdatedPeers(peer: LocalPeer) {
+  return peer.otherMembers().flatMap(({ peerId }) => {
+    const body = peer.bodyOf(peerId);
+    return body === undefined || knowsAccess(body) ? [] : [{ peer_id: peerId, name: body.name }];
+  });
+}

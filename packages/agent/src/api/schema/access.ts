@@ -1,0 +1,218 @@
+import { MOST, readName, readPorts, readSelector } from "@arctic/core/access";
+import { interfaceAddressReader, readHost } from "@arctic/core/readers";
+import * as z from "zod";
+import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./fields.ts";
+import { base, type Operation } from "./operation.ts";
+
+/** The name of a network, a group or a rule. */
+const policyName = readBy(readName, z.string());
+
+const changed = {
+  changed_at: instant,
+  changed_by: clientId,
+  /** For `If-Match`, with its quotes. */
+  etag: z.string(),
+  /** Why it is not in force, or not wholly. */
+  problem: z.string().optional(),
+};
+
+export const networkInputSchema = z.strictObject({
+  /** Its addresses at its own site. `0.0.0.0/0` and `::/0` are the internet. */
+  cidr,
+  /** Its addresses for all other sites, if they differ. */
+  as: cidr.optional(),
+  /** Its gateways, the preferred one first. */
+  peer_ids: z.array(peerId).min(1).max(MOST.gateways),
+  groups: z.array(policyName).max(MOST.groups).optional(),
+  /** Whether its servers see the gateway's address instead of the client's. */
+  masquerade: yesOrNo.optional(),
+});
+export type NetworkInput = z.infer<typeof networkInputSchema>;
+
+/** What an operator signs for a network. */
+export function valueOfNetwork({ cidr, as, peer_ids, groups = [], masquerade = false }: NetworkInput) {
+  const mapped = as === undefined || as === cidr ? {} : { as };
+  return { cidr, ...mapped, peer_ids: unique(peer_ids), groups: unique(groups), masquerade };
+}
+
+const networkSchema = z.object({
+  name: z.string(),
+  cidr: z.string(),
+  as: z.string().optional(),
+  peer_ids: z.array(peerId),
+  groups: z.array(z.string()),
+  masquerade: z.boolean(),
+  ...changed,
+  /** Whether the answering peer reaches a gateway of it. `unknown` if no rule leads there from that peer's networks. */
+  state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
+  reason: z.string().optional(),
+});
+export type Network = z.infer<typeof networkSchema>;
+
+const selectors = z.array(readBy(readSelector, z.string())).min(1).max(MOST.selectors);
+
+export const ruleInputSchema = z.strictObject({
+  /** Networks, groups, CIDRs inside networks, or `all`. */
+  from: selectors,
+  to: selectors,
+  /** Such as `tcp/443`, `udp/5000-5100` or `icmp`. Absent: every protocol. */
+  ports: z.array(readBy(readPorts, z.string())).min(1).max(MOST.ports).optional(),
+});
+export type RuleInput = z.infer<typeof ruleInputSchema>;
+
+/** What an operator signs for a rule. */
+export function valueOfRule({ from, to, ports }: RuleInput) {
+  return { from: unique(from), to: unique(to), ports: ports && unique(ports) };
+}
+
+function unique<T>(items: readonly T[]): T[] {
+  return [...new Set(items)];
+}
+
+const ruleSchema = z.object({
+  name: z.string(),
+  from: z.array(z.string()),
+  to: z.array(z.string()),
+  ports: z.array(z.string()).optional(),
+  ...changed,
+});
+export type Rule = z.infer<typeof ruleSchema>;
+
+const accessSchema = z.object({
+  /** Whether services need an operator's approval. False in an upgraded cluster, until an operator turns it on. */
+  requires_approval: z.boolean(),
+  /** Members that know neither networks nor approvals. */
+  outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
+});
+export type AccessStatus = z.infer<typeof accessSchema>;
+
+const ipAddress = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
+
+const verdictSchema = z.object({
+  is_allowed: z.boolean(),
+  /** The networks of the two ends. Absent if an address is in none. */
+  from: z.string().optional(),
+  to: z.string().optional(),
+  rules: z.array(z.string()),
+  /** The services that carry it, whatever the rules say. */
+  services: z.array(z.string()),
+  /** The verdict in a sentence. */
+  reason: z.string(),
+});
+export type AccessVerdict = z.infer<typeof verdictSchema>;
+
+const routes = z
+  .array(z.strictObject({ route_id: z.int().min(1), source_cidr: cidr.optional(), dest_cidr: cidr.optional() }))
+  .max(256);
+
+/** What to approve of a service. Absent fields stay as they were approved before. The first approval names source and target. */
+const grantSchema = z.strictObject({
+  source_peer_id: peerId.optional(),
+  target_peer_id: peerId.optional(),
+  requires_interface: yesOrNo.optional(),
+  fully_transparent: yesOrNo.optional(),
+  desired_ipv4_cidr: readBy(interfaceAddressReader(4), z.string()).nullable().optional(),
+  desired_ipv6_cidr: readBy(interfaceAddressReader(6), z.string()).nullable().optional(),
+  /** Replaces all approved routes. */
+  routes: routes.optional(),
+  /** Replaces the approved routes with these ids. A route without a network is removed. */
+  changed_routes: routes.optional(),
+});
+export type Grant = z.infer<typeof grantSchema>;
+
+const read = { ...base, method: "GET", access: "access.read" } as const;
+const write = { ...base, access: "access.write", effect: "write" } as const;
+const withoutReply = { reply: undefined, status: 204 } as const;
+const named = { params: z.strictObject({ name: policyName }), condition: "IfMatch" } as const;
+const approval = {
+  ...write,
+  ...withoutReply,
+  path: "/v1/services/{service_id}/approval",
+  access: "services.write",
+  params: z.strictObject({ service_id: serviceId }),
+} as const;
+
+/** Operations on networks, rules and approvals. An operator signs each write. */
+export const accessOperations = {
+  listNetworks: {
+    ...read,
+    path: "/v1/networks",
+    summary: "All networks of the cluster",
+    query: z.strictObject(pageQuery),
+    reply: z.object({ networks: z.array(networkSchema), next_cursor: nextCursor }),
+  },
+  putNetwork: {
+    ...write,
+    ...named,
+    method: "PUT",
+    path: "/v1/networks/{name}",
+    summary: "Names a network, or replaces the one of that name",
+    body: networkInputSchema,
+    reply: networkSchema,
+  },
+  deleteNetwork: {
+    ...write,
+    ...named,
+    ...withoutReply,
+    method: "DELETE",
+    path: "/v1/networks/{name}",
+    summary: "Deletes a network that no rule names",
+  },
+  getAccess: {
+    ...read,
+    path: "/v1/access",
+    access: "any_token",
+    summary: "Whether services need an approval, and which peers need an upgrade",
+    reply: accessSchema,
+  },
+  listRules: {
+    ...read,
+    path: "/v1/access/rules",
+    summary: "All access rules of the cluster",
+    query: z.strictObject(pageQuery),
+    reply: z.object({ rules: z.array(ruleSchema), next_cursor: nextCursor }),
+  },
+  putRule: {
+    ...write,
+    ...named,
+    method: "PUT",
+    path: "/v1/access/rules/{name}",
+    summary: "Allows connections between networks, or replaces the rule of that name",
+    body: ruleInputSchema,
+    reply: ruleSchema,
+  },
+  deleteRule: {
+    ...write,
+    ...named,
+    ...withoutReply,
+    method: "DELETE",
+    path: "/v1/access/rules/{name}",
+    summary: "Deletes a rule, and ends the connections that only it allowed",
+  },
+  checkAccess: {
+    ...read,
+    path: "/v1/access/check",
+    summary: "Whether a connection is allowed, and by which rules",
+    query: z.strictObject({ source: ipAddress, destination: ipAddress, port: readBy(readPorts, z.string()) }),
+    reply: verdictSchema,
+  },
+  requireApproval: {
+    ...write,
+    ...withoutReply,
+    method: "POST",
+    path: "/v1/access/require-approval",
+    summary: "From now on, exits carry only the services that an operator has approved",
+  },
+  approveService: {
+    ...approval,
+    method: "PUT",
+    summary: "Approves a service's target, routes and flags",
+    body: grantSchema,
+  },
+  endService: {
+    ...approval,
+    method: "DELETE",
+    condition: "IfMatch",
+    summary: "Ends a service for good, also while its source peer is away",
+  },
+} as const satisfies Record<string, Operation>;

@@ -1,0 +1,24 @@
+import type { ClusterNode, LiveRecord } from "@arctic/core";
+import { Policy } from "@arctic/core/access";
+
+interface Cached {
+  readonly hash: string;
+  readonly clients: object;
+  readonly records: readonly LiveRecord[];
+  readonly policy: Policy;
+}
+
+const cachedByNode = new WeakMap<ClusterNode, Cached>();
+
+/** The node's present policy. It is the same object until a decision changes, because each plan and many requests need it. */
+export function policyOf(node: ClusterNode): Policy {
+  const [hash, { clients }] = [node.registry.hashes.others, node.cluster];
+  const found = cachedByNode.get(node);
+  const cached = found?.clients === clients ? found : undefined;
+  if (cached?.hash === hash) return cached.policy;
+  const records = node.registry.live("policy");
+  const isSame = cached?.records.length === records.length && cached.records.every((one, at) => one === records[at]);
+  const policy = isSame ? cached.policy : new Policy(node);
+  cachedByNode.set(node, { hash, clients, records, policy });
+  return policy;
+}

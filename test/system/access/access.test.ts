@@ -1,0 +1,157 @@
+import { type IpAddress, parseAddress } from "@arctic/core";
+import { Access, parsePorts, type Rule } from "@arctic/core/access";
+import fc from "fast-check";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { SERVICE_ROUTED, service } from "../../../packages/dataplane/test/system/support/plans.ts";
+import {
+  type Host,
+  makeCrossedWorld,
+  missingForWorld,
+  type World,
+} from "../../../packages/dataplane/test/system/support/world.ts";
+import { describeUnlessMissing } from "../../support/needs.ts";
+import { type Gateways, hold, network, PEERS, probe, rule, serve, startGateways } from "./gateways.ts";
+
+const CLIENTS = ["10.71.1.2", "10.71.1.200", "fd71:1::2"];
+const SERVERS = ["10.71.3.2", "10.71.3.200", "fd71:3::2"];
+/** Behind the server's LAN: the internet, and a private network without a name. */
+const BEYOND = ["203.0.113.9", "10.99.0.9"];
+const PORTS = [7000, 7001];
+const NETWORKS = [
+  network("office", "10.71.1.0/24", ["a"], { groups: ["branches"] }),
+  network("office6", "fd71:1::/64", ["a"], { groups: ["branches"] }),
+  network("hq", "10.71.3.0/24", ["b"]),
+  network("hq6", "fd71:3::/64", ["b"]),
+];
+const MESH = [rule("all", "all")];
+
+describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts", () => {
+  let world: World;
+  let gateways: Gateways;
+
+  /** Tries the connections that are the keys. A value is the address that the server must see, or `null` for a refusal. */
+  const expectSeen = async (host: Host, wanted: Readonly<Record<string, string | null>>) => {
+    const answered = Object.entries(wanted).filter(([, address]) => address !== null);
+    const seen = await probe(
+      world,
+      host,
+      Object.keys(wanted),
+      answered.map(([text]) => text),
+    );
+    expect(seen).toEqual(Object.fromEntries(answered));
+  };
+  const both = (ends: string, seen: string | null, port = 7000) => ({
+    [`${ends} tcp/${port}`]: seen,
+    [`${ends} udp/${port}`]: seen,
+  });
+
+  beforeAll(async () => {
+    world = await makeCrossedWorld();
+    await world.inside("client", "ip", "address", "add", "10.71.1.200/24", "dev", "c0");
+    for (const address of ["10.71.3.200", ...BEYOND])
+      await world.inside("server", "ip", "address", "add", address, "dev", "s0");
+    await world.inside("b", "ip", "route", "add", "default", "via", "10.71.3.2");
+    await serve(world, "server", [...SERVERS, ...BEYOND], PORTS);
+    for (const host of ["client", "twin"] as const) await serve(world, host, ["10.71.1.2"], PORTS);
+    gateways = await startGateways(world, { ab: "10.71.2.2", ba: "10.71.2.1", cb: "10.71.4.2", bc: "10.71.4.1" });
+  });
+
+  afterAll(async () => {
+    gateways?.close();
+    await world?.destroy();
+  });
+
+  test("the kernel, Pegasus and the check agree, also if the entry allows everything", async () => {
+    const side = (...selectors: string[]) =>
+      fc.uniqueArray(fc.constantFrom(...selectors), { minLength: 1, maxLength: 2 });
+    const rules = fc.record({
+      name: fc.constant("random"),
+      from: side("all", "branches", "office", "office6", "10.71.1.128/25", "hq"),
+      to: side("all", "hq", "hq6", "10.71.3.2/32", "office"),
+      ports: fc.option(side("tcp/7000", "udp/7001", "tcp/6000-7001", "udp", "udp/1-7000", "gre"), { nil: undefined }),
+    });
+    const ends = CLIENTS.flatMap((from) =>
+      SERVERS.filter((to) => to.includes(":") === from.includes(":")).map((to) => `${from} ${to}`),
+    );
+    const all = ends.flatMap((pair) => PORTS.flatMap((port) => Object.keys(both(pair, null, port))));
+    const outcomes: boolean[] = [];
+    for (const [round, random] of fc
+      .sample(fc.array(rules, { minLength: 1, maxLength: 3 }), { seed: 7, numRuns: 4 })
+      .entries()) {
+      const wanted = all.map((text) => [text, isAllowed(random, text) ? (text.split(" ")[0] ?? "") : null] as const);
+      await gateways.apply(NETWORKS, round % 2 === 0 ? random : MESH);
+      await gateways.apply(NETWORKS, random, { only: ["b"] });
+      await expectSeen("client", Object.fromEntries(wanted));
+      outcomes.push(...wanted.map(([, address]) => address !== null));
+    }
+    expect(Math.min(...[true, false].map((kind) => outcomes.filter((one) => one === kind).length))).toBeGreaterThan(10);
+  });
+
+  test.each(["a", "b"] as const)(
+    "open flows end when %s alone learns that their rule is gone, and others go on",
+    async (host) => {
+      const kept = rule("office", "hq", "tcp/7001,udp/7001");
+      await gateways.apply(NETWORKS, [kept, rule("all", "hq", "tcp/7000,udp/7000")]);
+      const [ending, staying] = [hold(world, "client", "10.71.3.2", 7000), hold(world, "client", "10.71.3.2", 7001)];
+      for (const flows of [ending, staying]) for (const line of [/tcp flows/, /udp flows/]) await flows.waitFor(line);
+      expect(ending.output()).not.toMatch(/ended/);
+      await gateways.apply(NETWORKS, [kept], { only: [host] });
+      await ending.ended;
+      expect(staying.output()).not.toMatch(/tcp ended/);
+      await staying.end("SIGKILL");
+    },
+  );
+
+  test("without a rule, the entry refuses, counts and logs what it would have routed in the clear", async () => {
+    await world.inside("a", "ip", "route", "add", "default", "via", "10.71.2.2");
+    await gateways.apply(NETWORKS, []);
+    const denied = async () => (await gateways.client("a").observe()).denied_packets ?? 0;
+    const before = await denied();
+    await expectSeen("client", both("10.71.1.2 10.71.3.2", null, 7005));
+    expect(await denied()).toBeGreaterThanOrEqual(before + 2);
+    await gateways.process("a").waitFor(/"source":"10.71.1.2","destination":"10.71.3.2","port":"udp\/7005"/);
+  });
+
+  test("a peer sends only from its own networks", async () => {
+    await gateways.apply(NETWORKS, MESH);
+    const halves = [network("office", "10.71.1.0/25", ["a"]), network("other", "10.71.1.128/25", ["c"])];
+    await gateways.apply([...halves, network("hq", "10.71.3.0/24", ["b"])], MESH, { only: ["b"] });
+    await expectSeen("client", { ...both("10.71.1.2 10.71.3.2", "10.71.1.2"), ...both("10.71.1.200 10.71.3.2", null) });
+  });
+
+  test("a service carries what no rule allows, and a gateway's own programs count as its network", async () => {
+    const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.0.0/22" }];
+    const services = {
+      a: [service(SERVICE_ROUTED, "entry", PEERS.b, { routes })],
+      b: [service(SERVICE_ROUTED, "exit", PEERS.a, { routes })],
+    };
+    await gateways.apply(NETWORKS, [rule("office", "hq", "tcp/7000,udp/7000")], { services });
+    await expectSeen("client", {
+      ...both("10.71.1.2 10.71.3.2", "10.71.1.2"),
+      ...both("10.71.1.2 10.71.3.2", "10.71.3.1", 7001),
+    });
+    await expectSeen("a", both("0.0.0.0 10.71.3.2", "10.71.1.1"));
+  });
+
+  test("two sites with the same addresses are mapped one to one, in both directions", async () => {
+    await gateways.apply([...NETWORKS, network("twin", "10.71.1.0/24", ["c"], { as: "10.201.1.0/24" })], MESH);
+    await expectSeen("twin", both("10.71.1.2 10.71.3.2", "10.201.1.2"));
+    await expectSeen("client", both("10.71.1.2 10.71.3.2", "10.71.1.2"));
+    await serve(world, "c", ["10.71.1.1"], PORTS);
+    await expectSeen("server", { ...both("10.71.3.2 10.201.1.2", "10.71.3.2"), ...both("10.71.3.2 10.201.1.1", null) });
+  });
+
+  test("the internet through a gateway is masqueraded, and opens no private network", async () => {
+    const networks = [...NETWORKS, network("internet", "0.0.0.0/0", ["b"])];
+    await gateways.apply(networks, [rule("office", "internet")]);
+    const closed = { ...both("10.71.1.2 10.99.0.9", null), ...both("10.71.1.2 10.71.3.2", null) };
+    await expectSeen("client", { ...both("10.71.1.2 203.0.113.9", "10.71.3.1"), ...closed });
+  });
+});
+
+function isAllowed(rules: readonly Rule[], text: string): boolean {
+  const [from = "", to = "", ports = ""] = text.split(" ");
+  const [source, destination] = [from, to].map(parseAddress) as [IpAddress, IpAddress];
+  const { protocol = 0, first: port } = parsePorts(ports) ?? {};
+  return new Access(NETWORKS, rules).check({ source, destination, protocol, port }).rules.length > 0;
+}

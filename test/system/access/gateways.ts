@@ -1,0 +1,119 @@
+/** Real data planes whose plans follow from networks and rules, as their agents would derive them. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { PeerId } from "@arctic/core";
+import { Access, type Network, type Rule } from "@arctic/core/access";
+import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
+import { planFromAccess } from "../../../packages/agent/src/network/plan-from-access.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "../../../packages/dataplane/test/system/support/plans.ts";
+import type { Child, World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { programArguments } from "../../support/programs.ts";
+
+export const PEERS = { a: PEER_A, b: PEER_B, c: PEER_C } as const satisfies Record<string, PeerId>;
+export type Gateway = keyof typeof PEERS;
+const ALL = ["a", "b", "c"] as const;
+
+export interface Gateways {
+  client(host: Gateway): DataplaneClient;
+  process(host: Gateway): Child;
+  /** Applies the plans, and waits until their services are active. */
+  apply(networks: readonly Network[], rules: readonly Rule[], options?: ApplyOptions): Promise<void>;
+  close(): void;
+}
+
+interface ApplyOptions {
+  /** The hosts that get the plan. The others keep theirs. */
+  readonly only?: readonly Gateway[];
+  readonly services?: Partial<Record<Gateway, readonly PlanService[]>>;
+}
+
+/** @param addresses at which the first host reaches the second, such as `ab` */
+export async function startGateways(world: World, addresses: Readonly<Record<string, string>>): Promise<Gateways> {
+  const started = await Promise.all(ALL.map((host) => startGateway(world, host)));
+  const at = (host: Gateway) => started[ALL.indexOf(host)] as (typeof started)[number];
+  const applyAt = async (host: Gateway, access: Access, more: readonly PlanService[]) => {
+    const others = ALL.filter((other) => addresses[host + other] !== undefined);
+    const peers = others.map((other) =>
+      planPeer(PEERS[other], other, [addresses[host + other] ?? ""], at(other).identity),
+    );
+    const derived = planFromAccess(access, PEERS[host]);
+    const services = derived.services.filter(({ peer_id }) => peers.some((peer) => peer.peer_id === peer_id));
+    await at(host).client.apply({
+      ...planOf(PEERS[host], peers, [...services, ...more]),
+      ...(derived.access && { access: derived.access }),
+    });
+  };
+  return {
+    client: (host) => at(host).client,
+    process: (host) => at(host).child,
+    apply: async (networks, rules, { only, services = {} } = {}) => {
+      const access = new Access(networks, rules);
+      await Promise.all((only ?? ALL).map((host) => applyAt(host, access, services[host] ?? [])));
+      if (only === undefined) await Promise.all(started.map(({ client }) => untilActive(client)));
+    },
+    close: () => {
+      for (const { client } of started) client.close();
+    },
+  };
+}
+
+async function startGateway(world: World, host: Gateway) {
+  const socket = `${world.folder}/${host}.sock`;
+  const flags = ["--state-dir", `${world.folder}/${host}`, "--control-socket", socket, "--denial-log", "on"];
+  const child = world.start(host, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
+  await child.waitFor(/dataplane_started/);
+  const client = await connectDataplane(socket);
+  return { child, client, identity: await client.identity() };
+}
+
+async function untilActive(client: DataplaneClient): Promise<void> {
+  const endsAt = performance.now() + 100_000;
+  for (;;) {
+    const waiting = (await client.observe()).services.filter(({ state }) => state !== "active");
+    if (waiting.length === 0) return;
+    if (performance.now() > endsAt) throw new Error(`not active: ${waiting.map(({ reason }) => reason).join("; ")}`);
+    await sleep(200);
+  }
+}
+
+export const network = (
+  name: string,
+  cidr: string,
+  hosts: readonly Gateway[],
+  more: Partial<Network> = {},
+): Network => ({
+  ...{ name, cidr, peer_ids: hosts.map((host) => PEERS[host]), groups: [], masquerade: false, ...more },
+});
+
+export const rule = (from: string, to: string, ports?: string): Rule => ({
+  ...{ name: `${from}-${to}`, from: [from], to: [to], ports: ports?.split(",") },
+});
+
+const PROBES = new URL("./probes.py", import.meta.url).pathname;
+
+/** Starts a server at each address and port, for TCP and UDP. It answers with the address that it sees. */
+export async function serve(
+  world: World<string>,
+  host: string,
+  addresses: readonly string[],
+  ports: readonly number[],
+): Promise<void> {
+  await world.start(host, "python3", PROBES, "serve", addresses.join(), ports.join()).waitFor(/listening/);
+}
+
+/**
+ * Tries each connection, written as `SOURCE DESTINATION tcp/PORT`. Returns the address that the server saw, for those that it
+ * answered. Waits for the answers to `expected`, and takes the others as they come.
+ */
+export async function probe(
+  world: World<string>,
+  host: string,
+  all: readonly string[],
+  expected: readonly string[],
+): Promise<Record<string, string>> {
+  return JSON.parse(await world.inside(host, "python3", PROBES, "probe", all.join(), expected.join()));
+}
+
+/** Holds a TCP connection and a stream of datagrams from the server. Prints `PROTOCOL flows`, and later `PROTOCOL ended`. */
+export function hold(world: World<string>, host: string, address: string, port: number): Child {
+  return world.start(host, "python3", PROBES, "hold", address, String(port));
+}

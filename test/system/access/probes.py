@@ -1,0 +1,97 @@
+"""Servers and clients for the tests of access rules. gateways.ts describes the commands."""
+
+import json
+import socket
+import sys
+import threading
+import time
+
+
+def start(work, *args):
+    thread = threading.Thread(target=work, args=args, daemon=True)
+    thread.start()
+    return thread
+
+
+def opened(address, protocol):
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    return socket.socket(family, socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM)
+
+
+def serve(addresses, ports):
+    def push(server, client):
+        while True:
+            server.sendto(b"more", client)
+            time.sleep(0.1)
+
+    def datagrams(server):
+        while True:
+            request, client = server.recvfrom(99)
+            server.sendto(client[0].encode(), client)
+            if request == b"push":
+                start(push, server, client)
+
+    def streams(server):
+        held = []
+        while True:
+            connection, client = server.accept()
+            held.append(connection)
+            connection.send(client[0].encode())
+
+    for address in addresses.split(","):
+        for port in ports.split(","):
+            for protocol, work in (("tcp", streams), ("udp", datagrams)):
+                server = opened(address, protocol)
+                server.bind((address, int(port)))
+                if protocol == "tcp":
+                    server.listen()
+                start(work, server)
+    print("listening", flush=True)
+    threading.Event().wait()
+
+
+def probe(connections, expected):
+    seen = {}
+
+    def attempt(text):
+        source, destination, protocol, port = text.replace("/", " ").split()
+        client = opened(source, protocol)
+        client.bind((source, 0))
+        client.settimeout(30)
+        try:
+            client.connect((destination, int(port)))
+            if protocol == "udp":
+                client.send(b"who")
+            seen[text] = client.recv(99).decode()
+        except OSError:
+            pass
+
+    threads = {text: start(attempt, text) for text in connections.split(",")}
+    for text, thread in threads.items():
+        # A refused datagram may get no answer at all.
+        if text in expected.split(",") or " tcp/" in text:
+            thread.join()
+    time.sleep(0.2)
+    print(json.dumps(dict(seen)))
+
+
+def hold(address, port):
+    def follow(protocol):
+        client = opened(address, protocol)
+        client.connect((address, int(port)))
+        client.send(b"push")
+        client.recv(99)
+        print(protocol, "flows", flush=True)
+        client.settimeout(2 if protocol == "udp" else None)
+        try:
+            while client.recv(99):
+                pass
+        except OSError:
+            pass
+        print(protocol, "ended", flush=True)
+
+    for thread in [start(follow, protocol) for protocol in ("tcp", "udp")]:
+        thread.join()
+
+
+{"serve": serve, "probe": probe, "hold": hold}[sys.argv[1]](*sys.argv[2:])
