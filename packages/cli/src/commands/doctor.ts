@@ -1,3 +1,4 @@
+import { accessFaults } from "../diagnosis/access-faults.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { type Diagnosis, diagnose } from "../diagnosis/diagnose.ts";
 import { EXIT } from "../host/failure.ts";
@@ -17,7 +18,7 @@ export default class Doctor extends ClusterCommand {
     const { client } = await this.connect(flags);
     const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
     const answers = await askMembers(client, peers, (member) => member.getReport("host"));
-    const diagnoses = diagnose(answers, services);
+    const diagnoses = diagnose(answers, services, await accessFaults(client, services));
     this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;

@@ -2,8 +2,10 @@ import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import type { ClusterIdentity } from "@arctic/agent/client";
-import { createId, nobleCrypto, rfc3339FromMs } from "@arctic/core";
+import { createId, nobleCrypto, type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
+import { addSite } from "../access/changes.ts";
+import { siteFlags } from "../access/flags.ts";
 import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
@@ -24,7 +26,7 @@ export default class Init extends ClusterCommand {
     "Run it as root on a host where arctic-agent runs. It creates your own license root and a license that never expires and " +
     "has no limits, saves the operator's secret in the configuration, and prints a ticket for the next host. If you have a " +
     "license from a vendor, use arctic bootstrap instead.";
-  static override examples = ["arctic init --name site-a"];
+  static override examples = ["arctic init --name site-a", "arctic init --name hq --network 10.1.0.0/24"];
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
     "license-key": Flags.string({
@@ -35,6 +37,7 @@ export default class Init extends ClusterCommand {
     force: Flags.boolean({
       summary: "Replace the cluster of a host that is its only member. Use it if the operator's secret is lost.",
     }),
+    ...siteFlags,
   };
 
   async run(): Promise<void> {
@@ -57,11 +60,26 @@ export default class Init extends ClusterCommand {
         ? await createCluster(local, readOrCreateKey(flags["license-key"]), name)
         : await recreateCluster(local, identity, name);
     save(configPath, cluster);
-    const invited = await inviteTo(cluster, local);
+    const client = clientOf(cluster, local);
+    const invited = await invite(client, cluster);
+    const network = await addSite(client, flags, cluster.default_peer as PeerId, name);
     const { cluster_id, default_peer: peer_id } = cluster;
     const { ticket, expires_at } = invited;
-    const shown = { cluster_id, peer_id, created: true, license_key: flags["license-key"], ticket, expires_at };
+    const shown = {
+      cluster_id,
+      peer_id,
+      created: true,
+      license_key: flags["license-key"],
+      ticket,
+      expires_at,
+      network,
+    };
     this.print(flags, shown, () => `Cluster created. ${joinInstructions(invited)}`);
+    if (network !== undefined)
+      say(
+        `${network.cidr} is the network ${network.name}. To add a site with its LAN: arctic peers invite --network CIDR. ` +
+          "To connect all sites: arctic access allow --from all --to all",
+      );
     say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
   }
 }
@@ -145,7 +163,6 @@ function save(path: string, cluster: KnownCluster): void {
   }
 }
 
-function inviteTo(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
-  const client = openClient({ endpoints: [url], trust: pinned(tlsFingerprint), auth: credentialsOf(cluster) });
-  return invite(client, cluster);
+function clientOf(cluster: KnownCluster, { url, tlsFingerprint }: LocalAgent) {
+  return openClient({ endpoints: [url], trust: pinned(tlsFingerprint), auth: credentialsOf(cluster) });
 }

@@ -8,6 +8,7 @@ import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/cl
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
 import { say, showProgress } from "../view/output.ts";
+import { applyAccessStep, isAccessStep, observeAccess, planAccess, subjectOf } from "./access-plan.ts";
 import { closesApi, composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
@@ -135,6 +136,10 @@ class PlanRunner {
       case "delete_service":
         await this.#requireHub().client.deleteService(step.id);
         return;
+      case "approve_service":
+        return this.#requireHub().client.approveService(step.current);
+      default:
+        return applyAccessStep(this.#requireHub().client, step, (name) => this.#idOf(name));
     }
   }
 
@@ -217,10 +222,13 @@ class PlanRunner {
 
   /** The peers whose services do not match the file yet. */
   async #missingServices(): Promise<string[]> {
-    if (this.#prepared.compose.services.length === 0 && !this.#options.isPruning) return [];
+    const { compose, plan } = this.#prepared;
+    if (compose.services.length === 0 && !plan.steps.some(isAccessStep) && !this.#options.isPruning) return [];
     const members = await this.#requireHub().client.allPeers();
     return this.#askAll(members, async (client) =>
-      this.#stepsLeft(members, await client.allServices()).map((step) => `does not have this yet: ${stepText(step)}`),
+      [...this.#stepsLeft(members, await client.allServices()), ...(await this.#accessLeft(client))].map(
+        (step) => `does not have this yet: ${stepText(step)}`,
+      ),
     );
   }
 
@@ -241,6 +249,20 @@ class PlanRunner {
     return (await Promise.all(missing)).flat();
   }
 
+  /** The changes of networks and rules that a peer lacks. A peer of 0.2 is not waited for. */
+  async #accessLeft(client: Client): Promise<Step[]> {
+    const made = new Set(this.done.filter(isAccessStep).map(subjectOf));
+    const observed = made.size === 0 ? undefined : await observeAccess(client);
+    if (observed === undefined) return [];
+    const { steps } = planAccess(
+      this.#prepared.compose,
+      observed,
+      (name) => this.#idByName.get(name),
+      this.#options.isPruning,
+    );
+    return steps.filter((step) => made.has(subjectOf(step)));
+  }
+
   /** The steps that a plan for these services would have. */
   #stepsLeft(members: readonly Peer[], services: readonly Service[]): Step[] {
     const { compose } = this.#prepared;
@@ -250,7 +272,11 @@ class PlanRunner {
         return [name, peer === undefined ? { type: "unreachable", reason: "" } : { type: "member", peer }];
       }),
     );
-    const left = composePlan(compose, { peerByName, services }, { isPruning: this.#options.isPruning }).steps;
+    const left = composePlan(
+      { ...compose, networks: undefined, access: undefined },
+      { peerByName, services },
+      { isPruning: this.#options.isPruning },
+    ).steps;
     const skipped = new Set(this.#failed.map(({ text }) => text));
     return left.filter((step) => isServiceStep(step) && !skipped.has(stepText(step)));
   }

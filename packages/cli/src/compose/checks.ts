@@ -3,9 +3,10 @@ import { EXIT, Failure } from "../host/failure.ts";
 import type { Observed, Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
-/** Services that are not in the file. */
+/** Services, networks and rules that are not in the file. */
 export function planWarnings(plan: Plan): string[] {
-  return plan.unlisted.map(({ name, id }) => `the service ${name} (${id}) is not in the file`);
+  const services = plan.unlisted.map(({ name, id }) => `service ${name} (${id})`);
+  return [...services, ...plan.access.unlisted].map((what) => `the ${what} is not in the file`);
 }
 
 /** Warns of equal routes of one source peer to one target peer. Only the service with the older id is used. */

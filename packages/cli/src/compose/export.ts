@@ -1,6 +1,8 @@
 import type { Peer, Service } from "@arctic/agent/client";
+import { Access } from "@arctic/core/access";
 import { EXIT, Failure } from "../host/failure.ts";
 import { isEnded } from "../session/pick.ts";
+import type { ObservedAccess } from "./access-plan.ts";
 import { escapeVariables } from "./variables.ts";
 
 /** The value of a compose file, ready for YAML or JSON. */
@@ -11,6 +13,7 @@ export function composeFrom(
   peers: readonly Peer[],
   services: readonly Service[],
   license: string | undefined,
+  access?: ObservedAccess,
 ): ComposeValue {
   const members = peers.filter((peer) => !isEnded(peer)).sort(byName);
   requireUniqueNames("peer", members);
@@ -42,6 +45,7 @@ export function composeFrom(
         ? {}
         : { relay: peer.is_relay }),
     })),
+    ...accessValue(access, names),
     services: [...services].sort(byName).flatMap((service) => {
       const source = names.get(service.source_peer_id);
       const target = names.get(service.target_peer_id);
@@ -51,6 +55,32 @@ export function composeFrom(
   };
   // The round trip through JSON also removes undefined fields.
   return JSON.parse(JSON.stringify(value), (_, text) => (typeof text === "string" ? escapeVariables(text) : text));
+}
+
+/** Leaves out gateways that are no members, and networks and parts of rules that are not in force. */
+function accessValue(observed: ObservedAccess | undefined, names: ReadonlyMap<string, string>): ComposeValue {
+  const oldestFirst = observed?.networks.toSorted((a, b) => a.changed_at.localeCompare(b.changed_at)) ?? [];
+  const access = new Access(
+    oldestFirst.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
+    [],
+  );
+  const networks = access.networks.toSorted(byName).map(({ name, cidr, as, peer_ids, groups, masquerade }) => {
+    const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
+    const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
+    return {
+      name,
+      cidr,
+      as,
+      ...gateways,
+      groups: groups.length === 0 ? undefined : groups,
+      masquerade: masquerade || undefined,
+    };
+  });
+  const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
+  const rules = (observed?.rules ?? [])
+    .map(({ name, from, to, ports }) => ({ name, from: known(from), to: known(to), ports }))
+    .filter(({ from, to }) => from.length > 0 && to.length > 0);
+  return networks.length === 0 ? {} : { networks, access: rules };
 }
 
 function serviceValue(service: Service, source: string, target: string): ComposeValue {

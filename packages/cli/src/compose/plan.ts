@@ -1,5 +1,6 @@
 import type { CreateService, Peer, RouteInput, Service, UpdatePeer, UpdateService } from "@arctic/agent/client";
 import { hostPortReader } from "@arctic/core/readers";
+import { type AccessPlan, type AccessStep, type ObservedAccess, planAccess } from "./access-plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
 /** The state of a peer in the file before the first change. */
@@ -17,9 +18,12 @@ export interface Observed {
   readonly peerByName: ReadonlyMap<string, ObservedPeer>;
   /** All services of the cluster. */
   readonly services: readonly Service[];
+  readonly access?: ObservedAccess | undefined;
 }
 
 export type Step =
+  | AccessStep
+  | { readonly type: "approve_service"; readonly current: Service }
   | { readonly type: "bootstrap"; readonly peer: string; readonly address: string; readonly role: "founder" | "joiner" }
   | { readonly type: "add"; readonly peer: string; readonly address: string }
   | {
@@ -51,6 +55,8 @@ export interface Plan {
   readonly unreachable: readonly { readonly peer: string; readonly reason: string }[];
   /** Services that are not in the file. They stay unless pruned. */
   readonly unlisted: readonly { readonly name: string; readonly id: Service["id"] }[];
+  /** What the steps do to the access between networks. */
+  readonly access: Omit<AccessPlan, "steps">;
 }
 
 /** The steps that make the cluster match the file, in order. */
@@ -74,6 +80,14 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
     .flatMap((service) => serviceSteps(service, observed));
   const unlisted = unlistedServices(compose, observed);
   const pruned: Step[] = unlisted.map(({ name, id }) => ({ type: "delete_service", name, id, why: "pruned" }));
+  const { steps: accessSteps, ...access } = planAccess(
+    compose,
+    observed.access,
+    (peer) => idOf(stateOf(peer)),
+    isPruning,
+  );
+  const isPossible = (step: AccessStep) =>
+    step.type !== "put_network" || !step.network.peers.some((peer) => skipped.has(peer));
 
   const bootstraps = compose.peers
     .filter(({ name }) => stateOf(name).type === "not_bootstrapped")
@@ -90,12 +104,14 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
       ),
       ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: peer.address })),
       ...peerUpdates.filter((step) => !closesApi(step)),
+      ...accessSteps.filter(isPossible),
       ...services,
       ...(isPruning ? pruned : []),
       // A peer with api_access internal refuses further requests from here, so this comes last.
       ...peerUpdates.filter(closesApi),
     ],
     unreachable,
+    access,
     unlisted: unlisted.map(({ name, id }) => ({ name, id })),
   };
 }
@@ -209,6 +225,8 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
     .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
     .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
   if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, current, differs });
+  else if (current.approval === "missing" && observed.access?.requiresApproval)
+    steps.push({ type: "approve_service", current });
   return steps;
 }
 

@@ -17,6 +17,7 @@ import { configFailure, EXIT, Failure } from "../host/failure.ts";
 import { credentialsOf, identityOf, openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { acceptTimeoutMsOf, givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
+import { observeAccess } from "./access-plan.ts";
 import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
@@ -40,6 +41,10 @@ export async function prepare(
   const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
+  if (plan.access.conflict !== undefined)
+    throw new Failure(EXIT.general, "CONFLICT", `${plan.access.conflict}.`, {
+      next: "Nothing was changed. With --prune, networks that are not in the file are deleted.",
+    });
   return { compose, probes, hub, observed, plan };
 }
 
@@ -134,7 +139,7 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
       observedPeer(name, address, probes.get(name), members),
     ]),
   );
-  return { peerByName, services };
+  return { peerByName, services, access: hub && (await observeAccess(hub.client)) };
 }
 
 export function addressOf(compose: Compose, name: string): string {

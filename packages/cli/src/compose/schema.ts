@@ -10,6 +10,7 @@ import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers"
 import * as z from "zod";
 import type { Issue } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
+import { accessIssues, networkSchema, ruleSchema } from "./access-schema.ts";
 
 // Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
 const api = createServiceSchema.shape;
@@ -83,6 +84,8 @@ const fileSchema = z.strictObject({
     })
     .optional(),
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
+  networks: z.array(networkSchema).optional(),
+  access: z.array(ruleSchema).optional(),
   services: z.array(serviceSchema).default([]),
 });
 
@@ -98,7 +101,11 @@ export function checkCompose(value: unknown): { compose: Compose } | { issues: r
     return { issues: parsed.error.issues };
   }
   const compose = withPeersAsListed(parsed.data);
-  const issues = [...referenceIssues(compose), ...limitIssues(compose)];
+  const issues = [
+    ...referenceIssues(compose),
+    ...limitIssues(compose),
+    ...accessIssues(compose.networks, compose.access),
+  ];
   return issues.length === 0 ? { compose } : { issues };
 }
 
@@ -136,6 +143,7 @@ function withPeersAsListed(compose: Compose): Compose {
         fallback_peer: server.fallback_peer && listed(server.fallback_peer),
       },
     }),
+    ...(compose.networks && { networks: compose.networks.map((one) => ({ ...one, peers: one.peers.map(listed) })) }),
     services: compose.services.map((service) => ({
       ...service,
       source_peer: listed(service.source_peer),
@@ -158,10 +166,15 @@ function referenceIssues(compose: Compose): Issue[] {
       path: ["peers", index, "address"],
       message: "is used twice",
     })),
-    ...repeated(compose.services.map((service) => service.name)).map((index) => ({
-      path: ["services", index, "name"],
-      message: "is used twice",
-    })),
+    ...(["networks", "access", "services"] as const).flatMap((section) =>
+      repeated(compose[section]?.map(({ name }) => name) ?? []).map((index) => ({
+        path: [section, index, "name"],
+        message: "is used twice",
+      })),
+    ),
+    ...(compose.networks ?? []).flatMap(({ peers }, index) =>
+      peers.flatMap((peer) => unknown(["networks", index, "peer"], peer)),
+    ),
     ...unknown(["server", "peer"], server?.peer),
     ...unknown(["server", "fallback_peer"], server?.fallback_peer),
     ...(server?.peer !== undefined && server.peer === server.fallback_peer

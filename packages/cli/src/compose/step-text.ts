@@ -1,3 +1,4 @@
+import { accessStepText } from "./access-plan.ts";
 import type { Plan, Step } from "./plan.ts";
 
 /** One line for a step. */
@@ -17,6 +18,10 @@ export function stepText(step: Step): string {
       return `update service ${step.service.name}: ${step.differs.join(", ")}`;
     case "delete_service":
       return `delete service ${step.name} (${step.id}): ${REASON_TO_DELETE[step.why]}`;
+    case "approve_service":
+      return `approve service ${step.current.name}`;
+    default:
+      return accessStepText(step);
   }
 }
 
@@ -27,20 +32,37 @@ const REASON_TO_DELETE = {
 };
 
 export function planText(plan: Plan): string {
-  const steps =
-    plan.steps.length === 0
-      ? ["Nothing to do: the cluster matches the file."]
-      : plan.steps.map((step, index) => `${String(index + 1).padStart(3)}. ${stepText(step)}`);
+  const steps = isEqual(plan)
+    ? ["Nothing to do: the cluster matches the file."]
+    : plan.steps.map((step, index) => `${String(index + 1).padStart(3)}. ${stepText(step)}`);
   const away = plan.unreachable.map(({ peer, reason }) => `  !  ${peer} cannot be reached: ${reason}`);
-  return [...steps, ...away].join("\n");
+  const { opens, closes, unlisted } = plan.access;
+  const staying = unlisted.map(
+    (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
+  );
+  return [...steps, ...accessLines("opens", opens), ...accessLines("closes", closes), ...staying, ...away].join("\n");
+}
+
+const ACCESS_LINES_SHOWN = 50;
+
+function accessLines(verb: string, all: readonly string[]): string[] {
+  const more = all.length - ACCESS_LINES_SHOWN;
+  const texts = [...all.slice(0, ACCESS_LINES_SHOWN), ...(more > 0 ? [`${more} more, which --json lists`] : [])];
+  return texts.map((text) => `     ${verb.padEnd(6)} ${text}`);
+}
+
+/** Whether the cluster has nothing more and nothing less than the file asks for. Services that are not in the file do not count. */
+export function isEqual({ steps, access }: Plan): boolean {
+  return steps.length === 0 && access.unlisted.length === 0;
 }
 
 /** The plan for JSON and YAML output. */
 export function planValue(plan: Plan) {
   return {
-    equal: plan.steps.length === 0 && plan.unreachable.length === 0,
+    equal: isEqual(plan) && plan.unreachable.length === 0,
     steps: plan.steps.map((step) => ({ type: step.type, text: stepText(step) })),
     unreachable: plan.unreachable,
     unlisted_services: plan.unlisted,
+    access: plan.access,
   };
 }

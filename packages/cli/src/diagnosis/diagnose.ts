@@ -14,14 +14,19 @@ const SEVERITIES = ["failing", "warning", "note"] as const;
 /** TCP slows down considerably beyond this share. */
 const HIGH_LOSS = 0.02;
 
-/** Finds what is wrong from the reports of all peers. Pure. The worst comes first. */
-export function diagnose(answers: readonly MemberReply<Report>[], services: readonly Service[]): Diagnosis[] {
+/** Finds what is wrong from the reports of all peers. `others` were found elsewhere. Pure. The worst comes first. */
+export function diagnose(
+  answers: readonly MemberReply<Report>[],
+  services: readonly Service[],
+  others: readonly Diagnosis[] = [],
+): Diagnosis[] {
   const reports = answers.flatMap((answer) => (answer.type === "answer" ? [answer.value] : []));
   const found = [
     ...answers.flatMap(noAnswerFaults),
     ...reports.flatMap(ownFaults),
     ...reports.flatMap((report) => linkFaults(report, reports)),
     ...versionFaults(reports),
+    ...others,
     ...shadowedRoutes(
       services,
       answers.map(({ peer }) => peer),

@@ -1,12 +1,14 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
+import { warnOfOutdated } from "../../access/view.ts";
+import { isAccessStep } from "../../compose/access-plan.ts";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import type { Compose } from "../../compose/schema.ts";
-import { planText, planValue, stepText } from "../../compose/step-text.ts";
+import { isEqual, planText, planValue, stepText } from "../../compose/step-text.ts";
 import {
   composeAt,
   composePath,
@@ -26,9 +28,9 @@ import { say } from "../../view/output.ts";
 export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
   static override description = [
-    "Bootstraps new hosts, adds them to the cluster, creates and updates services, and waits until all peers have the new",
-    "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes services only",
-    "with --prune, or if a peer has two of one name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
+    "Bootstraps new hosts, adds them to the cluster, creates and updates networks, rules and services, and waits until all peers have the new",
+    "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes the others only",
+    "with --prune, or if a peer has two services of one name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
     `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
@@ -46,7 +48,9 @@ export default class ComposeApply extends ClusterCommand {
     "save-config": Flags.boolean({ summary: "Save a new cluster in the configuration and make it the current one." }),
     "credentials-file": credentialsFileFlag,
     "dry-run": Flags.boolean({ summary: "Show the plan and change nothing." }),
-    prune: Flags.boolean({ summary: "Delete services that are not in the file, after a confirmation." }),
+    prune: Flags.boolean({
+      summary: "Delete services, networks and rules that are not in the file, after a confirmation.",
+    }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
     ...readingFlags,
     "skip-validate": Flags.boolean({ summary: "Skip the warnings and the check of the license's limits." }),
@@ -77,11 +81,14 @@ export default class ComposeApply extends ClusterCommand {
     }
     const license = isBootstrapping ? readLicense(licensePath(compose, path, flags["license-file"])) : undefined;
     if (isValidating) await checkLicense(prepared, license);
-    if (plan.steps.length > 0 || plan.unreachable.length > 0) say(planText(plan));
+    if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
+    const removed = plan.steps.filter(({ type }) => type === "delete_network" || type === "delete_rule").length;
+    if (removed > 0) await confirm(`Delete ${removed} of the networks and rules?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     const applied = await applyPlan(prepared, { access, license, ...options });
+    if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) await warnOfOutdated(prepared.hub.client);
     this.print(flags, appliedValue(applied), () => appliedText(applied, flags.prune ? [] : plan.unlisted));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }

@@ -1,7 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { fileWarnings } from "../../compose/checks.ts";
 import { accessFrom, prepare } from "../../compose/prepare.ts";
-import { planText, planValue } from "../../compose/step-text.ts";
+import { isEqual, planText, planValue } from "../../compose/step-text.ts";
 import {
   composeAt,
   composePath,
@@ -18,14 +18,14 @@ const DIFFERENT = 2;
 export default class ComposeDiff extends ClusterCommand {
   static override summary = "Show what arctic compose apply would change.";
   static override description =
-    "Changes nothing. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
+    "Changes nothing. Says which access between networks opens and closes. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
   static override examples = ["arctic compose diff cluster.yaml"];
   static override args = fileArgs;
   static override flags = {
     file: fileFlag,
     "credentials-file": credentialsFileFlag,
     ...readingFlags,
-    prune: Flags.boolean({ summary: "Also report services that are not in the file." }),
+    prune: Flags.boolean({ summary: "Also report services, networks and rules that are not in the file." }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
   };
 
@@ -38,6 +38,6 @@ export default class ComposeDiff extends ClusterCommand {
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const { plan } = await prepare(compose, access, options);
     this.print(flags, planValue(plan), () => planText(plan));
-    if (plan.steps.length > 0) process.exitCode = DIFFERENT;
+    if (!isEqual(plan)) process.exitCode = DIFFERENT;
   }
 }

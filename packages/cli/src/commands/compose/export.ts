@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { observeAccess } from "../../compose/access-plan.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
 import { writeNew } from "../../host/files.ts";
@@ -27,7 +28,7 @@ export default class ComposeExport extends ClusterCommand {
     const { flags } = await this.parse(ComposeExport);
     const { client } = await this.connect(flags);
     const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-    const value = composeFrom(peers, services, flags["license-file"]);
+    const value = composeFrom(peers, services, flags["license-file"], await observeAccess(client));
     const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
     if (flags.out === undefined) process.stdout.write(text);
     else writeNew(flags.out, text, 0o644, "the compose file");

@@ -5,6 +5,8 @@ import { pickService } from "../../session/pick.ts";
 
 export default class ServicesDelete extends ClusterCommand {
   static override summary = "Delete a service.";
+  static override description =
+    "An operator can delete it also while its source peer is away. Its exit then refuses its traffic.";
   static override examples = ["arctic services delete web --yes"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
@@ -15,7 +17,7 @@ export default class ServicesDelete extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), args.service);
     await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
-    await client.deleteService(service.id);
+    await client.ifMatch(service.etag).deleteService(service.id);
     this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
   }
 }

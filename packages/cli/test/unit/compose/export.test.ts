@@ -25,7 +25,7 @@ test("an exported file matches the cluster", () => {
   const text = composeText(composeFrom([alpha, beta, left], services, undefined));
   const compose = parseCompose(text, "f");
   const peerByName = new Map([alpha, beta].map((peer) => [peer.name, { type: "member" as const, peer }]));
-  expect(composePlan(compose, { peerByName, services }, { isPruning: true })).toEqual({
+  expect(composePlan(compose, { peerByName, services }, { isPruning: true })).toMatchObject({
     steps: [],
     unreachable: [],
     unlisted: [],

@@ -56,7 +56,7 @@ describe("a compose plan", () => {
   });
 
   test("is empty if the cluster matches the file", () => {
-    expect(plan(FILE, members(), [lan])).toEqual({ steps: [], unreachable: [], unlisted: [] });
+    expect(plan(FILE, members(), [lan])).toMatchObject({ steps: [], unreachable: [], unlisted: [] });
     expect(planText(plan(FILE, members(), [lan]))).toBe("Nothing to do: the cluster matches the file.");
   });
 

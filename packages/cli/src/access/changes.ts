@@ -1,0 +1,60 @@
+/** Changes of networks and rules that several commands make. */
+import type { Client, Network, NetworkInput } from "@arctic/agent/client";
+import type { PeerId } from "@arctic/core";
+import { readName } from "@arctic/core/access";
+import { EXIT, Failure, valueFrom } from "../host/failure.ts";
+import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
+
+/** The network or rule of that name. */
+export function pickNamed<T extends { readonly name: string }>(
+  what: "network" | "rule",
+  all: readonly T[],
+  text: string,
+): T {
+  const name = valueFrom(`the ${what}`, text, readName);
+  const found = all.find((one) => one.name === name);
+  if (found !== undefined) return found;
+  const candidates = all.map((one) => one.name);
+  throw new Failure(EXIT.general, "NOT_FOUND", `there is no ${what} "${text}".`, {
+    next:
+      all.length === 0 ? `The cluster has no ${what}s.` : `Existing ${what}s: ${candidates.slice(0, 20).join(", ")}`,
+    details: { candidates },
+  });
+}
+
+/** What `putNetwork` needs to leave the network as it is. */
+export function inputOf({ cidr, as, peer_ids, groups, masquerade }: Network): NetworkInput {
+  return { cidr, as, peer_ids, groups, masquerade };
+}
+
+interface SiteFlags {
+  readonly network?: string | undefined;
+  readonly "network-name"?: string | undefined;
+  readonly group?: readonly string[] | undefined;
+  readonly as?: string | undefined;
+  readonly masquerade?: boolean | undefined;
+}
+
+/**
+ * Names the LAN of a new peer, if the flags have one. It replaces the network of an earlier invitation that no host has used.
+ * @param peerName absent if the peer has none yet
+ */
+export async function addSite(
+  client: Client,
+  flags: SiteFlags,
+  peer: PeerId,
+  peerName?: string,
+): Promise<Network | undefined> {
+  const { network: cidr, group, as, masquerade } = flags;
+  if (cidr === undefined) return undefined;
+  const [networks, peers] = await Promise.all([client.allNetworks(), client.allPeers()]);
+  const unused = networks.find(
+    (one) =>
+      (one.as ?? one.cidr) === (as ?? cidr) &&
+      one.name === (flags["network-name"] ?? one.name) &&
+      !peers.some(({ id }) => one.peer_ids.includes(id)),
+  );
+  const name = flags["network-name"] ?? unused?.name ?? freeName(nameFrom(peerName ?? as ?? cidr), networks);
+  const writer = unused === undefined ? client.ifNew() : client.ifMatch(unused.etag);
+  return writer.putNetwork(name, { ...networkFieldsFrom({ group, as, masquerade }, []), cidr, peer_ids: [peer] });
+}

@@ -1,0 +1,88 @@
+/** Which access a change of networks and rules opens and closes. */
+import {
+  type Access,
+  contains,
+  formatPorts,
+  isCarried,
+  joinPorts,
+  type Match,
+  type PortRange,
+  type Selection,
+} from "@arctic/core/access";
+import { type Cidr, formatCidr } from "@arctic/core/cidr";
+
+export interface AccessDifference {
+  /** Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. */
+  readonly opens: readonly string[];
+  readonly closes: readonly string[];
+}
+
+export function accessDifference(before: Access, after: Access): AccessDifference {
+  const [was, is] = [grantsOf(before), grantsOf(after)];
+  return { opens: beyond(is, was), closes: beyond(was, is) };
+}
+
+/** What one rule allows between two networks, or parts of them. */
+interface Grant {
+  readonly pair: string;
+  readonly source: Cidr;
+  readonly destination: Cidr;
+  readonly ports: Match["ports"];
+}
+
+function grantsOf({ rules }: Access): Grant[] {
+  const partsOf = (side: readonly Selection[]) =>
+    side.flatMap(({ selector, networks, addresses }) =>
+      networks.map((network) => {
+        const isPart = selector.includes("/") && addresses.length === 1;
+        return { network, cidr: (isPart ? addresses[0] : undefined) ?? network.addresses };
+      }),
+    );
+  return rules.flatMap(({ from, to, ports }) => {
+    const servers = partsOf(to);
+    return partsOf(from).flatMap((client) =>
+      servers
+        .filter(({ network }) => isCarried(client.network, network))
+        .map(({ network, cidr }) => ({
+          pair: `${client.network.name} ${network.name}`,
+          source: client.cidr,
+          destination: cidr,
+          ports,
+        })),
+    );
+  });
+}
+
+/** The lines for what `grants` allow and `others` do not. */
+function beyond(grants: readonly Grant[], others: readonly Grant[]): string[] {
+  const othersByPair = Map.groupBy(others, ({ pair }) => pair);
+  const byEnds = Map.groupBy(grants, ({ pair, source, destination }) => {
+    const [from, to] = pair.split(" ");
+    return `${from} (${formatCidr(source)}) → ${to} (${formatCidr(destination)})`;
+  });
+  return [...byEnds].flatMap(([ends, same]) => {
+    const { pair, source, destination } = same[0] as Grant;
+    const around = (othersByPair.get(pair) ?? []).filter(
+      (one) => contains(one.source, source) && contains(one.destination, destination),
+    );
+    const text = portsBeyond(joinPorts(same.map(({ ports }) => ports)), joinPorts(around.map(({ ports }) => ports)));
+    return text === "" ? [] : `${ends}: ${text}`;
+  });
+}
+
+function portsBeyond(ports: Match["ports"], others: Match["ports"]): string {
+  if (others === undefined) return "";
+  if (ports === undefined)
+    return others.length === 0 ? "all ports" : `all ports except ${others.map(formatPorts).join(",")}`;
+  const left = others.reduce((ranges, other) => ranges.flatMap((range) => rangeWithout(range, other)), ports);
+  return left.map(formatPorts).join(",");
+}
+
+function rangeWithout(range: PortRange, { protocol, first, last }: PortRange): PortRange[] {
+  if (range.protocol !== protocol || last < range.first || first > range.last) return [range];
+  const sides = [
+    { protocol, first: Math.max(1, range.first), last: first - 1 },
+    { protocol, first: last + 1, last: range.last },
+  ];
+  return sides.filter((side) => side.first <= side.last);
+}

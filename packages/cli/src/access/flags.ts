@@ -1,0 +1,109 @@
+/** The flags that describe networks and rules. */
+import type { NetworkInput, Peer, RuleInput } from "@arctic/agent/client";
+import { readName, readPorts, readSelector } from "@arctic/core/access";
+import { listReader, type Reader, readNetwork } from "@arctic/core/readers";
+import * as Flags from "@oclif/core/flags";
+import { usageFailure, valueFrom } from "../host/failure.ts";
+import { flagReadBy } from "../oclif/read-flags.ts";
+import { pickPeer } from "../session/pick.ts";
+
+/** A flag that may be repeated, and whose values may have commas between them. */
+const listFlag = (helpValue: string, summary: string, more: { required?: boolean; dependsOn?: string[] } = {}) =>
+  Flags.string({ helpValue, summary, multiple: true, multipleNonGreedy: true, ...more });
+
+export const nameFlag = flagReadBy(readName);
+export const cidrFlag = flagReadBy(readNetwork);
+
+/** It replaces the global flag `--peer`. */
+export const gatewayFlag = (required: boolean) =>
+  listFlag("PEER", "Name or id of its gateway. Several are used in this order, each while those before it are down.", {
+    required,
+  });
+
+/** @param dependsOn the flag that names the network, if it is optional */
+export const networkFlags = (...dependsOn: string[]) => ({
+  group: listFlag("NAME", "Groups of the network, with commas between them. Rules can name a group.", { dependsOn }),
+  as: cidrFlag({
+    helpValue: "CIDR",
+    dependsOn,
+    summary: "The addresses by which other sites know it, if its own overlap another network. Mapped one to one.",
+  }),
+  masquerade: Flags.boolean({
+    allowNo: true,
+    dependsOn,
+    summary:
+      "Its servers see the gateway's address instead of the client's. Needed if the gateway is not their router.",
+  }),
+});
+
+/** For commands that add a peer together with its LAN. */
+export const siteFlags = {
+  network: cidrFlag({ helpValue: "CIDR", summary: "The LAN behind the host. It becomes a network of the cluster." }),
+  "network-name": nameFlag({ helpValue: "NAME", summary: "Name of that network.", dependsOn: ["network"] }),
+  ...networkFlags("network"),
+};
+
+export const ruleFlags = (required: boolean) => ({
+  from: listFlag("NETWORKS", "The clients: networks, groups, CIDRs inside networks, or all.", { required }),
+  to: listFlag("NETWORKS", "The servers: networks, groups, CIDRs inside networks, or all.", { required }),
+  ports: listFlag("PORTS", "Such as tcp/443,udp/5000-5100,icmp,gre, or all. Default: all."),
+});
+
+interface NetworkFlags {
+  readonly peer?: readonly string[] | undefined;
+  readonly group?: readonly string[] | undefined;
+  readonly as?: string | undefined;
+  readonly masquerade?: boolean | undefined;
+}
+
+/** The fields that the flags set. `--group ""` sets an empty list. */
+export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): Partial<NetworkInput> {
+  const { peer, group, as, masquerade } = flags;
+  const names = peer?.flatMap((text) => (peers.some(({ name }) => name === text) ? text : text.split(",")));
+  return {
+    ...(names === undefined ? {} : { peer_ids: names.map((text) => pickPeer(peers, text.trim()).id) }),
+    ...(group === undefined ? {} : { groups: listFrom("--group", group, readName) }),
+    ...(as === undefined ? {} : { as }),
+    ...(masquerade === undefined ? {} : { masquerade }),
+  };
+}
+
+/** The fields that the flags set. `--ports all` sets `ports` to `undefined`. */
+export function ruleFieldsFrom(
+  flags: Partial<Record<keyof RuleInput, readonly string[] | undefined>>,
+): Partial<RuleInput> {
+  const filled = (name: string, texts: readonly string[], reader: Reader<string>): string[] => {
+    const values = listFrom(`--${name}`, texts, reader);
+    if (values.length > 0) return values;
+    throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
+  };
+  const { from, to, ports } = flags;
+  const isAll = /^\s*(all|any)\s*$/i.test(ports?.join() ?? "");
+  return {
+    ...(from === undefined ? {} : { from: filled("from", from, readSelector) }),
+    ...(to === undefined ? {} : { to: filled("to", to, readSelector) }),
+    ...(ports === undefined ? {} : { ports: isAll ? undefined : filled("ports", ports, readPorts) }),
+  };
+}
+
+function listFrom(flag: string, texts: readonly string[], reader: Reader<string>): string[] {
+  const readList = listReader(reader);
+  return [...new Set(texts.flatMap((text) => valueFrom(flag, text, (given) => readList(String(given)))))];
+}
+
+/** Turns any text into the name of a network or a rule. */
+export function nameFrom(text: string): string {
+  const plain = text
+    .toLowerCase()
+    .replace(/[^a-z0-9._-]+/g, "-")
+    .replace(/^[._-]+|-+$/g, "");
+  return (/[a-z]/.test(plain) && plain !== "all" ? plain : `net-${plain}`).slice(0, 60);
+}
+
+/** The name, with a number if it is taken. */
+export function freeName(name: string, taken: readonly { readonly name: string }[]): string {
+  const names = new Set(taken.map((one) => one.name));
+  let free = name;
+  for (let number = 2; names.has(free); number += 1) free = `${name}-${number}`;
+  return free;
+}

@@ -1,0 +1,70 @@
+import type { AccessStatus, Client, Network, Peer, Rule } from "@arctic/agent/client";
+import type { Color, Paint } from "../view/color.ts";
+import { say } from "../view/output.ts";
+import { table } from "../view/table.ts";
+
+const COLORS: Readonly<Record<string, Color>> = { active: "green", degraded: "yellow", inactive: "red" };
+
+export function networksTable(networks: readonly Network[], peers: readonly Peer[], paint: Paint): string {
+  if (networks.length === 0) return "The cluster has no networks. To name a LAN: arctic networks add CIDR --peer PEER";
+  return table<Network>(
+    [
+      { head: "name", cell: ({ name }) => name },
+      { head: "cidr", cell: ({ cidr }) => cidr },
+      { head: "as", cell: ({ as = "" }) => as },
+      { head: "gateways", cell: (network) => gatewaysText(network, peers) },
+      { head: "groups", cell: ({ groups }) => groups.join(",") },
+      { head: "masquerade", cell: ({ masquerade }) => (masquerade ? "yes" : "") },
+      { head: "state", cell: ({ state }) => (state === "unknown" ? "-" : state), color: (cell) => COLORS[cell] },
+      { head: "problem", cell: ({ problem, reason }) => problem ?? reason ?? "" },
+    ],
+    networks,
+    paint,
+  );
+}
+
+export function rulesTable(rules: readonly Rule[], paint: Paint): string {
+  if (rules.length === 0) return "The cluster has no rules. To allow connections: arctic access allow --from A --to B";
+  return table<Rule>(
+    [
+      { head: "name", cell: ({ name }) => name },
+      { head: "from", cell: ({ from }) => from.join(",") },
+      { head: "to", cell: ({ to }) => to.join(",") },
+      { head: "ports", cell: ({ ports }) => ports?.join(",") ?? "all" },
+      { head: "problem", cell: ({ problem = "" }) => problem },
+    ],
+    rules,
+    paint,
+  );
+}
+
+/** `10.1.0.0/24 behind paris, in the group branches`. */
+export function networkText(network: Network, peers: readonly Peer[]): string {
+  const { cidr, as, groups, masquerade } = network;
+  return [
+    `${cidr}${as === undefined ? "" : ` as ${as}`} behind ${gatewaysText(network, peers)}`,
+    ...(groups.length === 0 ? [] : [`in the ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}`]),
+    ...(masquerade ? ["masqueraded"] : []),
+  ].join(", ");
+}
+
+/** `branches → hq on tcp/443`. */
+export function ruleText({ from, to, ports }: Pick<Rule, "from" | "to" | "ports">): string {
+  return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}`;
+}
+
+function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): string {
+  return peer_ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(",");
+}
+
+/** Names the peers on which a change of networks, rules or approvals has no effect. */
+export async function warnOfOutdated(client: Client): Promise<void> {
+  const text = outdatedText(await client.getAccess());
+  if (text !== undefined) say(`Warning: ${text}`);
+}
+
+export function outdatedText({ outdated_peers }: AccessStatus): string | undefined {
+  if (outdated_peers.length === 0) return undefined;
+  const names = outdated_peers.map(({ name }) => name).join(", ");
+  return `upgrade Arctic on ${names}. Until then, no traffic of networks enters or leaves there, and services that leave there are carried without an approval.`;
+}

@@ -1,0 +1,36 @@
+import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { ruleText, warnOfOutdated } from "../../access/view.ts";
+import { EXIT, Failure } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class AccessAllow extends ClusterCommand {
+  static override summary = "Allow connections from some networks to others.";
+  static override description =
+    "Answers pass by themselves. Rules only allow, so their order does not matter. `all` is every network, also those added later, " +
+    "except the internet.";
+  static override examples = [
+    "arctic access allow --name web --from branches --to hq --ports tcp/443,udp/53,icmp",
+    "arctic access allow --name mesh --from all --to all",
+  ];
+  static override flags = {
+    name: nameFlag({ helpValue: "NAME", summary: "Name of the rule. Default: its two sides, such as branches-to-hq." }),
+    ...ruleFlags(true),
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(AccessAllow);
+    const input = { from: [], to: [], ...ruleFieldsFrom(flags) };
+    const { client } = await this.connect(flags);
+    const rules = await client.allRules();
+    const same = rules.find((one) => ruleText(one) === ruleText(input) && one.name === (flags.name ?? one.name));
+    const name = flags.name ?? same?.name ?? freeName(nameFrom(`${input.from[0]}-to-${input.to[0]}`), rules);
+    const other = rules.find((one) => one.name === name && one !== same);
+    if (other !== undefined)
+      throw new Failure(EXIT.general, "ALREADY_EXISTS", `the rule ${name} exists already: ${ruleText(other)}.`, {
+        next: `Choose another --name, or change it with arctic access update ${name}.`,
+      });
+    const rule = same ?? (await client.ifNew().putRule(name, input));
+    await warnOfOutdated(client);
+    this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);
+  }
+}

@@ -1,0 +1,27 @@
+import * as Args from "@oclif/core/args";
+import { pickNamed } from "../../access/changes.ts";
+import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { ruleText, warnOfOutdated } from "../../access/view.ts";
+import { usageFailure } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class AccessUpdate extends ClusterCommand {
+  static override summary = "Change a rule.";
+  static override description =
+    "Each flag replaces the whole list. Open connections end if no rule allows them any more.";
+  static override examples = ["arctic access update web --ports tcp/443,tcp/8443"];
+  static override args = { rule: Args.string({ required: true, ignoreStdin: true, description: "Name of the rule." }) };
+  static override flags = ruleFlags(false);
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(AccessUpdate);
+    const fields = ruleFieldsFrom(flags);
+    if (Object.keys(fields).length === 0)
+      throw usageFailure("there is nothing to change.", "Add --from, --to or --ports.");
+    const { client } = await this.connect(flags);
+    const { name, from, to, ports, etag } = pickNamed("rule", await client.allRules(), args.rule);
+    const rule = await client.ifMatch(etag).putRule(name, { from, to, ports, ...fields });
+    await warnOfOutdated(client);
+    this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);
+  }
+}

@@ -1,0 +1,57 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Network, NetworkInput } from "@arctic/agent/client";
+import { readNetwork } from "@arctic/core/readers";
+import * as Args from "@oclif/core/args";
+import { inputOf } from "../../access/changes.ts";
+import { freeName, gatewayFlag, nameFlag, nameFrom, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
+import { networkText, warnOfOutdated } from "../../access/view.ts";
+import { EXIT, Failure, valueFrom } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class NetworksAdd extends ClusterCommand {
+  static override summary = "Name a LAN and its gateway.";
+  static override description =
+    "Nothing reaches the network until a rule allows it: see arctic access allow. The network 0.0.0.0/0 is the internet behind its " +
+    "gateway. Adding a network again with the same name and another peer gives it a second gateway.";
+  static override examples = [
+    "arctic networks add 10.1.0.0/24 --peer paris --name hq",
+    "arctic networks add 192.168.1.0/24 --peer lyon --group branches --as 10.201.1.0/24",
+  ];
+  static override args = {
+    cidr: Args.string({ required: true, ignoreStdin: true, description: "The addresses of the LAN." }),
+  };
+  static override flags = {
+    name: nameFlag({ helpValue: "NAME", summary: "Name of the network. Default: that of its gateway, or internet." }),
+    peer: gatewayFlag(true),
+    ...networkFlags(),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags: given } = await this.parse(NetworksAdd);
+    const flags = { ...given, peer: undefined };
+    const cidr = valueFrom("the network", args.cidr, readNetwork);
+    const { client } = await this.connect(flags);
+    const [peers, networks] = await Promise.all([client.allPeers(), client.allNetworks()]);
+    const input = { peer_ids: [], ...networkFieldsFrom(given, peers), cidr };
+    const gateway = peers.find(({ id }) => id === input.peer_ids[0]);
+    const same = networks.find((one) => one.cidr === cidr && isDeepStrictEqual(one.peer_ids, input.peer_ids));
+    const usual = cidr.endsWith("/0") ? "internet" : nameFrom(gateway?.name ?? cidr);
+    const name = flags.name ?? same?.name ?? freeName(usual, networks);
+    const before = networks.find((one) => one.name === name);
+    const network =
+      before === undefined
+        ? await client.ifNew().putNetwork(name, input)
+        : await client.ifMatch(before.etag).putNetwork(name, withGateways(before, input));
+    await warnOfOutdated(client);
+    this.print(flags, network, () => `The network ${name} is ${networkText(network, peers)}.`);
+  }
+}
+
+/** The existing network with more gateways. Throws a failure if the input differs from it in anything else. */
+function withGateways(before: Network, { peer_ids, ...others }: NetworkInput): NetworkInput {
+  const kept = inputOf(before);
+  if (isDeepStrictEqual(kept, { ...kept, ...others })) return { ...kept, peer_ids: [...kept.peer_ids, ...peer_ids] };
+  throw new Failure(EXIT.general, "ALREADY_EXISTS", `the network ${before.name} exists already, as ${before.cidr}.`, {
+    next: `Choose another --name, or change it with arctic networks update ${before.name}.`,
+  });
+}

@@ -1,0 +1,23 @@
+import * as Args from "@oclif/core/args";
+import { pickNamed } from "../../access/changes.ts";
+import { confirm } from "../../host/prompt.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class NetworksDelete extends ClusterCommand {
+  static override summary = "Delete a network.";
+  static override description =
+    "Its open connections end, and other gateways route its addresses as they did before. Rules that name it must be changed or deleted first.";
+  static override examples = ["arctic networks delete lyon --yes"];
+  static override args = {
+    network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(NetworksDelete);
+    const { client } = await this.connect(flags);
+    const { name, cidr, etag } = pickNamed("network", await client.allNetworks(), args.network);
+    await confirm(`Delete the network ${name} (${cidr})?`, flags);
+    await client.ifMatch(etag).deleteNetwork(name);
+    this.print(flags, { deleted: name }, () => `Deleted the network ${name}.`);
+  }
+}

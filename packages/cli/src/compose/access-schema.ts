@@ -1,0 +1,71 @@
+/** The sections `networks` and `access` of a compose file. */
+import { networkInputSchema, readBy, ruleInputSchema } from "@arctic/agent/client";
+import type { PeerId } from "@arctic/core";
+import { Access, isMappable, MOST, type Network, readName } from "@arctic/core/access";
+import * as z from "zod";
+import type { Issue } from "../config/yaml-issue.ts";
+
+const name = readBy(readName, z.string());
+
+/** A list may also be one text with commas in it. */
+const listOr = <T>(list: z.ZodType<T>) =>
+  z.preprocess((given) => (typeof given === "string" ? given.split(",").map((item) => item.trim()) : given), list);
+
+const peers = listOr(z.array(z.string().min(1)).min(1).max(MOST.gateways));
+const groups = listOr(networkInputSchema.shape.groups);
+
+export const networkSchema = z
+  .strictObject({
+    name,
+    cidr: networkInputSchema.shape.cidr,
+    as: networkInputSchema.shape.as,
+    peer: peers.optional(),
+    peers: peers.optional(),
+    group: groups.optional(),
+    groups: groups.optional(),
+    masquerade: networkInputSchema.shape.masquerade,
+  })
+  .refine(({ peer, peers }) => (peer ?? peers) !== undefined, "needs a peer")
+  .refine(({ cidr, as }) => as === undefined || isMappable(cidr, as), {
+    message: "needs the family and the size of cidr",
+    path: ["as"],
+  })
+  .transform(({ name, cidr, as, peer = [], peers = [], group = [], groups = [], masquerade = false }) => ({
+    ...{ name, cidr, as: as === cidr ? undefined : as, masquerade },
+    peers: [...new Set([...peer, ...peers])],
+    groups: [...new Set([...group, ...groups])],
+  }));
+export type ComposeNetwork = z.infer<typeof networkSchema>;
+
+const isEveryPort = (given: unknown): boolean => /^(all|any)$/i.test(String(given));
+
+export const ruleSchema = z.strictObject({
+  name,
+  from: listOr(ruleInputSchema.shape.from),
+  to: listOr(ruleInputSchema.shape.to),
+  ports: z
+    .preprocess((given) => (isEveryPort(given) ? undefined : given), listOr(ruleInputSchema.shape.ports))
+    .optional(),
+});
+export type ComposeRule = z.infer<typeof ruleSchema>;
+
+/** The network with its gateways' ids. A peer that has no id yet keeps its name. */
+export function networkOf({ peers, ...network }: ComposeNetwork, idOf: (peer: string) => string | undefined): Network {
+  return { ...network, peer_ids: peers.map((peer) => (idOf(peer) ?? peer) as PeerId) };
+}
+
+/** Networks that overlap, and rules that name what the file does not have. */
+export function accessIssues(networks: readonly ComposeNetwork[] = [], rules: readonly ComposeRule[] = []): Issue[] {
+  const access = new Access(
+    networks.map((network) => networkOf(network, () => undefined)),
+    [],
+  );
+  const issue = (path: PropertyKey[], message: string | undefined): Issue[] =>
+    message === undefined ? [] : [{ path, message }];
+  const conflicts = networks.flatMap((network, at) => {
+    const conflict = access.conflictOf(network.name);
+    return issue(["networks", at], conflict && `${network.name} ${conflict.replace("with --as", "with the field as")}`);
+  });
+  if (conflicts.length > 0) return conflicts;
+  return rules.flatMap((rule, at) => issue(["access", at], access.problemOfRule(rule)?.replace(/: .*/, "")));
+}
