@@ -1,0 +1,141 @@
+import { randomBytes } from "node:crypto";
+import type { PeerId } from "@arctic/core";
+import { Access, type Network, type Rule } from "@arctic/core/access";
+import type { DataplaneClient, PlanPeer } from "@arctic/dataplane";
+import { planFromAccess } from "../../packages/agent/src/network/plan-from-access.ts";
+import { startPair } from "../../packages/dataplane/test/system/support/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer } from "../../packages/dataplane/test/system/support/plans.ts";
+import { namespaceNamed, pidsOf, residentMb } from "../dataplane/load.ts";
+import { BUILT } from "../dataplane/testbeds.ts";
+import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
+import { limited, median, type Row, row } from "../support/report.ts";
+
+/**
+ * One real host with the plan for many sites and rules, beside the same host with two sites and one rule. Only one other site exists.
+ * A `branch` has rules to a few sites. A `hub` has rules to and from all of them, and so a tunnel to each.
+ */
+
+export interface Size {
+  readonly sites: number;
+  readonly rules: number;
+  readonly seconds: number;
+}
+
+const ROUNDS = 3;
+const SERVER = "10.71.3.2";
+const lan = { groups: [], masquerade: false };
+const REAL: readonly Network[] = [
+  { ...lan, name: "here", cidr: "10.71.1.0/24", peer_ids: [PEER_A] },
+  { ...lan, name: "there", cidr: "10.71.3.0/24", peer_ids: [PEER_B] },
+];
+const MEASURED: Rule = { name: "measured", from: ["here"], to: ["there"] };
+
+export async function largePlanRows(role: "branch" | "hub", size: Size): Promise<Row[]> {
+  const pair = await startPair(["--workers", "1"], BUILT);
+  try {
+    const { world } = pair;
+    await serveDownloads(world, "server");
+    const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
+    const { networks, rules, peers } = company(role, size);
+    const all = [planPeer(PEER_B, "b", ["10.71.2.2"], b), ...peers];
+    await apply(pair.client("b"), PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], a)], REAL, [MEASURED]);
+    const measure = async (someNetworks: readonly Network[], someRules: readonly Rule[]) => {
+      const ms = await apply(pair.client("a"), PEER_A, all, someNetworks, someRules);
+      const mbit = mbitOf(await download(world, "client", SERVER, size.seconds));
+      return { ms, mbit, mb: residentMb(pidsOf(namespaceNamed(world.name("a")), /dataplane\/dist|wireguard-go/)) };
+    };
+    await apply(pair.client("a"), PEER_A, all, REAL, [MEASURED]);
+    await pair.active("a");
+    type Measured = Awaited<ReturnType<typeof measure>>;
+    const rounds: { small: Measured; large: Measured; changeMs: number }[] = [];
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const [small, large] = [await measure(REAL, [MEASURED]), await measure(networks, rules)];
+      const changed = [...rules, { ...MEASURED, name: "added", from: ["there"], to: ["here"], ports: ["tcp/22"] }];
+      rounds.push({ small, large, changeMs: await apply(pair.client("a"), PEER_A, all, networks, changed) });
+    }
+    const of = (pick: (round: (typeof rounds)[number]) => number) => median(rounds.map(pick));
+    const what = `a ${role} among ${size.sites} sites and ${size.rules} rules`;
+    return [
+      limited(
+        `${what}: plan computed and applied`,
+        "ms",
+        of(({ large }) => large.ms),
+        1000,
+      ),
+      limited(
+        `${what}: one rule added`,
+        "ms",
+        of(({ changeMs }) => changeMs),
+        1000,
+      ),
+      limited(
+        `${what}: more memory of the data plane`,
+        "MB",
+        of(({ large }) => large.mb) - (rounds[0]?.small.mb ?? 0),
+        30,
+      ),
+      row(
+        `${what}: one stream`,
+        "Mbit/s",
+        of(({ large }) => large.mbit),
+        "two sites",
+        of(({ small }) => small.mbit),
+        { atLeast: 0.95 },
+      ),
+    ];
+  } finally {
+    await pair.destroy();
+  }
+}
+
+/** Returns the milliseconds from networks and rules to the data plane's answer. */
+async function apply(
+  client: DataplaneClient,
+  self: PeerId,
+  peers: readonly PlanPeer[],
+  networks: readonly Network[],
+  rules: readonly Rule[],
+) {
+  const startedAt = performance.now();
+  const { services, access } = planFromAccess(new Access(networks, rules), self);
+  const used = new Set(services.map(({ peer_id }) => peer_id));
+  await client.apply({
+    ...planOf(
+      self,
+      peers.filter(({ peer_id }) => used.has(peer_id)),
+      [...services],
+    ),
+    access,
+  });
+  return performance.now() - startedAt;
+}
+
+/** Sites in 20 groups. A quarter of the rules begin at a group, and every tenth concerns the hub. */
+function company(role: "branch" | "hub", size: Size) {
+  const numbers = Array.from({ length: size.sites - REAL.length }, (_, at) => at);
+  const idOf = (at: number): PeerId => `peer_01FX5ZZKBKACTAV9${String(at).padStart(10, "0")}`;
+  const peers = numbers.map((at) => ({
+    ...{ peer_id: idOf(at), name: `site${at}`, addresses: ["10.71.2.2"] },
+    pegasus: { port: 20_000 + at, tls_fingerprint: randomBytes(32).toString("hex") },
+    tunnel: { port: 20_000 + at, public_key: randomBytes(32).toString("base64url") },
+  }));
+  const networks = numbers.map((at) => ({
+    ...{ ...lan, name: `site${at}`, cidr: `10.${100 + (at >> 8)}.${at & 255}.0/24` },
+    ...{ peer_ids: [idOf(at)], groups: [`group${at % 20}`] },
+  }));
+  const siteAt = (number: number) => `site${(number * 7919) % numbers.length}`;
+  const every = role === "hub" ? 10 : 200;
+  const rules = Array.from({ length: size.rules }, (_, at): Rule => {
+    const [near, far] = [
+      at % every === 1 ? "here" : siteAt(at),
+      at % 4 === 0 ? `group${(at / 4) % 20}` : siteAt(at + 1),
+    ];
+    const [from, to] = at % (2 * every) === 1 ? [near, far] : [far, near];
+    return { name: `rule${at}`, from: [from], to: [to], ports: [`tcp/${1000 + at}`, `udp/${1000 + at}`] };
+  });
+  const star = [
+    { name: "in", from: ["all"], to: ["here"], ports: ["tcp/443"] },
+    { name: "out", from: ["here"], to: ["all"], ports: ["tcp/22"] },
+  ];
+  return { peers, networks: [...REAL, ...networks], rules: [...rules, ...(role === "hub" ? star : []), MEASURED] };
+}

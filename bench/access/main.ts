@@ -1,0 +1,29 @@
+import { parseArgs } from "node:util";
+import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { type Row, report } from "../support/report.ts";
+import { largePlanRows } from "./large-plan.ts";
+import { meshRows } from "./mesh.ts";
+
+/** Networks and rules at scale: a mesh of real sites, and one real host with the plan of a large company. */
+
+const { values } = parseArgs({
+  options: {
+    part: { type: "string", multiple: true },
+    "mesh-sites": { type: "string", default: "20" },
+    sites: { type: "string", default: "500" },
+    rules: { type: "string", default: "2000" },
+    seconds: { type: "string", default: "3" },
+    json: { type: "boolean" },
+  },
+});
+const parts = choiceFlag("part", values.part, ["mesh", "branch", "hub"] as const);
+const size = {
+  sites: numberFlag("sites", values.sites, 3),
+  rules: numberFlag("rules", values.rules, 1),
+  seconds: numberFlag("seconds", values.seconds, 1),
+};
+const meshSites = numberFlag("mesh-sites", values["mesh-sites"], 2);
+
+const rows: Row[] = [];
+for (const part of parts) rows.push(...(await (part === "mesh" ? meshRows(meshSites) : largePlanRows(part, size))));
+report(rows);
