@@ -16,7 +16,7 @@ const CHANGES = 5;
 export async function meshRows(count: number): Promise<Row[]> {
   const numbers = Array.from({ length: count }, (_, at) => at + 1);
   const world = await makeHosts(["wan", ...numbers.flatMap((number) => [`site${number}`, `lan${number}`])]);
-  const authority = createAuthority();
+  const authority = createAuthority("bench-root", { isLimited: true });
   try {
     await world.inside("wan", "sh", "-c", "ip link add br0 up type bridge && ip address add 10.70.0.254/24 dev br0");
     const sites: Site[] = [];
