@@ -174,6 +174,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   it("invites a host, and shows when it has joined", async () => {
     await follow("Peers");
     await follow("Invite a host");
+    await page.getByLabel("Addresses").fill("192.168.9.0/24");
+    await page.getByLabel("Name of the network").fill("branch");
     await press("Create a ticket");
     const [, ...join] = String(await page.locator("pre").textContent()).split(" ");
     const token = `${newcomer.config.stateDir}/recovery.token`;
@@ -182,12 +184,41 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByText("newcomer has joined the cluster").waitFor();
   });
 
+  it("shows who reaches whom, and follows changes of the rules", async () => {
+    const { client } = cluster.at(0);
+    for (const [index, name] of ["hq", "lab"].entries())
+      await client.putNetwork(name, { cidr: `10.${index}.0.0/24`, peer_ids: [cluster.at(index).made.peer_id] });
+    await client.putRule("web", { from: ["all"], to: ["hq"], ports: ["tcp/443"] });
+    await client.putRule("admin", { from: ["10.0.0.8/29"], to: ["lab"] });
+    await follow("Access");
+    const matrix = () =>
+      page
+        .locator(".matrix tbody tr")
+        .evaluateAll((rows) => rows.map((row) => [...row.children].map((cell) => cell.textContent)));
+    await expect.poll(matrix).toEqual([
+      ["branch", "", "tcp/443", "–"],
+      ["hq", "–", "", "all ports (depends on the host)"],
+      ["lab", "–", "tcp/443", ""],
+    ]);
+    await client.deleteRule("web");
+    await expect.poll(async () => (await matrix()).flat()).not.toContain("tcp/443");
+  });
+
   it("shows what a peer says about itself, and fits a phone", async () => {
     await follow("Peers");
     await follow("peer-1");
     await page.getByText("start arctic-dataplane").waitFor();
     await page.setViewportSize({ width: 360, height: 740 });
-    for (const path of ["#/", "#/services", "#/services/new", "#/peers", "#/peers/invite", "#/trace", "#/history"]) {
+    for (const path of [
+      "#/",
+      "#/services",
+      "#/services/new",
+      "#/peers",
+      "#/peers/invite",
+      "#/trace",
+      "#/access",
+      "#/history",
+    ]) {
       await page.evaluate((hash) => location.assign(hash), path);
       await page.locator("main :is(h1, h2)").first().waitFor();
       expect([path, await page.evaluate(() => document.documentElement.scrollWidth)]).toEqual([path, 360]);

@@ -2,6 +2,7 @@ import "uplot/dist/uPlot.min.css";
 import "./styles/page.css";
 import "./styles/content.css";
 import "./styles/forms.css";
+import "./styles/matrix.css";
 import "./styles/phone.css";
 import { render } from "preact";
 import { followCluster } from "./state/live.ts";

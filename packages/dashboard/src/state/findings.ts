@@ -1,4 +1,4 @@
-import type { Peer, Report, Service } from "@arctic/agent/client";
+import type { Network, Peer, Report, Service } from "@arctic/agent/client";
 import type { ReportPair, State } from "./store.ts";
 
 /** Derives findings from the reports of all peers. Pure. */
@@ -8,8 +8,8 @@ export function peerState({ state, is_down }: Peer): Peer["state"] | "down" {
   return is_down === true ? "down" : state;
 }
 
-/** Whether the service works only in part, or not at all. */
-export function isFaulty({ state }: Service): boolean {
+/** Whether it works only in part, or not at all. */
+export function isFaulty({ state }: Service | Network): boolean {
   return state === "inactive" || state === "degraded";
 }
 
@@ -90,8 +90,8 @@ export interface Problem {
   readonly text: string;
 }
 
-/** The worst first. A peer that is down stands for all its services. */
-export function problemsIn({ peers, services, reportByPeer }: State): Problem[] {
+/** The worst first. A peer that is down stands for all its services and networks. */
+export function problemsIn({ peers, services, networks, rules, reportByPeer }: State): Problem[] {
   const down = peers.filter(({ is_down }) => is_down === true);
   const endsAt = (service: Service, { id }: Peer): boolean =>
     service.source_peer_id === id || service.target_peer_id === id;
@@ -107,14 +107,13 @@ export function problemsIn({ peers, services, reportByPeer }: State): Problem[] 
     }),
     ...services
       .filter((service) => isFaulty(service) && !down.some((peer) => endsAt(service, peer)))
-      .map(
-        ({ id, name, state, reason }): Problem => ({
-          severity: state === "inactive" ? "failing" : "warning",
-          where: name,
-          href: `#/services/${id}`,
-          text: reason === undefined ? state : `${state}: ${reason}`,
-        }),
-      ),
+      .map((service) => faultOf(service, `#/services/${service.id}`)),
+    ...networks
+      .filter((network) => isFaulty(network) && !network.peer_ids.every((id) => down.some((peer) => peer.id === id)))
+      .map((network) => faultOf(network, "#/access")),
+    ...[...networks, ...rules].flatMap(({ name, problem }): Problem[] =>
+      problem === undefined ? [] : [{ severity: "warning", where: name, href: "#/access", text: problem }],
+    ),
     ...[...reportByPeer.values()].flatMap(({ report }) =>
       report.checks.flatMap(({ name, status, reason = `${name}: ${status}` }): Problem[] =>
         // Each peer would name the same peers that are down.
@@ -125,6 +124,11 @@ export function problemsIn({ peers, services, reportByPeer }: State): Problem[] 
     ),
   ];
   return all.sort((a, b) => Number(b.severity === "failing") - Number(a.severity === "failing"));
+}
+
+function faultOf({ name, state, reason }: Service | Network, href: string): Problem {
+  const text = reason === undefined ? state : `${state}: ${reason}`;
+  return { severity: state === "inactive" ? "failing" : "warning", where: name, href, text };
 }
 
 export function nameOf(peers: readonly Peer[], id: string): string {

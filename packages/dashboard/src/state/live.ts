@@ -1,6 +1,7 @@
-import type { ClusterEvent, LicenseReply, Peer, Report, Service } from "@arctic/agent/client";
+import type { ClusterEvent, LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
 import { events, RequestError, request } from "../api/request.ts";
-import { currentState, type Session, update } from "./store.ts";
+import { hasScope } from "./rights.ts";
+import { currentState, type Session, type State, update } from "./store.ts";
 
 /** Keeps the state up to date: reads everything once, then follows the agent's events, and asks the peers for reports. */
 
@@ -46,7 +47,7 @@ async function followOnce(): Promise<void> {
     const stream = events<ClusterEvent>(controller.signal);
     // Events are not replayed, so the stream is open before the lists are read.
     await stream.next();
-    await Promise.all([readPeers(), readServices(), readLicense(), readReport(session.peer_id)]);
+    await Promise.all([readPeers(), readServices(), readAccess(session), readLicense(), readReport(session.peer_id)]);
     update({ session, errorText: undefined, revision: currentState().revision + 1 });
     void pollReports(session.peer_id, controller.signal);
     for await (const event of stream) applyEvent(event);
@@ -119,7 +120,7 @@ async function refresh(): Promise<void> {
   isRefreshing = false;
   if (records) update({ revision: currentState().revision + 1 });
   await Promise.all([
-    ...(peers ? [readPeers()] : []),
+    ...(peers ? [readPeers(), readAccess(currentState().session)] : []),
     ...(license ? [readLicense()] : []),
     ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
   ]).catch(showError);
@@ -138,15 +139,31 @@ function setPeers(all: readonly Peer[]): void {
 }
 
 async function readServices(): Promise<void> {
-  const services: Service[] = [];
+  update({ services: await readList<Service>("/v1/services", "services") });
+}
+
+/** Keeps the lists that have not changed, so that the matrix is not drawn again. */
+async function readAccess(session: State["session"]): Promise<void> {
+  if (!hasScope({ session }, "access.read")) return;
+  const [networks, rules] = await Promise.all([
+    readList<Network>("/v1/networks", "networks"),
+    readList<Rule>("/v1/access/rules", "rules"),
+  ]);
+  const known = currentState();
+  if (JSON.stringify([networks, rules]) !== JSON.stringify([known.networks, known.rules])) update({ networks, rules });
+}
+
+/** All pages of a list, sorted by name. */
+async function readList<T extends { readonly name: string }>(path: string, field: string): Promise<T[]> {
+  const items: T[] = [];
   let cursor: string | undefined;
   do {
     const query: string = cursor === undefined ? "" : `?cursor=${encodeURIComponent(cursor)}`;
-    const page = await request<{ services: Service[]; next_cursor?: string }>("GET", `/v1/services${query}`);
-    services.push(...page.services);
+    const page = await request<Record<string, T[]> & { next_cursor?: string }>("GET", path + query);
+    items.push(...(page[field] ?? []));
     cursor = page.next_cursor;
   } while (cursor !== undefined);
-  update({ services: services.sort(byName) });
+  return items.sort(byName);
 }
 
 /** Reads one service again, with its latest traffic. Forgets it if it was deleted. */
@@ -187,6 +204,11 @@ async function pollReports(own: string, signal: AbortSignal): Promise<void> {
   void loop(async () => {
     await sleep(OWN_REPORT_EVERY_MS);
     await readReport(own);
+  });
+  // No event tells when the state of a network changes.
+  void loop(async () => {
+    await sleep(OTHER_REPORTS_EVERY_MS);
+    await readAccess(currentState().session);
   });
   let isFirstRound = true;
   await loop(async () => {

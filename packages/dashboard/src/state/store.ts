@@ -1,4 +1,4 @@
-import type { LicenseReply, Peer, Report, Service } from "@arctic/agent/client";
+import type { LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */
@@ -22,6 +22,9 @@ export interface State {
   readonly errorText: string | undefined;
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
+  /** Empty without the scope `access.read`. */
+  readonly networks: readonly Network[];
+  readonly rules: readonly Rule[];
   readonly license: LicenseReply | undefined;
   /** Only of members that are not down. */
   readonly reportByPeer: ReadonlyMap<string, ReportPair>;
@@ -34,6 +37,8 @@ let state: State = {
   errorText: undefined,
   peers: [],
   services: [],
+  networks: [],
+  rules: [],
   license: undefined,
   reportByPeer: new Map(),
   revision: 0,

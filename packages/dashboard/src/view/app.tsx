@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { signOut } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import { type State, useCluster } from "../state/store.ts";
+import { AccessPage } from "./access.tsx";
 import { HistoryPage } from "./history.tsx";
 import { Invite } from "./invite.tsx";
 import { Overview } from "./overview.tsx";
@@ -16,6 +17,7 @@ import { TracePage } from "./trace.tsx";
 /** Each link's address and text, and the scope that its page needs. */
 const NAVIGATION: readonly (readonly [string, string, string?])[] = [
   ["#/", "Overview"],
+  ["#/access", "Access", "access.read"],
   ["#/services", "Services"],
   ["#/peers", "Peers"],
   ["#/trace", "Trace", "services.write"],
@@ -92,6 +94,7 @@ function pageAt(path: string, state: State): Page {
     return { title: peer.name, content: <PeerPage key={id} state={state} peer={peer} /> };
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
   if (topic === "peers" && id === "invite") return { title: "Invite a host", content: <Invite state={state} /> };
+  if (topic === "access") return { title: "Access", content: <AccessPage state={state} /> };
   if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
   if (topic === "history" || topic === "changes") return { title: "History", content: <HistoryPage state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };

@@ -2,18 +2,18 @@ import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable"
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { Card, Refusal } from "./parts.tsx";
+import { Card, Field, Refusal } from "./parts.tsx";
 
 /** Creates a ticket. Its secret is drawn in the browser, so the agent never sees it. */
 export function Invite({ state }: { readonly state: State }) {
   const { isRunning, result, refusal, run } = useAction<IssuedTicket>();
+  const [hasLan, setHasLan] = useState(false);
   const create = (event: Event): void => {
     event.preventDefault();
-    run(async () => {
-      const { body, issue } = prepareTicket(Date.now());
-      return issue(await request("POST", "/v1/tickets", { body }));
-    });
+    const form = new FormData(event.currentTarget as HTMLFormElement);
+    run(() => invited((name) => String(form.get(name) ?? "").trim()));
   };
   const own = state.peers.find(({ is_local }) => is_local);
   return (
@@ -27,6 +27,25 @@ export function Invite({ state }: { readonly state: State }) {
             A ticket admits one host, within an hour. That host must be able to reach {own?.name} at one of these
             addresses: {own?.addresses.join(", ")}.
           </p>
+          {hasScope(state, "access.write") && (
+            <Card title="Its LAN, if access rules should apply as soon as it joins">
+              <div class="fields">
+                <Field label="Addresses" problem={refusal?.problemOf("cidr")}>
+                  <input
+                    name="cidr"
+                    placeholder="192.168.3.0/24"
+                    onInput={({ currentTarget }) => setHasLan(currentTarget.value.trim() !== "")}
+                  />
+                </Field>
+                <Field label="Name of the network">
+                  <input name="name" required disabled={!hasLan} />
+                </Field>
+                <Field label="Groups, separated by commas">
+                  <input name="groups" disabled={!hasLan} />
+                </Field>
+              </div>
+            </Card>
+          )}
           <Refusal error={refusal} />
           <div class="actions">
             <button type="submit" class="primary" disabled={isRunning}>
@@ -39,6 +58,18 @@ export function Invite({ state }: { readonly state: State }) {
       )}
     </>
   );
+}
+
+/** If the network is refused, the ticket is never shown. An unused ticket adds nothing to the cluster. */
+async function invited(typed: (field: string) => string): Promise<IssuedTicket> {
+  const { body, issue } = prepareTicket(Date.now());
+  const issued = issue(await request("POST", "/v1/tickets", { body }));
+  if (typed("cidr") !== "")
+    await request("PUT", `/v1/networks/${encodeURIComponent(typed("name"))}`, {
+      body: { cidr: typed("cidr"), peer_ids: [issued.peer_id], groups: typed("groups").match(/[^,\s]+/g) ?? [] },
+      headers: { "if-none-match": "*" },
+    });
+  return issued;
 }
 
 function Instructions({ state, issued }: { readonly state: State; readonly issued: IssuedTicket }) {

@@ -7,7 +7,7 @@ import { Card, StateBadge } from "./parts.tsx";
 const SHOWN_PROBLEMS = 8;
 
 export function Overview({ state }: { readonly state: State }) {
-  const { peers, services, license } = state;
+  const { peers, services, networks, rules, license } = state;
   const paths = pathsBetween(state);
   const problems = problemsIn(state);
   const down = peers.filter(({ is_down }) => is_down === true).length;
@@ -25,6 +25,14 @@ export function Overview({ state }: { readonly state: State }) {
           note={down === 0 ? "all up" : `${down} down`}
           isBad={down > 0}
         />
+        {networks.length > 0 && (
+          <Tile
+            href="#/access"
+            name={networks.length === 1 ? "network" : "networks"}
+            value={networks.length}
+            note={countText(rules.length, "rule")}
+          />
+        )}
         <Tile
           href="#/services"
           name={services.length === 1 ? "service" : "services"}

@@ -7,6 +7,7 @@ const TONES: Readonly<Record<string, string>> = {
   valid: "good",
   ok: "good",
   idle: "calm",
+  local: "calm",
   unknown: "calm",
   "not tested": "calm",
   degraded: "warn",
