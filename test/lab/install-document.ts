@@ -4,15 +4,11 @@ import type { Host } from "./host.ts";
 
 /**
  * Runs the first session in docs/install.md, each command on the host that the document names before `#`. Replaces the
- * shortened ticket in the document by the one that an earlier command printed. Throws if README.md lacks a line of that
- * session.
+ * shortened ticket in the document by the one that an earlier command printed.
  */
 export async function followInstallDocument(hosts: Readonly<Record<string, Host>>): Promise<void> {
   const document = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");
   const session = /```console\n([\s\S]*?)```/.exec(document("docs/install.md"))?.[1] ?? "";
-  const readme = document("README.md");
-  const missing = session.split("\n").find((line) => !readme.includes(line));
-  if (missing !== undefined) throw new Error(`README.md lacks this line of docs/install.md: ${missing}`);
   const commands = [...session.matchAll(/^(\S+) # (.+)$/gm)];
   if (commands.length === 0) throw new Error("docs/install.md shows no session");
   let ticket = "";

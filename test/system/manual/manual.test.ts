@@ -31,6 +31,12 @@ describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () 
     expect(wordsOf(seen)).toBe(wordsOf(written));
   });
 
+  test("the README's example has the same commands", () => {
+    const commandsOf = (path: string): string[] =>
+      readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8").match(/^site-. # arctic .+$/gm) ?? [];
+    expect(commandsOf("README.md")).toEqual(commandsOf("docs/connect-two-sites.md").slice(0, 5));
+  });
+
   test.each(LATER_PAGES)("the commands of %s.md succeed", async (name) => {
     expect((await follow(name)).seen).toContain("```console");
   });

@@ -122,6 +122,18 @@ export function problemsIn({ peers, services, networks, rules, reportByPeer }: S
           : [{ severity: status, where: report.name, href: `#/peers/${report.peer_id}`, text: reason }],
       ),
     ),
+    ...[...reportByPeer.values()].flatMap(({ report: { name: where, peer_id, uplinks = [] } }) =>
+      uplinks
+        .filter(({ state }) => state !== "up" && state !== "unknown")
+        .map(
+          ({ name, state, reason = state }): Problem => ({
+            severity: "warning",
+            where,
+            href: `#/peers/${peer_id}`,
+            text: `uplink ${name}: ${reason}`,
+          }),
+        ),
+    ),
   ];
   return all.sort((a, b) => Number(b.severity === "failing") - Number(a.severity === "failing"));
 }

@@ -6,6 +6,8 @@ const TONES: Readonly<Record<string, string>> = {
   connected: "good",
   valid: "good",
   ok: "good",
+  up: "good",
+  "TCP only": "warn",
   idle: "calm",
   local: "calm",
   unknown: "calm",

@@ -3,7 +3,7 @@ import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { nameOf, peerState, rateOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
-import { lossText, millisText, rateText } from "./format.ts";
+import { bytesText, lossText, millisText, rateText } from "./format.ts";
 import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
 import { ServiceTable } from "./services.tsx";
 
@@ -31,6 +31,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
         {reported !== undefined && <Checks checks={reported.report.checks} />}
         {peer.is_down !== true && <HostCheck peer={peer} />}
       </Card>
+      <Uplinks uplinks={reported?.report.uplinks} />
       {reported !== undefined && reported.report.links.length > 0 && (
         <Card title="Links">
           <Table
@@ -55,6 +56,31 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
         </Card>
       )}
     </>
+  );
+}
+
+function Uplinks({ uplinks = [] }: Pick<Report, "uplinks">) {
+  return uplinks.length === 0 ? null : (
+    <Card title="Uplinks">
+      <Table
+        caption="Uplinks"
+        rows={uplinks}
+        keyOf={({ name }) => name}
+        columns={[
+          { head: "Uplink", cell: ({ name, is_backup }) => (is_backup ? `${name} (backup)` : name) },
+          { head: "State", cell: ({ state }) => <StateBadge state={state.replace("tcp_only", "TCP only")} /> },
+          { head: "Carries", cell: ({ carries }) => carries.replace("tcp", "TCP") },
+          { head: "Round trip", cell: ({ rtt_ms }) => millisText(rtt_ms), isNumber: true },
+          { head: "Loss", cell: ({ loss }) => lossText(loss), isNumber: true },
+          { head: "Sends", cell: ({ rate_out_bps }) => rateText(rate_out_bps), isNumber: true, isExtra: true },
+          { head: "Receives", cell: ({ rate_in_bps }) => rateText(rate_in_bps), isNumber: true, isExtra: true },
+          { head: "In total", cell: (one) => bytesText(one.bytes_in + one.bytes_out), isNumber: true, isExtra: true },
+        ]}
+      />
+      {uplinks.map(
+        ({ name, reason }) => reason !== undefined && <p key={name} class="reason">{`${name}: ${reason}`}</p>,
+      )}
+    </Card>
   );
 }
 
