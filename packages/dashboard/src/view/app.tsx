@@ -33,7 +33,8 @@ export function App() {
   useEffect(() => {
     document.title = `${page.title} · Arctic`;
     // After a click on a link, the keyboard and the screen reader go on at the new page.
-    if (!isFirst.current) main.current?.focus();
+    if (!isFirst.current) main.current?.focus({ preventScroll: true });
+    scrollTo(0, 0);
     isFirst.current = false;
   }, [path]);
   if (state.session === "signed_out") return <SignedOut errorText={state.errorText} />;

@@ -37,7 +37,7 @@ export function Overview({ state }: { readonly state: State }) {
           href="#/services"
           name={services.length === 1 ? "service" : "services"}
           value={services.length}
-          note={faulty === 0 ? "none failing" : `${faulty} inactive or degraded`}
+          note={faulty === 0 ? "none failing" : `${faulty} failing`}
           isBad={faulty > 0}
         />
         <Tile
