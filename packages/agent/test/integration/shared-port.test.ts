@@ -4,9 +4,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, expect, it } from "vitest";
-import { offeredProtocols } from "../../../src/api/http/client-hello.ts";
-import { startApiServer } from "../../../src/api/http/server.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { offeredProtocols } from "../../src/api/http/client-hello.ts";
+import { startApiServer } from "../../src/api/http/server.ts";
+import { systemClock } from "../../src/host/clock.ts";
 
 const LINK = "arctic-pegasus/2";
 const [agentTls, linkTls] = [createTlsIdentity(), createTlsIdentity()];
