@@ -3,7 +3,6 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { runJobs } from "../../support/worker-pool.ts";
 import { FAULTS, type Fault } from "./history.ts";
-import { KNOWN_LIMIT } from "./model.ts";
 import type { Answer, Job } from "./worker.ts";
 
 const HELP = `Usage: npm run simulate:team -- [--seeds N] [--from SEED] [--faults LIST] [--checkout FOLDER] [--verbose]
@@ -37,10 +36,9 @@ async function main(): Promise<number> {
     violated.push(...new Set(violations.map((violation) => violation.split(":")[0] ?? "")));
     if (flags.verbose) process.stdout.write(`${[`seed ${seed}`, ...trace, ...violations].join("\n")}\n`);
     if (violations.length === 0) return;
-    const isKnown = violations.every((violation) => violation.startsWith(KNOWN_LIMIT));
     failed += 1;
     process.stdout.write(
-      `${isKnown ? "KNOWN" : "FAILED"} npm run simulate:team -- --from ${seed} --seeds 1 ${same} --verbose   # ${violations[0]}\n`,
+      `FAILED npm run simulate:team -- --from ${seed} --seeds 1 ${same} --verbose   # ${violations[0]}\n`,
     );
   });
   process.stdout.write(`${seeds} histories, ${failed} failed (${tally(violated)}); faults: ${tally(struck)}\n`);

@@ -20,12 +20,6 @@ export interface Write {
   mustSurvive: boolean;
 }
 
-/**
- * The violation that the README admits: a restored device with a wrong clock overwrites a change that it has forgotten, and with it the
- * proof of what that change had replaced. The search labels it.
- */
-export const KNOWN_LIMIT = "known limit";
-
 export class Model {
   /** In the order of true time. */
   readonly #writes: Write[] = [];
@@ -55,9 +49,6 @@ export class Model {
     const mayVanish = expires && writes.some(({ device }) => removed.has(device));
     const areClocksRight = writes.every(({ isClockRight }) => isClockRight);
     const isByTime = areClocksRight && !mayVanish;
-    const isForgotten = (write: Write) =>
-      !areClocksRight &&
-      writes.slice(writes.indexOf(write) + 1).some(({ device, seen }) => device === write.device && !seen.has(write));
     const beaterOf = (write: Write) =>
       writes.find(
         (other, at) => other.mustSurvive && (other.seen.has(write) || (isByTime && at > writes.indexOf(write))),
@@ -66,19 +57,14 @@ export class Model {
       const isDeleted = writes.some((write) => write.value === undefined && beaterOf(write) === undefined);
       const lost = writes.findLast(({ mustSurvive }) => mustSurvive);
       if (isDeleted || mayVanish || lost === undefined) return undefined;
-      const isKnown = expires && writes.some((write) => write.seen.size > 0 && isForgotten(write));
-      return `${isKnown ? KNOWN_LIMIT : "lost"}: ${item} lacks ${nameOf(lost)}`;
+      return `lost: ${item} lacks ${nameOf(lost)}`;
     }
     const write = this.writeOf(shown);
     if (write === undefined) return `invented: nobody wrote ${shown.text} in ${item}`;
     const beater = beaterOf(write);
     if (beater !== undefined) {
       const fault = beater.seen.has(write) ? "revived" : "earlier change wins";
-      const isKnown = writes.every(
-        (other) =>
-          !other.mustSurvive || !other.seen.has(write) || (other.device !== write.device && isForgotten(other)),
-      );
-      return `${isKnown && !areClocksRight ? KNOWN_LIMIT : fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
+      return `${fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
     }
     return shown.extra === write.value?.extra ? undefined : `field erased: ${item} has the extra ${shown.extra}`;
   }

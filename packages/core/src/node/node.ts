@@ -274,7 +274,9 @@ export class Node implements ClusterNode {
       else this.#links.end(link, decoded.rejection);
       return decoded.rejection;
     }
-    return link === undefined ? this.#handshakes.received(id, decoded.value) : this.#handleMessage(link, decoded.value);
+    if (link === undefined) return this.#handshakes.received(id, decoded.value);
+    this.#heartbeats.noteReceived(link, text.length);
+    return this.#handleMessage(link, decoded.value);
   }
 
   /** Handles a message on a link. A guest may show why it is a member, and learns nothing else. */

@@ -1,5 +1,6 @@
 import { compareBytes } from "../encoding/framing.ts";
 import { isOperatorKeyId } from "../identity/id.ts";
+import type { KindDefinition } from "./kind.ts";
 import { isTombstone, type SignedRecord } from "./record.ts";
 
 type Versioned = Pick<SignedRecord, "owner" | "version">;
@@ -20,6 +21,11 @@ export function compareRecords(a: Hashed, b: Hashed): -1 | 0 | 1 {
   const byVersion = compareVersions(a.record, b.record);
   if (byVersion !== 0) return byVersion;
   return compareBytes(a.hash, b.hash);
+}
+
+/** As `compareRecords`, for the kind's own order of live records, which decides first. 0 if it has none. */
+export function compareByKind({ compare }: Pick<KindDefinition, "compare">, a: SignedRecord, b: SignedRecord): number {
+  return isTombstone(a) || isTombstone(b) ? 0 : (compare?.(a, b) ?? 0);
 }
 
 /** True for a record that ends something: a record, a peer, a client or a key. */

@@ -1,16 +1,17 @@
 /**
- * The order of the changes of one item: a hybrid logical clock, which also keeps the time of the device's own clock.
+ * The order of the changes of one item: a hybrid logical clock, which also keeps the time of the device's own clock. The order is total, so
+ * a change that beats another also beats all that the other has replaced.
  * Source: Kulkarni et al., "Logical Physical Clocks" (OPODIS 2014).
  */
 
 /** A change's place among the changes of its item. It is part of the record's body, so a renewal does not move it. */
 export interface Stamp {
-  /** The device's clock in milliseconds, or else one more than the highest count that it knew. Version 0.2 orders by this alone. */
-  readonly count: number;
-  /** The device's clock in milliseconds. */
+  /** The device's clock, unless the device knew a change from that clock's future. Then it is no less than the era of that change. */
+  readonly era: number;
+  /** The device's clock in milliseconds. It decides within an era. */
   readonly at: number;
-  /** The change beats those up to this count, whatever their time. 0 unless the device knew a change from its clock's future. */
-  readonly after: number;
+  /** Above all counts that the device knew, and no less than the era. Version 0.2 orders by this alone. */
+  readonly count: number;
 }
 
 export interface Change extends Stamp {
@@ -18,28 +19,22 @@ export interface Change extends Stamp {
   readonly device: string;
 }
 
-/** The change that counts: the latest one by the clocks, of those that no other has replaced. */
-export function winnerOf<C extends Change>(changes: readonly C[]): C | undefined {
-  if (changes.length < 2) return changes[0];
-  const byCount = changes.toSorted(
-    (a, b) => b.count - a.count || b.version - a.version || (a.device < b.device ? 1 : -1),
-  );
-  let winner: C | undefined;
-  let replacedUpTo = 0;
-  for (const change of byCount) {
-    if (change.count <= replacedUpTo) break;
-    if (winner === undefined || change.at > winner.at) winner = change;
-    replacedUpTo = Math.max(replacedUpTo, change.after);
-  }
-  return winner;
+/** No later era can follow this one, so in it the counts and then the records' versions decide. */
+const LAST = Number.MAX_SAFE_INTEGER;
+
+/** Positive if `a` beats `b`, negative if `b` beats `a`. */
+export function compareStamps(a: Stamp, b: Stamp): number {
+  return a.era - b.era || (a.era < LAST && a.at - b.at) || a.count - b.count;
 }
 
-/**
- * The stamp of a change that beats the others. At the highest count the record's version decides.
- * @param ownCount the count of the record that the change overwrites, or 0
- */
-export function stampAfter(others: readonly Stamp[], ownCount: number, now: number): Stamp {
-  const highestOf = (stamps: readonly Stamp[]) => Math.max(0, ...stamps.map(({ count }) => count));
-  const count = Math.min(Math.max(now, highestOf(others) + 1, ownCount + 1), Number.MAX_SAFE_INTEGER);
-  return { count, at: now, after: highestOf(others.filter(({ at }) => at > now)) };
+/** The change that counts. */
+export function winnerOf<C extends Change>(changes: readonly C[]): C | undefined {
+  if (changes.length < 2) return changes[0];
+  return changes.toSorted((a, b) => compareStamps(b, a) || b.version - a.version || (a.device < b.device ? 1 : -1))[0];
+}
+
+/** The stamp of a change that beats the known ones. */
+export function stampAfter(known: readonly Stamp[], now: number): Stamp {
+  const above = (numberOf: (stamp: Stamp) => number) => Math.min(Math.max(1, now, ...known.map(numberOf)), LAST);
+  return { era: above(({ era, at }) => (at > now ? era + 1 : era)), at: now, count: above(({ count }) => count + 1) };
 }

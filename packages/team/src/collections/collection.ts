@@ -64,9 +64,14 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const writer = new Writer(name, options, host);
   const apply = (records: readonly LiveRecord[]) => {
     const mine = records.filter(({ kind }) => kinds.includes(kind));
+    const lost = mine.flatMap((record) => {
+      const winner = record.owner === host.device ? items.winnerReplacedBy(record) : undefined;
+      return winner !== undefined && writer.isLaterThan(winner, record) ? [winner] : [];
+    });
     for (const record of mine) writer.note(record);
-    for (const record of mine) if (record.owner === host.device) writer.undoRollback(items.replacedBy(record), record);
-    if (mine.map((record) => items.apply(record)).includes(true)) callAll(listeners);
+    const hasChanged = mine.map((record) => items.apply(record)).includes(true);
+    for (const change of lost) writer.repeat(change, items.entriesOf(change.id, host.me));
+    if (hasChanged) callAll(listeners);
   };
   const reload = () => {
     const records = kinds.flatMap((kind) => host.records(kind));

@@ -7,10 +7,10 @@ import {
   type LiveRecord,
   versionAt,
 } from "@arctic/core";
-import type { Stamp } from "./change.ts";
+import { compareStamps, type Stamp } from "./change.ts";
 
 /** What a device stores and relays of any collection. Its own options do not narrow this, because other versions have others. */
-export const RELAY_LIMITS = { limitPerOwner: 1_000_000, recordBytes: 512 * 1024 } as const;
+export const RELAY_RULES = { limitPerOwner: 1_000_000, recordBytes: 512 * 1024, compare: compareRanks } as const;
 
 /** A collection reads both of its kinds, so that versions of an application may differ in `expires`. */
 export function kindNameOf(collection: string, expires: boolean): string {
@@ -24,7 +24,7 @@ export function kindsOf(collection: string): readonly KindDefinition[] {
     group: "others",
     retention: expires ? "window" : "durable",
     isDeletable: false,
-    ...RELAY_LIMITS,
+    ...RELAY_RULES,
     checkId: () => undefined,
     checkBody: ({ count, text = "" }) =>
       Number.isSafeInteger(count) && Number(count) > 0 && typeof text === "string"
@@ -33,9 +33,12 @@ export function kindsOf(collection: string): readonly KindDefinition[] {
   }));
 }
 
-/** The body of a change. Without a value it deletes the item. */
-export function bodyOf({ count, at, after }: Stamp, value?: JsonValue): JsonObject {
-  const stamp = { count, at, ...(after === 0 ? {} : { after }) };
+/**
+ * The body of a change. Without a value it deletes the item.
+ * @param over the count of this device's last change of the item, or 0
+ */
+export function bodyOf({ count, at, era }: Stamp, over: number, value?: JsonValue): JsonObject {
+  const stamp = { count, at, ...(era > at && { after: era - 1 }), ...(over > 0 && { over }) };
   if (value === undefined) return stamp;
   try {
     canonicalJson({ body: { value } });
@@ -48,13 +51,22 @@ export function bodyOf({ count, at, after }: Stamp, value?: JsonValue): JsonObje
 
 /** Version 0.2 writes only a count, which then stands for the time. */
 export function stampOf({ body }: LiveRecord): Stamp {
-  const count = Number(body.count);
-  const { at, after } = body;
-  return {
-    count,
-    at: typeof at === "number" ? Math.min(at, count) : count,
-    after: typeof after === "number" ? after : 0,
-  };
+  const count = numberOr(0, body.count);
+  const at = Math.min(numberOr(count, body.at), count);
+  return { count, at, era: Math.min(Math.max(at, numberOr(0, body.after) + 1), count) };
+}
+
+/**
+ * The place of a record among those of its device, kind and id. A device keeps the one with the highest stamp, whichever was signed last.
+ * So a restored device cannot take back what it has forgotten. Version 0.2 keeps the highest version.
+ */
+export function rankOf(record: LiveRecord): Stamp {
+  const at = versionAt(record.version);
+  return "at" in record.body ? stampOf(record) : { era: at, at, count: at };
+}
+
+export function compareRanks(a: LiveRecord, b: LiveRecord): number {
+  return a.kind.startsWith("app.") ? compareStamps(rankOf(a), rankOf(b)) : 0;
 }
 
 export function timeOf({ body, version }: LiveRecord): Date {
@@ -72,4 +84,8 @@ export function valueIn({ body }: LiveRecord): JsonValue | undefined {
   } catch {
     return undefined;
   }
+}
+
+function numberOr(fallback: number, value: JsonValue | undefined): number {
+  return typeof value === "number" ? value : fallback;
 }

@@ -2,7 +2,7 @@ import type { LiveRecord, PeerId } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type Change, winnerOf } from "./change.ts";
 import { itemIdOf } from "./item-id.ts";
-import { isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
+import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
 import { validate } from "./schema.ts";
 import { Snapshot } from "./snapshot.ts";
 
@@ -62,16 +62,17 @@ export class Items {
     if (entry === undefined) return false;
     const before = this.#entryAt(entry);
     // The news of a record may come after that of its successor.
-    if (before?.record === record || (before && before.version > entry.version && !this.#options.isHeld(record)))
-      return false;
+    const isOutdated = before && (compareRanks(before.record, record) || before.version - entry.version) > 0;
+    if (before?.record === record || (isOutdated && !this.#options.isHeld(record))) return false;
     this.#add(entry);
     return true;
   }
 
-  /** The applied record whose place this one has taken in the node. */
-  replacedBy(record: LiveRecord): LiveRecord | undefined {
+  /** The winner of an item, if this record has taken its place in the node. */
+  winnerReplacedBy(record: LiveRecord): Entry | undefined {
     const entry = this.#options.isHeld(record) ? this.#entryOf(record) : undefined;
-    return entry && this.#entryAt(entry)?.record;
+    const winner = entry && winnerOf(this.entriesOf(entry.id, entry.by));
+    return entry && winner && winner.record !== record && isSameKey(winner, entry) ? winner : undefined;
   }
 
   /** Replaces all records. True if the items have changed. */
@@ -140,9 +141,9 @@ export class Items {
   #entryOf(record: LiveRecord): Entry | undefined {
     const id = itemIdOf(record.id);
     const { owner: device, version } = record;
-    const { count, at, after } = stampOf(record);
-    if (id === undefined || !Number.isSafeInteger(count)) return undefined;
-    return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, after, record };
+    const { count, at, era } = stampOf(record);
+    if (id === undefined) return undefined;
+    return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, era, record };
   }
 
   #entryAt(entry: Entry): Entry | undefined {

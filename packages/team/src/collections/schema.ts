@@ -1,6 +1,7 @@
 import type { JsonValue } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TeamError } from "../base/team-error.ts";
+import { kindNameOf } from "./item-record.ts";
 
 /** How a collection keeps its items. A schema alone stands for `{ schema }`. */
 export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSchemaV1> {
@@ -30,14 +31,16 @@ export type SchemaOf<Collection> = Collection extends StandardSchemaV1
 
 export const DEFAULT_VALUE_BYTES = 7_000;
 export const DEFAULT_MAX_ITEMS = 10_000;
+/** A capital letter takes two characters in the name of a kind. */
+const MAX_KIND_LENGTH = 62;
 const MAX_VALUE_BYTES = 500_000;
 
 /** Throws TeamError if a collection cannot have this name or these options. */
 export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }: CollectionOptions): void {
-  if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name))
+  if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name) || kindNameOf(name, true).length > MAX_KIND_LENGTH)
     throw new TeamError(
       "option_invalid",
-      `the collection ${name}: a name has letters, digits and _, and begins with a small letter`,
+      `the collection ${name}: a name is short, has letters, digits and _, and begins with a small letter`,
     );
   if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
     throw new TeamError("option_invalid", `the collection ${name}: maxBytes is at most ${MAX_VALUE_BYTES}`);

@@ -1,8 +1,8 @@
 import type { JsonObject, JsonValue, LiveRecord } from "@arctic/core";
 import { TeamError } from "../base/team-error.ts";
-import { stampAfter, winnerOf } from "./change.ts";
+import { compareStamps, type Stamp, stampAfter, winnerOf } from "./change.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
-import { bodyOf, isDeletion, kindNameOf, stampOf, valueIn } from "./item-record.ts";
+import { bodyOf, isDeletion, kindNameOf, rankOf, valueIn } from "./item-record.ts";
 import type { Entry } from "./items.ts";
 import { type CollectionOptions, DEFAULT_MAX_ITEMS, DEFAULT_VALUE_BYTES } from "./schema.ts";
 import { withUnknownFields } from "./unknown-fields.ts";
@@ -11,6 +11,8 @@ import { withUnknownFields } from "./unknown-fields.ts";
 export interface WriterHost {
   readonly device: string;
   now(): number;
+  /** When this run began, by the clock as it is now. `undefined` once the device has had time to get back what a restore has cost it. */
+  catchingUpSince(): number | undefined;
   /** Signs a record, and begins to save it. Throws TeamError. */
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
 }
@@ -26,8 +28,10 @@ export class Writer {
   readonly #host: WriterHost;
   readonly #kind: string;
   readonly #durableKind: string;
-  /** The highest count of this device's records, also of those that are not saved yet. */
-  readonly #countById = new Map<string, number>();
+  /** The highest stamp of this device's records, also of those that are not saved yet. */
+  readonly #stampById = new Map<string, Stamp>();
+  /** The changes that this run has made while it was catching up. */
+  readonly #early = new WeakSet<LiveRecord>();
 
   constructor(name: string, options: CollectionOptions, host: WriterHost) {
     this.#options = options;
@@ -39,14 +43,27 @@ export class Writer {
   /** Takes note of a record of the collection. */
   note(record: LiveRecord): void {
     const id = record.owner === this.#host.device ? itemIdOf(record.id) : undefined;
-    if (id !== undefined) this.#countById.set(id, Math.max(this.#ownCountOf(id), stampOf(record).count));
+    if (id === undefined) return;
+    const [stamp, before] = [rankOf(record), this.#stampById.get(id)];
+    if (before === undefined || compareStamps(stamp, before) > 0) this.#stampById.set(id, stamp);
   }
 
-  /** Signs a record of this device again if an older change has replaced it. A running copy of the store can cause that by a renewal. */
-  undoRollback(before: LiveRecord | undefined, record: LiveRecord): void {
-    if (before === undefined || stampOf(before).count <= stampOf(record).count) return;
+  /**
+   * True if a change of this run has lost to a record, not noted yet, that this device signed before a restore. Then a clock was wrong.
+   * A running copy of the store dates its changes in this run, or names the change that it has overwritten.
+   */
+  isLaterThan(winner: Entry, record: LiveRecord): boolean {
+    const since = this.#host.catchingUpSince();
+    if (since === undefined || !this.#early.has(winner.record) || record.body.over === winner.count) return false;
+    const stamp = rankOf(record);
+    const isNews = compareStamps(stamp, this.#stampById.get(winner.id) ?? stamp) > 0;
+    return isNews && (stamp.at < since || stamp.at > this.#host.now());
+  }
+
+  /** Makes a change once more, above these records of its item. */
+  repeat({ id, record }: Entry, entries: readonly Entry[]): void {
     try {
-      this.#sign(before.kind, before.id, before.body);
+      this.#signChange(id, entries, valueIn(record));
     } catch (error) {
       // A device that cannot write shows what the others show.
       if (!(error instanceof TeamError)) throw error;
@@ -55,8 +72,8 @@ export class Writer {
 
   /** True if an item with these entries has a value, or is about to have one. */
   exists(id: string, entries: readonly Entry[]): boolean {
-    const winner = winnerOf(entries);
-    const isBeingSaved = entries.every(({ count }) => count < this.#ownCountOf(id)) && this.#countById.has(id);
+    const [winner, own] = [winnerOf(entries), this.#stampById.get(id)];
+    const isBeingSaved = own !== undefined && entries.every(({ record }) => compareStamps(own, rankOf(record)) > 0);
     return isBeingSaved || (winner !== undefined && !isDeletion(winner.record));
   }
 
@@ -65,30 +82,34 @@ export class Writer {
    * @param entries the item's records so far
    */
   write(id: string, entries: readonly Entry[], value: JsonValue | undefined): readonly LiveRecord[] {
-    const { device, now } = this.#host;
-    const recordId = recordIdOf(id);
-    const others = entries.filter((entry) => entry.device !== device || entry.record.kind !== this.#kind);
-    const stamp = stampAfter(others, this.#ownCountOf(id), Math.floor(now()));
-    if (value !== undefined) this.#checkLimits(id, bodyOf(stamp, value));
+    if (value !== undefined) this.#checkLimits(id, this.#bodyOf(id, entries, value));
     const winner = winnerOf(entries);
     const whole =
       value && winner ? withUnknownFields(this.#options.schema, valueIn(winner.record) ?? null, value) : value;
+    const records = this.#signChange(id, entries, whole);
+    if (this.#host.catchingUpSince() !== undefined) for (const record of records) this.#early.add(record);
+    return records;
+  }
+
+  #signChange(id: string, entries: readonly Entry[], value: JsonValue | undefined): readonly LiveRecord[] {
+    const others = entries.filter(({ device, record }) => device !== this.#host.device || record.kind !== this.#kind);
+    const body = this.#bodyOf(id, entries, value);
     if (this.#kind === this.#durableKind || (value !== undefined && others.every(isEndedAmong(entries))))
-      return [this.#sign(this.#kind, recordId, bodyOf(stamp, whole))];
+      return [this.#sign(this.#kind, id, body)];
     // This device's record will expire. A durable deletion just below it keeps the older values from coming back then.
-    const above = { ...stamp, count: Math.min(stamp.count + 1, Number.MAX_SAFE_INTEGER) };
-    return [
-      this.#sign(this.#kind, recordId, bodyOf(above, whole)),
-      this.#sign(this.#durableKind, recordId, bodyOf(stamp)),
-    ];
+    const { value: _value, text: _text, ...deletion } = body;
+    const above = { ...body, count: Math.min(Number(body.count) + 1, Number.MAX_SAFE_INTEGER) };
+    return [this.#sign(this.#kind, id, above), this.#sign(this.#durableKind, id, deletion)];
   }
 
-  #ownCountOf(id: string): number {
-    return this.#countById.get(id) ?? 0;
+  #bodyOf(id: string, entries: readonly Entry[], value: JsonValue | undefined): JsonObject {
+    const own = this.#stampById.get(id);
+    const stamp = stampAfter(own === undefined ? entries : [...entries, own], Math.floor(this.#host.now()));
+    return bodyOf(stamp, own?.count ?? 0, value);
   }
 
-  #sign(kind: string, recordId: string, body: JsonObject): LiveRecord {
-    const record = this.#host.sign(kind, recordId, body);
+  #sign(kind: string, id: string, body: JsonObject): LiveRecord {
+    const record = this.#host.sign(kind, recordIdOf(id), body);
     this.note(record);
     return record;
   }
@@ -101,7 +122,7 @@ export class Writer {
         "record_too_large",
         `the value is longer than ${maxBytes} bytes of JSON. Raise the collection's maxBytes, or split the value`,
       );
-    if (!this.#countById.has(id) && this.#countById.size >= maxItems)
+    if (!this.#stampById.has(id) && this.#stampById.size >= maxItems)
       throw new TeamError(
         "record_quota",
         `this device has written ${maxItems} different ids, deleted ones included. Raise the collection's maxItems`,

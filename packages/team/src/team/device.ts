@@ -23,7 +23,7 @@ import {
   type Transport,
 } from "@arctic/core/host";
 import { errorFrom, removedError, TeamError, unsavedError } from "../base/team-error.ts";
-import { RELAY_LIMITS } from "../collections/item-record.ts";
+import { RELAY_RULES } from "../collections/item-record.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { Profile } from "./profile.ts";
 
@@ -79,7 +79,7 @@ export class Device {
           bootId: base64urlFromBytes(crypto.randomBytes(16)),
           stored,
           kinds,
-          unknownKinds: RELAY_LIMITS,
+          unknownKinds: RELAY_RULES,
           writesAtOnce: true,
           heartbeatEveryMs: HEARTBEAT_MS,
           startedAt,

@@ -49,6 +49,8 @@ const REFUSAL_MS = 2_000;
 const REMOVAL_DELIVERY_MS = 2_000;
 /** After a sleep, or after a clock was put right, the clocks seem to differ until the others have answered. */
 const CLOCK_SETTLES_MS = 3_000;
+/** Within this time after its first connection, a restored device gets back the changes that it has forgotten. */
+const CATCHES_UP_MS = 5_000;
 /** The shortest time between two warnings with one code. */
 const WARNED_EVERY_MS = 600_000;
 
@@ -61,6 +63,8 @@ export class RunningTeam {
   readonly #open: readonly ReturnType<typeof openCollection>[];
   readonly #memberListeners = new Set<() => void>();
   readonly #warnedAtByCode = new Map<string, number>();
+  /** Monotonic. */
+  #caughtUpAt = Number.POSITIVE_INFINITY;
   #cancelClockCheck: (() => void) | undefined;
   #stopWatching: (() => void) | undefined;
 
@@ -93,10 +97,13 @@ export class RunningTeam {
     });
     this.#device = device;
     const { clientId: me } = profile.member;
+    const startedAt = clock.elapsedMs();
     const host: CollectionHost = {
       me,
       device: identity.peerId,
       now: () => clock.now(),
+      catchingUpSince: () =>
+        clock.elapsedMs() < this.#caughtUpAt ? clock.now() - (clock.elapsedMs() - startedAt) : undefined,
       memberOf: (peer) => memberOf(device.node, peer),
       isAdmin: (member) => isAdmin(device.node, member),
       records: (kind) => device.node.registry.live(kind),
@@ -177,6 +184,7 @@ export class RunningTeam {
   }
 
   #notice(notice: Notice): void {
+    if (notice.type === "peer_linked") this.#caughtUpAt = Math.min(this.#caughtUpAt, clock.elapsedMs() + CATCHES_UP_MS);
     if (notice.type === "clock_skew") {
       this.#cancelClockCheck?.();
       this.#cancelClockCheck = clock.after(CLOCK_SETTLES_MS, () => this.#checkClock());

@@ -39,3 +39,34 @@ describe("a device whose clock is behind", () => {
     expect(phone.members()).toHaveLength(2);
   });
 });
+
+describe.each([
+  ["behind at the restore", 0, 3],
+  ["ahead before the restore", -3, 0],
+])("a restored device whose clock was %s, and that writes before it connects,", (_, hoursBefore, hoursAfter) => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  it.each([false, true])("keeps its new change, and brings back no older one (expires: %s)", async (expires) => {
+    const quiet = { collections: { notes: { schema: z.string(), expires } }, onWarning: () => undefined };
+    const anna = await openForTest({ ...quiet, listen: LOOPBACK });
+    const ben = await openForTest({ ...quiet, invite: anna.invite() });
+    const copy = memoryBackend();
+    await ben.backup(copy);
+    setClockBack(hoursBefore);
+    await anna.notes.put("shared", "replaced");
+    await ben.notes.until((items) => items.length === 1);
+    await Promise.all([ben.notes.put("shared", "forgotten"), ben.notes.put("own", "forgotten")]);
+    await anna.notes.until((items) => items.length === 2);
+    await ben.close();
+    setClockBack(hoursAfter);
+    anna.setOnline(false);
+    const restored = await openForTest({ ...quiet, store: copy });
+    await Promise.all([restored.notes.put("shared", "new"), restored.notes.put("own", "new")]);
+    anna.setOnline(true);
+    restored.setOnline(true);
+    await anna.notes.until(() => anna.notes.get("own") === "new");
+    expect(await restored.synced()).toBe(true);
+    for (const { notes } of [anna, restored])
+      expect([notes.get("own"), notes.get("shared")]).toEqual(["new", expect.stringMatching(/new|forgotten/)]);
+  });
+});

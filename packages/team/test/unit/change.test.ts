@@ -1,11 +1,10 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Change, stampAfter, winnerOf } from "../../src/collections/change.ts";
 
 /** A change by a device that knows these changes, at this time of its clock. */
 function change(device: string, now: number, ...known: Change[]): Change {
-  const others = known.filter((one) => one.device !== device);
-  const ownCount = known.find((one) => one.device === device)?.count ?? 0;
-  return { ...stampAfter(others, ownCount, now), device, version: now };
+  return { ...stampAfter(known, now), device, version: now };
 }
 
 describe("the winner among changes", () => {
@@ -27,9 +26,24 @@ describe("the winner among changes", () => {
     expect(winnerOf([first, second, slow])).toBe(slow);
   });
 
+  it("never is one that any other change has known, whichever of them are left", () => {
+    const step = fc.record({ now: fc.integer({ min: 0, max: 20 }), knows: fc.array(fc.nat(), { maxLength: 2 }) });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+        const pastByChange = new Map<Change, readonly Change[]>();
+        for (const [index, { now, knows }] of steps.entries()) {
+          const known = knows.flatMap((at) => [...pastByChange.keys()][at % index] ?? []);
+          const past = new Set(known.flatMap((one) => [one, ...(pastByChange.get(one) ?? [])]));
+          pastByChange.set(change(`device ${index}`, now, ...known), [...past]);
+        }
+        for (const [later, past] of pastByChange) for (const one of past) expect(winnerOf([one, later])).toBe(later);
+      }),
+    );
+  });
+
   it("is the one with the highest count if version 0.2 wrote it", () => {
     const first = change("anna", 100);
-    const old = { count: 101, at: 101, after: 0, device: "ben", version: 1 };
+    const old = { count: 101, at: 101, era: 101, device: "ben", version: 1 };
     expect(winnerOf([first, old])).toBe(old);
   });
 });

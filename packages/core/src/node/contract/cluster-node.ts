@@ -4,7 +4,7 @@ import type { Crypto } from "../../crypto/crypto.ts";
 import type { ClusterId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
 import type { License, LicenseRoot } from "../../license/license.ts";
-import type { KindDefinition } from "../../registry/kind.ts";
+import type { KindDefinition, UnknownKinds } from "../../registry/kind.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { Effect, NodeFlags } from "./effect.ts";
@@ -29,8 +29,8 @@ export interface NodeOptions {
     readonly flags: NodeFlags;
   };
   readonly kinds?: readonly KindDefinition[];
-  /** The limits for records of kinds that this node does not know. Without it: 256 of one owner, of 8 KiB each. */
-  readonly unknownKinds?: { readonly limitPerOwner: number; readonly recordBytes: number };
+  /** The rules for records of kinds that this node does not know. Without it: 256 of one owner, of 8 KiB each. */
+  readonly unknownKinds?: UnknownKinds;
   /**
    * Accepts writes from the start, for people who do not want to wait. Without it, a peer that knows other members first learns which
    * of its records they hold, because its disk may be an old copy. A write on an old copy replaces what the copy lacks.

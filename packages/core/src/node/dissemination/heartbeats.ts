@@ -7,17 +7,19 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { sendOffer } from "./offer.ts";
 
-/** The values that this peer sent in its heartbeats on a link. */
+/** The values that this peer sent in its heartbeats on a link, and what decides about the next ones. */
 interface Sent {
   count: number;
   hashes: RegistryHashes | undefined;
+  /** The characters that the other side has sent since its last ping. */
+  receivedChars: number;
 }
 
 /** Sends heartbeats to linked members. Their hashes show whether both sides hold the same records. */
 export class Heartbeats {
   readonly #state: NodeState;
   readonly #reports: ReachabilityReports;
-  readonly #sent = new PerLink((): Sent => ({ count: 0, hashes: undefined }));
+  readonly #sent = new PerLink((): Sent => ({ count: 0, hashes: undefined, receivedChars: 0 }));
 
   constructor(state: NodeState, reports: ReachabilityReports) {
     this.#state = state;
@@ -73,11 +75,20 @@ export class Heartbeats {
     return true;
   }
 
-  /** Answers a ping. A member gets this peer's hashes too, if they have changed since they were last sent, or if it sent a heartbeat. */
+  noteReceived(link: Link, chars: number): void {
+    this.#sent.of(link).receivedChars += chars;
+  }
+
+  /**
+   * Answers a ping. A member gets this peer's hashes too, if they have changed since they were last sent, or if it sent a heartbeat.
+   * The ping after a full window gets none: more records follow, and each window would cost a pass over the whole registry.
+   */
   handlePing(link: Link, { nonce }: MessageOf<"ping">): void {
     const { registry, outbox } = this.#state;
     const sent = this.#sent.of(link);
-    const hasChanged = this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
+    const isAmidRecords = sent.receivedChars >= LIMITS.windowChars;
+    sent.receivedChars = 0;
+    const hasChanged = !isAmidRecords && this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
     if (hasChanged) sent.hashes = registry.hashes;
     outbox.send(link.id, { type: "pong", nonce, ...(hasChanged ? { hashes: registry.hashes } : {}) });
   }

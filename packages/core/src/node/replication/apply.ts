@@ -9,7 +9,7 @@ import type { JsonObject } from "../../encoding/json.ts";
 import { inGossipOrder } from "../../gossip/pages.ts";
 import { doesIdCommitToKey, isOperatorKeyId } from "../../identity/id.ts";
 import type { KindDefinition } from "../../registry/kind.ts";
-import { compareRecords, compareVersions, isEquivocation } from "../../registry/merge.ts";
+import { compareByKind, compareRecords, compareVersions, isEquivocation } from "../../registry/merge.ts";
 import {
   checkRecordShape,
   checkSignedBytes,
@@ -131,7 +131,7 @@ export class Apply {
 
   /** Keeps two contents under one version as evidence. True if the new one beats the held one. */
   #isNewerOfTwo(record: SignedRecord, hash: Uint8Array, held: RegistryEntry): boolean {
-    const isNewer = compareRecords({ record, hash }, held) > 0;
+    const isNewer = (this.#compareByKind(record, held.record) || compareRecords({ record, hash }, held)) > 0;
     const [kept, other] = isNewer ? [record, held.record] : [held.record, record];
     this.#equivocations += 1;
     this.#equivocationByKey.delete(held.key);
@@ -139,6 +139,10 @@ export class Apply {
     keepLatest(this.#equivocationByKey, LIMITS.evidenceKept);
     this.#state.outbox.notify({ type: "equivocation", key: held.key, kept, other });
     return isNewer;
+  }
+
+  #compareByKind(a: SignedRecord, b: SignedRecord): number {
+    return compareByKind(this.#state.kinds.get(a.kind) ?? this.#state.unknownKinds, a, b);
   }
 
   #validate(
@@ -154,7 +158,7 @@ export class Apply {
       const isBeatenWithoutHash =
         isTombstone(held.record) !== isTombstone(record)
           ? isTombstone(held.record)
-          : compareVersions(held.record, record) > 0;
+          : (this.#compareByKind(held.record, record) || compareVersions(held.record, record)) > 0;
       if (isBeatenWithoutHash) return err("record_superseded");
     }
     const publicKey = bytesFromBase64url(record.key);

@@ -111,6 +111,8 @@ export class OwnRecords {
       return undefined;
     }
     this.#ranUntil = Math.max(this.#ranUntil, versionAt(record.version));
+    // If the kind has an order of its own, a higher version would not help.
+    if (this.#state.kinds.get(record.kind)?.compare !== undefined) return undefined;
     const held = registry.get(record.kind, self, record.id);
     // A write of this run is the later one, even if a wrong clock gave it the lower version. Only once, or two clones would take turns.
     if (held === undefined || isTombstone(held) || isTombstone(record) || !this.#written.delete(recordKey(record)))

@@ -1,0 +1,112 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import type { openTeam } from "@arctic/team";
+import * as z from "zod";
+import { releaseCheckout } from "../test/support/programs.ts";
+import { median, type Row, report, row } from "./support/report.ts";
+
+/** Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow. */
+
+const { values } = parseArgs({
+  options: {
+    records: { type: "string", multiple: true, default: ["10000", "100000"] },
+    rounds: { type: "string", default: "3" },
+    json: { type: "boolean" },
+    /** Makes one measurement of this checkout, in a process of its own. */
+    checkout: { type: "string" },
+  },
+});
+const PARTS = ["start-up", "sync"] as const;
+const WRITTEN_AT_ONCE = 500;
+
+interface Cost {
+  readonly ms: number;
+  readonly cpuMs: number;
+}
+type Costs = Record<(typeof PARTS)[number], Cost>;
+
+async function costOf(work: () => Promise<void>): Promise<Cost> {
+  const [startedAt, cpu] = [performance.now(), process.cpuUsage()];
+  await work();
+  const { user, system } = process.cpuUsage(cpu);
+  return { ms: performance.now() - startedAt, cpuMs: (user + system) / 1_000 };
+}
+
+/** A device opens its store and lists all items. Then a newcomer joins, and gets them. */
+async function measure(checkout: string, records: number, folder: string): Promise<Costs> {
+  const library: { openTeam: typeof openTeam } = await import(join(checkout, "packages/team/dist/index.js"));
+  const collections = { items: { schema: z.object({ count: z.number() }), maxItems: records } };
+  const open = (name: string, options: { invite?: string } = {}) =>
+    library.openTeam({ store: join(folder, name), listen: { host: "127.0.0.1" }, collections, ...options });
+  const requireAll = ({ items }: typeof anna) => {
+    if (items.list().length !== records) throw new Error(`${items.list().length} of ${records} items are there`);
+  };
+  let anna = await open("anna");
+  for (let from = 0; from < records; from += WRITTEN_AT_ONCE) {
+    const length = Math.min(WRITTEN_AT_ONCE, records - from);
+    await Promise.all(Array.from({ length }, (_, count) => anna.items.put(`item-${from + count}`, { count })));
+  }
+  await anna.close();
+  const startUp = await costOf(async () => {
+    anna = await open("anna");
+    requireAll(anna);
+  });
+  const sync = await costOf(async () => {
+    const ben = await open("ben", { invite: anna.invite() });
+    await ben.synced(3_600_000);
+    requireAll(ben);
+    await ben.close();
+  });
+  await anna.close();
+  return { "start-up": startUp, sync };
+}
+
+/** The medians of this checkout and of the release, from interleaved rounds. */
+function compare(records: string): [Costs, Costs] {
+  const checkouts = [join(import.meta.dirname, ".."), releaseCheckout()];
+  const run = (checkout: string): Costs =>
+    JSON.parse(
+      execFileSync(process.execPath, [import.meta.filename, "--checkout", checkout, "--records", records]).toString(),
+    );
+  const rounds = Array.from({ length: Number(values.rounds) }, () => checkouts.map(run));
+  const mediansAt = (at: number) =>
+    Object.fromEntries(
+      PARTS.map((part) => {
+        const of = (unit: keyof Cost) => median(rounds.map((round) => round[at]?.[part][unit] ?? Number.NaN));
+        return [part, { ms: of("ms"), cpuMs: of("cpuMs") }];
+      }),
+    ) as Costs;
+  return [mediansAt(0), mediansAt(1)];
+}
+
+function rowsOf(part: keyof Costs, sizes: readonly { records: number; both: [Costs, Costs] }[]): Row[] {
+  const beside = sizes.map(({ records, both: [ours, release] }) =>
+    row(`${part}, ${records} records`, "ms", ours[part].ms, "release", release[part].ms, { atMost: 1.2 }),
+  );
+  const [first, ...larger] = sizes.map(({ records, both: [ours] }) => ({
+    records,
+    microseconds: (1_000 * ours[part].cpuMs) / records,
+  }));
+  if (first === undefined) return [];
+  const growth = larger.map(({ records, microseconds }) =>
+    row(`${part}, CPU for one of ${records}`, "µs", microseconds, `of ${first.records}`, first.microseconds, {
+      atMost: 1.5,
+    }),
+  );
+  return [...beside, ...growth];
+}
+
+if (values.checkout === undefined) {
+  const sizes = values.records.map((records) => ({ records: Number(records), both: compare(records) }));
+  report(PARTS.flatMap((part) => rowsOf(part, sizes)));
+} else {
+  const folder = mkdtempSync(join(tmpdir(), "arctic-bench-team-"));
+  try {
+    process.stdout.write(JSON.stringify(await measure(values.checkout, Number(values.records[0]), folder)));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
