@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import type { Call } from "../../examples/quickstart/call.ts";
+import type { Call } from "../../examples/quickstart/lines/call.ts";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 import { median } from "../support/report.ts";
 import { NODE, program } from "./testbeds.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { qualityOf } from "../../examples/quickstart/call.ts";
+import { qualityOf } from "../../examples/quickstart/lines/call.ts";
 import type { Cut, Line } from "../../test/support/emulated-line.ts";
 import { countPackets } from "../../test/support/packet-counter.ts";
 import type { TwoUplinks } from "../../test/support/two-uplinks.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type CallQuality, qualityOf } from "../../examples/quickstart/call.ts";
+import { type CallQuality, qualityOf } from "../../examples/quickstart/lines/call.ts";
 import { call, download, mbitOf, PORT, requestMs } from "../dataplane/traffic.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { nameOf, suitsNeighbour, type WanLine } from "./lines.ts";

@@ -12,16 +12,19 @@ export type HostSpec = {
   address: string;
   /** The built checkout whose programs run. If absent, this one. */
   programs?: string;
+  /** The data plane's `ARCTIC_UPLINKS`. */
+  uplinks?: string;
 };
 
 /** Starts a data plane like an installed one, with its files in the run directory. */
-export function startDataplane(run: Run, { name, namespace, programs = checkout }: HostSpec): Running {
+export function startDataplane(run: Run, { name, namespace, programs = checkout, uplinks }: HostSpec): Running {
   const dataplaneProgram = join(programs, "packages/dataplane/dist/main.js");
   const directory = hostDirectory(run, name);
   return start(run, `${name}-dataplane`, namespace, [process.execPath, dataplaneProgram], {
     ARCTIC_DATAPLANE_STATE_DIR: join(directory, "dataplane"),
     ARCTIC_DATAPLANE_SOCKET: socketPath(run, name),
     LOG_FORMAT: "text",
+    ...(uplinks === undefined ? {} : { ARCTIC_UPLINKS: uplinks }),
   });
 }
 

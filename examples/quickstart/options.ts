@@ -5,7 +5,7 @@ export type Options = {
   once: boolean;
   /** Print the result as JSON to stdout, and progress to stderr. */
   json: boolean;
-  /** Skip the copy between distant sites, which takes a minute, and download less. */
+  /** Skip the distant sites and the two uplinks, which take over a minute, and download less. */
   quick: boolean;
   /** Run without traffic, as on a host without root. */
   controlPlane: boolean;
@@ -15,7 +15,7 @@ export type Options = {
 export const usage = `npm start -- [--once] [--quick] [--json] [--control-plane] [--run-dir DIR]
 
   --once           run the checks, remove everything, exit 0 only if every check passed
-  --quick          skip the copy between two distant sites, which takes a minute, and download less
+  --quick          skip the distant sites and the two uplinks, which take over a minute, and download less
   --json           print the result as JSON to stdout, and progress to stderr
   --control-plane  three agents on loopback, without traffic, as on a host without root
   --run-dir DIR    directory for state and logs while it runs (must not contain anything else)

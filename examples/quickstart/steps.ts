@@ -3,7 +3,8 @@ import { type Arctic, arcticIn, type HostSpec, startAgent, startDataplane, waitU
 import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
 import { makeLicense } from "./license.ts";
-import { copyOverLongLink } from "./long-link.ts";
+import { copyOverLongLink } from "./lines/long-link.ts";
+import { showTwoUplinks } from "./lines/two-uplinks.ts";
 import type { Options } from "./options.ts";
 import { checkout, type Run } from "./run.ts";
 import { waitUntilActive, waitUntilConverged } from "./state.ts";
@@ -55,6 +56,8 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
     });
     if (!quick) await sendFar(run, checks, world);
     await checkCounters(checks, arctic);
+    // This step restarts a data plane, so it follows the counters.
+    if (!quick) await showTwoUplinks(run, checks, world, arctic);
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;
   }

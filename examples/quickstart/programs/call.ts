@@ -1,6 +1,6 @@
 import { createSocket } from "node:dgram";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Call } from "../call.ts";
+import type { Call } from "../lines/call.ts";
 import { report } from "./stream.ts";
 
 /**

@@ -2,16 +2,17 @@ import { connect } from "node:net";
 import { report, sha256 } from "./stream.ts";
 
 /**
- * `copy.ts HOST PORT SEED BYTES`: downloads seeded bytes from the server. Reports the received bytes twice a second,
+ * `copy.ts HOST PORT SEED BYTES`: downloads seeded bytes from the server. Reports the received bytes ten times a second,
  * and their hash at the end.
  */
 const [host = "", port = "", seed = "", bytes = ""] = process.argv.slice(2);
 
 const hash = sha256();
 let received = 0;
+const startedAt = performance.now();
 const reportProgress = (end: { sha256?: string; error?: string } = {}) =>
-  report({ event: "copied", bytes: received, ...end });
-const timer = setInterval(() => reportProgress(), 500);
+  report({ event: "copied", bytes: received, elapsed_ms: performance.now() - startedAt, ...end });
+const timer = setInterval(() => reportProgress(), 100);
 
 const socket = connect({ host, port: Number(port) });
 socket.on("connect", () => socket.write(`${JSON.stringify({ seed, bytes: Number(bytes) })}\n`));

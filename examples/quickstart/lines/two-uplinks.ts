@@ -1,0 +1,117 @@
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Arctic, startDataplane, within } from "../cluster.ts";
+import { finish, run as runCommand } from "../host/command.ts";
+import { addresses, type World } from "../host/world.ts";
+import { checkout, type Run } from "../run.ts";
+import { poll, waitUntilActive } from "../state.ts";
+import type { Checks } from "../view/result.ts";
+import { type Call, type CallQuality, qualityOf } from "./call.ts";
+import { type Copy, type Progress, startCopy } from "./copy.ts";
+import { insertLine, ip } from "./line.ts";
+
+/** Gives alpha two uplinks, runs a call beside a download, and pulls one cable. Every figure is measured in this run. */
+
+const fibre = { roundTripMs: 20, lossPercent: 0, rateMbit: 50, queueMs: 250 };
+const mobile = { roundTripMs: 60, lossPercent: 0, rateMbit: 30, queueMs: 250 };
+/** Both lines together cannot carry this before the cable is pulled. */
+const fileBytes = 90_000_000;
+const callSeconds = { idle: 1, beside: 4, pulled: 5 };
+const pullAfterMs = 1_000;
+const logs = ["alpha-dataplane", "gamma-dataplane", "server"];
+
+/** Leaves alpha with both uplinks at work. */
+export async function showTwoUplinks(run: Run, checks: Checks, world: World, arctic: Arctic): Promise<void> {
+  await checks.need("alpha gets two uplinks (ARCTIC_UPLINKS=eth0,wan2)", logs, async () => {
+    await addUplinks(run, world);
+    await waitUntilActive(arctic, ["server-lan"], ["alpha", "gamma"], 60_000);
+    return [fibre, mobile].map(({ rateMbit, roundTripMs }) => `${rateMbit} Mbit/s at ${roundTripMs} ms`).join(", ");
+  });
+  let copy: Copy | undefined;
+  try {
+    await checks.need("a call beside a download", logs, async () => {
+      const idle = qualityOf(await call(run, world, callSeconds.idle));
+      copy = startCopy(run, world, "copy-uplinks", addresses.server, fileBytes);
+      const beside = qualityOf(await call(run, world, callSeconds.beside));
+      const delays = `round trip ${beside.medianMs.toFixed(0)} ms (idle: ${idle.medianMs.toFixed(0)})`;
+      return `${delays}, ${lossOf(beside)}; the download has ${rateOf(copy.progress())}`;
+    });
+    const started = copy;
+    if (started !== undefined)
+      await checks.need("the faster line's cable is pulled", logs, () => pullCable(run, world, started));
+  } finally {
+    await copy?.stop();
+  }
+}
+
+/** The host needs a default route on each uplink, and the data plane needs its setting. */
+async function addUplinks(run: Run, world: World): Promise<void> {
+  const { alpha, backbone } = world.namespaceByPlace;
+  // The backbone routes for the second line. Its address must not answer on the host's side of an emulator.
+  await runCommand(within(backbone, ["sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.arp_ignore=1"]));
+  await ip(world, "alpha", `link add wan2 up type veth peer name alpha2 netns ${backbone}`);
+  run.processes.push(await insertLine(run, world, "alpha", "fibre", fibre));
+  run.processes.push(await insertLine(run, world, "alpha2", "mobile", mobile));
+  await ip(world, "backbone", "link set fibre master br0", "addr add 10.73.0.1/24 dev mobile");
+  const routes = ["route add default via 10.70.0.1 metric 100", "route add default via 10.73.0.1 metric 200"];
+  await ip(world, "alpha", "addr add 10.73.0.11/24 dev wan2", ...routes);
+  for (const host of ["beta", "gamma"] as const) await ip(world, host, "route add 10.73.0.0/24 via 10.70.0.1");
+
+  const at = run.processes.findIndex(({ name }) => name === "alpha-dataplane");
+  for (const before of run.processes.splice(at, 1)) await before.stop(10_000);
+  startDataplane(run, { name: "alpha", namespace: alpha, address: addresses.alpha, uplinks: "eth0,wan2" });
+  const ping = within(world.namespaceByPlace.client, ["ping", "-n", "-c", "1", "-W", "1", addresses.server]);
+  await poll(60_000, async () => {
+    run.signal.throwIfAborted();
+    return (await finish(ping)).code === 0 ? undefined : "the server answers no ping";
+  });
+}
+
+/** The cable is beyond the line's modem, so alpha's link stays up and nothing tells it. */
+async function pullCable(run: Run, world: World, copy: Copy): Promise<string> {
+  const pull = async () => {
+    await sleep(pullAfterMs, undefined, { signal: run.signal });
+    await ip(world, "backbone", "link set fibre nomaster");
+    return { at: Date.now(), copied: copy.progress() };
+  };
+  try {
+    const [heard, { at, copied }] = await Promise.all([call(run, world, callSeconds.pulled), pull()]);
+    if (copied.isComplete) throw new Error("the download had ended before the cable was pulled");
+    if (!heard.packets.some(({ sent_at, round_trip_ms }) => sent_at < at && round_trip_ms !== undefined))
+      throw new Error("the call had not begun when the cable was pulled");
+    if (!heard.packets.some(({ sent_at, round_trip_ms }) => sent_at > at && round_trip_ms !== undefined))
+      throw new Error("the call did not come back on the other line");
+    await poll(90_000, async () => {
+      run.signal.throwIfAborted();
+      const { bytes, isComplete } = copy.progress();
+      return isComplete ? undefined : `${bytes} of ${fileBytes} bytes have arrived`;
+    });
+    const gap = `the call's longest gap is ${(qualityOf(heard).longestGapMs / 1000).toFixed(2)} s`;
+    return `${gap}; the download goes on at ${rateOf(copy.progress(), copied)}, every byte right`;
+  } finally {
+    await ip(world, "backbone", "link set fibre master br0");
+  }
+}
+
+/** Throws if no packet comes back. */
+async function call(run: Run, world: World, seconds: number): Promise<Call> {
+  const program = join(checkout, "examples/quickstart/programs/call.ts");
+  const argv = within(world.namespaceByPlace.client, [
+    process.execPath,
+    program,
+    addresses.server,
+    "9001",
+    `${seconds}`,
+  ]);
+  const heard = JSON.parse(await runCommand(argv, { signal: run.signal })) as Call;
+  if (qualityOf(heard).lostPercent === 100) throw new Error("no packet of the call came back");
+  return heard;
+}
+
+const lossOf = ({ packets, lostPercent }: CallQuality): string =>
+  `${Math.round((packets * lostPercent) / 100)} of ${packets} packets lost`;
+
+function rateOf(now: Progress, before: Progress = { bytes: 0, elapsedMs: 0, isComplete: false }): string {
+  if (now.bytes === before.bytes) throw new Error("the download makes no progress");
+  return `${(((now.bytes - before.bytes) * 8) / (now.elapsedMs - before.elapsedMs) / 1000).toFixed(0)} Mbit/s`;
+}
