@@ -30,7 +30,7 @@ async function measured(): Promise<Row[]> {
         await page.evaluate(() => performance.getEntriesByName("first-contentful-paint")[0]?.startTime ?? Number.NaN),
       );
     }
-    await page.getByRole("link", { name: "Changes" }).click();
+    await page.getByRole("link", { name: "History" }).click();
     const [target = made.peer_id] = (await client.allPeers()).flatMap(({ id, is_local }) => (is_local ? [] : [id]));
     for (let round = 0; round < ROUNDS; round += 1) {
       const name = `change ${round}`;

@@ -24,7 +24,7 @@ export interface Sizes {
 }
 
 const SERVER = "10.71.3.2";
-/** Rates and pauses count from this second of a download on, when it has found both lines. */
+/** Rates count from this second of a download on, when it has found both lines. */
 export const WARM_S = 3;
 /** Lets the rest of a download cross the lines, and lets Arctic measure lines that it has just found. */
 const SETTLE_MS = 2_000;
@@ -98,7 +98,8 @@ function dies(cut: Cut, name: string): Trial {
       const pauseMs = async (downloaded: Promise<Download>): Promise<number> => {
         const death = sleep((WARM_S + 1) * 1000).then(() => first.change({ cut }));
         const [bytes] = await Promise.all([downloaded, death]);
-        return longestPauseMs(bytes, WARM_S);
+        // The client may have started late, so pauses count from well before the cut.
+        return longestPauseMs(bytes, 1);
       };
       await sleep(SETTLE_MS);
       const [arctic, heard] = await Promise.all([
