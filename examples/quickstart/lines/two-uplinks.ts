@@ -15,9 +15,9 @@ import { insertLine, ip } from "./line.ts";
 const fibre = { roundTripMs: 20, lossPercent: 0, rateMbit: 50, queueMs: 250 };
 const mobile = { roundTripMs: 60, lossPercent: 0, rateMbit: 30, queueMs: 250 };
 /** Both lines together cannot carry this before the cable is pulled. */
-const fileBytes = 90_000_000;
+const fileBytes = 100_000_000;
 const callSeconds = { idle: 1, beside: 4, pulled: 5 };
-const pullAfterMs = 1_000;
+const pullAfterMs = 500;
 const logs = ["alpha-dataplane", "gamma-dataplane", "server"];
 
 /** Leaves alpha with both uplinks at work. */
@@ -70,6 +70,9 @@ async function addUplinks(run: Run, world: World): Promise<void> {
 /** The cable is beyond the line's modem, so alpha's link stays up and nothing tells it. */
 async function pullCable(run: Run, world: World, copy: Copy): Promise<string> {
   const pull = async () => {
+    // The call has the client's only UDP socket, from its first packet on.
+    const sockets = within(world.namespaceByPlace.client, ["ss", "--udp", "--all", "--no-header"]);
+    await poll(20_000, async () => ((await runCommand(sockets)) === "" ? "the call has not begun" : undefined));
     await sleep(pullAfterMs, undefined, { signal: run.signal });
     await ip(world, "backbone", "link set fibre nomaster");
     return { at: Date.now(), copied: copy.progress() };
