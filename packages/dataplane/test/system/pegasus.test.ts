@@ -144,6 +144,14 @@ for (const workers of [1, 2])
         }
       });
 
+      test("both ends of every link have buffers above the host's limits", () => {
+        for (const { pid } of [a, b]) {
+          const ss = ["ss", "-Htm", "state", "established", `( sport = :${LINK_PORT} or dport = :${LINK_PORT} )`];
+          const sockets = execFileSync("nsenter", [`--net=/proc/${pid}/ns/net`, ...ss], { encoding: "utf8" });
+          expect(new Set(sockets.match(/[rt]b\d+/g))).toEqual(new Set(["rb67108864", "tb67108864"]));
+        }
+      });
+
       test("without transparency, the server sees the exit's address", async () => {
         expect((await fetch(ADDRESSES.server[4], 9000, 10, 10)).remote).toBe("10.71.3.1");
       });

@@ -29,7 +29,7 @@ export type ResetCode = keyof typeof RESET_CODES;
 export type Frame =
   /** `received` counts all bytes that arrived on the channel. The flow id is 0. */
   | { readonly type: "ack"; readonly received: number }
-  /** The sender is being replaced: the receiver opens further flows in a new session. The flow id is 0. */
+  /** The session takes no further flows: its sender is being replaced, or closes idle links. The flow id is 0. */
   | { readonly type: "goaway" }
   /** Asks the other side for a PONG. The flow id is 0. */
   | { readonly type: "ping" }

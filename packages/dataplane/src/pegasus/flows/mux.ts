@@ -35,7 +35,7 @@ export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
    * side that dialled.
    */
   readonly onOpen?: (flow: Flow) => void;
-  /** Called when the other side is being replaced and asks for a new session. */
+  /** Called when the other side is being replaced and asks for a new session, or if it dialled and has nothing more to open. */
   readonly onGoaway?: () => void;
   /** The services that end here, and whose networks this host cannot reach. */
   readonly lostServiceIds?: () => readonly string[];

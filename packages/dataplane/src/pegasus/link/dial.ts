@@ -1,8 +1,9 @@
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { LINK_TLS, type LinkKind, PROTOCOLS, provenFingerprint } from "./link.ts";
+import { linkSocket } from "./link-socket.ts";
 
 /** Opens a TLS connection to a peer, at one of its addresses or over a relay. */
 
@@ -56,11 +57,11 @@ export function dialPeer(
     sourcesFor(address, uplinks).map(
       (source): Attempt => ({
         afterMs: isShared ? SHARED_PORT_MS : NEXT_ADDRESS_MS,
-        begin: (dialled) => {
-          const socket = connect({ ...tlsOptions(identity, kind), host: address, port, ...source });
-          const dial = { socket, where: `${address} port ${port}`, address, isShared };
-          return awaitHandshake(dial, peer.tlsFingerprint, dialled);
-        },
+        begin: (dialled) =>
+          dialAddress({ host: address, port, ...source }, dialled, (socket, where) => {
+            const secure = connect({ ...tlsOptions(identity, kind), socket });
+            return awaitHandshake({ socket: secure, where, address, isShared }, peer.tlsFingerprint, dialled);
+          }),
       }),
     ),
   );
@@ -68,6 +69,25 @@ export function dialPeer(
   if (attempts.length > 0) return raceAttempts(attempts, done);
   const timer = setTimeout(() => done({ error: "the peer has no known address" }));
   return () => clearTimeout(timer);
+}
+
+/** Returns a function that cancels the dial. So does `handshake`, which gets the socket while it connects. */
+function dialAddress(
+  to: { readonly host: string; readonly port: number; readonly localAddress?: string },
+  failed: (error: DialError) => void,
+  handshake: (socket: Socket, where: string) => () => void,
+): () => void {
+  const where = `${to.host} port ${to.port}`;
+  let isCancelled = false;
+  let cancel = (): void => {
+    isCancelled = true;
+  };
+  void linkSocket(isIP(to.host) === 6 ? 6 : 4).then((socket) => {
+    if (isCancelled) socket?.destroy();
+    else if (socket === undefined) failed({ error: `${where}: this host cannot create a socket for it` });
+    else cancel = handshake(socket.connect(to), where);
+  });
+  return () => cancel();
 }
 
 function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { readonly localAddress?: string }[] {

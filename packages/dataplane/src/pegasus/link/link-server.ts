@@ -10,6 +10,7 @@ import { MAX_CHANNELS, Session } from "../flows/session.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { HandshakeLimit } from "./handshake-limit.ts";
 import { LINK_TLS, linkKindOf, PegasusLink, PROTOCOLS, provenFingerprint } from "./link.ts";
+import { enlargeBuffers } from "./link-socket.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
 import { systemClock } from "./system-clock.ts";
 
@@ -44,6 +45,8 @@ export interface LinkServerOptions {
 }
 
 const HANDSHAKE_MS = 5000;
+/** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
+const RESTING_MS = 60 * 60_000;
 const ORPHANED_MS = 10_000;
 /** The most handshakes in progress with unknown addresses, and the most with addresses of peers. */
 const MAX_HANDSHAKES = 64;
@@ -60,6 +63,8 @@ export class LinkServer {
   readonly #bulkLinks = new WeakSet<PegasusLink>();
   /** By owner (the peer's fingerprint and the number of its worker) and session id. */
   readonly #sessionsByKey = new Map<string, Session>();
+  /** By fingerprint. */
+  readonly #restsUntil = new Map<string, number>();
   #isRetired = false;
   readonly #unknownHandshakes = new HandshakeLimit(MAX_HANDSHAKES);
   /** A separate limit for the addresses of peers, so that unknown hosts cannot use it up. */
@@ -94,6 +99,7 @@ export class LinkServer {
       if ((error as NodeJS.ErrnoException).code !== "EAFNOSUPPORT") throw error;
       await server.#listen("0.0.0.0");
     }
+    await enlargeBuffers(server.#server);
     return server;
   }
 
@@ -175,8 +181,9 @@ export class LinkServer {
     return [...this.#links].some((link) => link.fingerprint === fingerprint);
   }
 
-  /** Whether the peer has a link that it dialled directly. */
+  /** Whether the peer has a link that it dialled directly, or will dial one when it needs it. */
   isDialledBy(fingerprint: string): boolean {
+    if (this.#isResting(fingerprint)) return true;
     return [...this.#links].some((link) => link.fingerprint === fingerprint && this.#directLinks.has(link));
   }
 
@@ -184,7 +191,11 @@ export class LinkServer {
   lacksLine(fingerprint: string, addresses: readonly string[]): boolean {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
     const isOnLine = (link: PegasusLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
-    return !links.some((link) => link.version === 2 || isOnLine(link));
+    return !this.#isResting(fingerprint) && !links.some((link) => link.version === 2 || isOnLine(link));
+  }
+
+  #isResting(fingerprint: string): boolean {
+    return (this.#restsUntil.get(fingerprint) ?? 0) > performance.now();
   }
 
   /** Closes the links on a line that is no longer used. */
@@ -244,12 +255,17 @@ export class LinkServer {
     if (worker % workers !== own || this.#isRetired) return "elsewhere";
     if (isResumed) return this.#options.hasFormerWorkers() ? "elsewhere" : "lost";
     this.#endOrphans(owner);
-    const session = new Session({
+    this.#restsUntil.delete(fingerprint);
+    const session: Session = new Session({
       id: sessionId,
       clock: systemClock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),
       lostServiceIds: () => this.#options.lostServiceIds?.(fingerprint) ?? [],
+      onGoaway: () => {
+        this.#restsUntil.set(fingerprint, performance.now() + RESTING_MS);
+        this.#endIfUnlinked([session]);
+      },
       onClosed: () => this.#sessionsByKey.delete(key),
     });
     this.#sessionsByKey.set(key, session);
@@ -262,10 +278,13 @@ export class LinkServer {
    */
   #endOrphans(owner: string): void {
     const isOrphan = ([key, session]: [string, Session]) => key.startsWith(owner) && !session.hasLink;
-    const orphans = [...this.#sessionsByKey].filter(isOrphan);
-    if (orphans.length === 0) return;
+    this.#endIfUnlinked([...this.#sessionsByKey].filter(isOrphan).map(([, session]) => session));
+  }
+
+  #endIfUnlinked(sessions: readonly Session[]): void {
+    if (sessions.length === 0) return;
     setTimeout(() => {
-      for (const [, session] of orphans) if (!session.hasLink) session.close("the peer's worker was restarted");
+      for (const session of sessions) if (!session.hasLink) session.close("the peer's worker has left it");
     }, ORPHANED_MS).unref();
   }
 

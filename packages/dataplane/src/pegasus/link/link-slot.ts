@@ -1,4 +1,4 @@
-import type { PegasusCounters, PegasusUplink } from "../contract.ts";
+import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Dialled } from "./dial.ts";
 import type { PegasusLink } from "./link.ts";
 
@@ -20,6 +20,12 @@ export const isReplaceable = (slot: Slot): boolean =>
   slot.state === "up" && (slot.isOutdated || slot.dialled.relayId !== undefined || slot.dialled.isShared === true);
 
 export const isDown = (slot: Slot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
+
+/** The peer, with the address that answered last in front. */
+export function withAddressFirst(peer: PegasusPeer, first: string | undefined): PegasusPeer {
+  if (first === undefined || !peer.addresses.includes(first)) return peer;
+  return { ...peer, addresses: [first, ...peer.addresses.filter((address) => address !== first)] };
+}
 
 export function endSlot(slot: Slot | undefined, reason: string): void {
   if (slot?.state === "sleeping") clearTimeout(slot.timer);
@@ -70,4 +76,14 @@ export function pathOf(slots: readonly Slot[]): PegasusCounters["links"][number]
   if (first === undefined) return undefined;
   const sum = (key: "sent" | "resent") => up.reduce((total, { segments }) => total + segments[key], 0);
   return { roundTripMs: first.roundTripMs, sent: sum("sent"), resent: sum("resent") };
+}
+
+const FIRST_DELAY_MS = 200;
+const LONGEST_DELAY_MS = 10_000;
+/** The longest delay while flows wait for a link. */
+const URGENT_DELAY_MS = 1000;
+
+export function redialDelayMs(failures: number, isAwaited: boolean): number {
+  const fullMs = Math.min(isAwaited ? URGENT_DELAY_MS : LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
+  return fullMs * (0.5 + Math.random() / 2);
 }

@@ -4,18 +4,26 @@ import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
 /**
  * The links to the peers that this worker dials. If a peer's data plane is being replaced, its open flows stay on the
- * old session, and further flows use a new one.
+ * old session, and further flows use a new one. With many peers, links open on first use and close when they are idle.
  */
 export interface LinksByPeerOptions extends Omit<PeerLinksOptions, "onGoaway" | "onDown"> {
   /** Called when the last link to a peer is lost. */
   readonly onDown?: (peerId: string) => void;
 }
 
+/** With up to this many peers all links stay open, which saves the first connection three round trips. */
+export const KEPT_PEERS = 32;
+export const IDLE_MS = 60_000;
+
 export class LinksByPeer {
   readonly #options: LinksByPeerOptions;
   readonly #currentByPeer = new Map<string, PeerLinks>();
   /** Links that close after their last flow. */
   readonly #leaving = new Set<PeerLinks>();
+  #peersById: ReadonlyMap<string, PegasusPeer> = new Map();
+  /** The peers whose links were asked for since the last look for idle ones. */
+  readonly #used = new Set<string>();
+  #idleTimer: NodeJS.Timeout | undefined;
   #uplinks: readonly PegasusUplink[] | undefined;
   #isRetired = false;
 
@@ -25,6 +33,8 @@ export class LinksByPeer {
 
   /** The links for a new flow to this peer. While a new session is dialled, the old one still takes flows. */
   linksTo(peerId: string): PeerLinks | undefined {
+    this.#used.add(peerId);
+    this.#dialIfResting(this.#peersById.get(peerId));
     const current = this.#currentByPeer.get(peerId);
     if (current?.mux !== undefined) return current;
     return [...this.#leaving].find((links) => links.peer.peerId === peerId && links.mux !== undefined) ?? current;
@@ -49,8 +59,9 @@ export class LinksByPeer {
       else this.#close(links, "its peer left the plan");
       links.useUplinks(uplinks);
     }
-    if (this.#isRetired) return;
-    for (const [peerId, peer] of peersById) if (!this.#currentByPeer.has(peerId)) this.#dial(peer);
+    this.#peersById = peersById;
+    if (peersById.size > KEPT_PEERS) this.#idleTimer ??= setInterval(() => this.#closeIdle(), IDLE_MS).unref();
+    else for (const peer of peersById.values()) this.#dialIfResting(peer);
   }
 
   /** Takes a reverse link. A session that has lost all its links needs it most. */
@@ -59,8 +70,13 @@ export class LinksByPeer {
       ({ peer }) => peer.tlsFingerprint === fingerprint,
     );
     const chosen = links.find(({ openCount }) => openCount === 0) ?? links.at(-1);
-    if (chosen === undefined) dialled.socket.destroy();
-    else chosen.offer(dialled);
+    if (chosen !== undefined) {
+      chosen.offer(dialled);
+      return;
+    }
+    // The peer keeps offering links until this host has shown that it can dial.
+    dialled.socket.destroy();
+    this.#dialIfResting([...this.#peersById.values()].find((peer) => peer.tlsFingerprint === fingerprint));
   }
 
   /** Dials no further sessions. Each open one closes after its last flow. */
@@ -70,7 +86,22 @@ export class LinksByPeer {
   }
 
   close(reason: string): void {
+    this.#isRetired = true;
+    clearInterval(this.#idleTimer);
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) this.#close(links, reason);
+  }
+
+  #dialIfResting(peer: PegasusPeer | undefined): void {
+    if (peer !== undefined && !this.#isRetired && !this.#currentByPeer.has(peer.peerId)) this.#dial(peer);
+  }
+
+  #closeIdle(): void {
+    for (const [peerId, links] of this.#peersById.size > KEPT_PEERS ? [...this.#currentByPeer] : []) {
+      if (this.#used.has(peerId) || !links.isIdle) continue;
+      links.mux?.goAway();
+      this.#leave(links);
+    }
+    this.#used.clear();
   }
 
   #dial(peer: PegasusPeer): void {

@@ -95,3 +95,23 @@ export function fdOf(socket: net.Socket): number | undefined {
   const fd = handle?.fd;
   return fd !== undefined && fd >= 0 ? fd : undefined;
 }
+
+/** What Node keeps of a socket. It can pass one to another process without reading from it or closing it. */
+export interface SocketHandle {
+  readonly fd: number;
+  close(): void;
+}
+
+export function isHandle(value: unknown): value is SocketHandle {
+  const { fd, close } = (value ?? {}) as Partial<SocketHandle>;
+  return typeof fd === "number" && typeof close === "function";
+}
+
+export function handleOf(socket: net.Socket | net.Server): SocketHandle | undefined {
+  return (socket as unknown as { _handle?: SocketHandle | null })._handle ?? undefined;
+}
+
+export function unconnectedSocket(fd: number): net.Socket {
+  const options: SocketOptions = { fd, pauseOnCreate: true };
+  return new net.Socket(options);
+}

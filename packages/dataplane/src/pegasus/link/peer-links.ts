@@ -15,8 +15,10 @@ import {
   isReplaceable,
   isSameUplink,
   pathOf,
+  redialDelayMs,
   type Slot,
   twinsOf,
+  withAddressFirst,
 } from "./link-slot.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
@@ -41,10 +43,8 @@ export interface PeerLinksOptions {
   readonly onDown?: () => void;
 }
 
-const FIRST_DELAY_MS = 200;
-const LONGEST_DELAY_MS = 10_000;
-/** The longest delay while flows wait for a link. */
-const URGENT_DELAY_MS = 1000;
+/** How soon a sleeping link is dialled when a flow waits for it. */
+const WAKE_MS = 100;
 /** How long to wait for the reply to a preface. Without one, the peer does not know this host's certificate. */
 const REPLY_TIMEOUT_MS = 4000;
 /** How often {@link closeWhenIdle} checks for flows. */
@@ -166,6 +166,12 @@ export class PeerLinks {
     return this.#session.isUp ? this.#session : undefined;
   }
 
+  /** Whether no flow needs the links, and this host can open them again by itself. Version 2 would dial back at once. */
+  get isIdle(): boolean {
+    const isOwn = (slot: Slot) => slot.state === "up" && slot.dialled.address !== undefined;
+    return this.#session.version === 3 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
+  }
+
   /** Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves. */
   whenUp(waitMs: number, take: (mux: Mux | undefined) => void): void {
     const { mux } = this;
@@ -179,7 +185,7 @@ export class PeerLinks {
     };
     const timer = setTimeout(() => answer(undefined), waitMs);
     this.#waiting.add(answer);
-    this.#wake(0, FIRST_DELAY_MS / 2);
+    this.#wake(0, WAKE_MS);
   }
 
   /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
@@ -235,9 +241,11 @@ export class PeerLinks {
       return;
     }
     const { identity, viaRelays } = this.#options;
-    const peer = this.#dialledPeer();
+    const peer = withAddressFirst(this.#peer, this.#address);
+    // The first channel may dial from any line. The host's routes may know a further way.
+    const uplinks = [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];
     const dial = this.#isOnBestLine(at)
-      ? { identity, uplinks: this.#allLines(at), viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
+      ? { identity, uplinks, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
       : { identity, uplinks: [this.#uplinkBySlot[at] ?? ROUTED] };
     const cancel = dialPeer(peer, dial, (result) => {
       if (isDialError(result)) this.#sleep(at, result.error);
@@ -249,19 +257,6 @@ export class PeerLinks {
   /** Such a channel takes any way to the peer. The others must stay on their lines. */
   #isOnBestLine(at: number): boolean {
     return isSameUplink(this.#uplinkBySlot[at], this.#uplinks[0]);
-  }
-
-  /** The first channel may dial from any line. Bulk data has a channel on each, and the host's routes may know a further way. */
-  #allLines(at: number): readonly PegasusUplink[] {
-    return [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];
-  }
-
-  /** The peer, with its last working address first. */
-  #dialledPeer(): PegasusPeer {
-    const { addresses } = this.#peer;
-    const first = this.#address;
-    if (first === undefined || !addresses.includes(first)) return this.#peer;
-    return { ...this.#peer, addresses: [first, ...addresses.filter((address) => address !== first)] };
   }
 
   /** Uses a connection for the channel that needs it most. Returns false if none does. */
@@ -280,7 +275,7 @@ export class PeerLinks {
   #dialBetter(done: (result: Dialled | DialError) => void): (() => void) | undefined {
     if (this.#isClosed || !this.#slots.some(isReplaceable)) return undefined;
     const isShared = this.#slots.some((slot) => slot.state === "up" && slot.dialled.isShared && !slot.isOutdated);
-    const peer = isShared ? { ...this.#dialledPeer(), sharedPorts: [] } : this.#dialledPeer();
+    const peer = withAddressFirst(isShared ? { ...this.#peer, sharedPorts: [] } : this.#peer, this.#address);
     const uplink = this.#uplinkBySlot[this.#slots.findIndex(isReplaceable)] ?? ROUTED;
     return dialPeer(peer, { identity: this.#options.identity, uplinks: [...new Set([uplink, ROUTED])] }, done);
   }
@@ -379,9 +374,7 @@ export class PeerLinks {
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
-    const longestMs = isAwaited ? URGENT_DELAY_MS : LONGEST_DELAY_MS;
-    const fullMs = Math.min(longestMs, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
-    this.#sleepFor(at, fullMs * (0.5 + Math.random() / 2));
+    this.#sleepFor(at, redialDelayMs(failures, isAwaited));
   }
 
   #sleepFor(at: number, delayMs: number): void {

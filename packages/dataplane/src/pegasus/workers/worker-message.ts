@@ -34,6 +34,7 @@ export type ToWorker =
       readonly plan: PegasusPlan;
     }
   | { readonly type: "former_workers_ended" }
+  | { readonly type: "socket_returned" }
   | { readonly type: "apply"; readonly request: number; readonly plan: PegasusPlan }
   | { readonly type: "count"; readonly request: number }
   | {
@@ -78,6 +79,8 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   /** The worker runs and can create transparent sockets. `keepsRights` says why it still has those of its parent. */
   z.object({ type: z.literal("hello"), engine: z.string(), keepsRights: text.optional() }),
   z.object({ type: z.literal("unable"), reason: text }),
+  /** Comes with the socket of a link, whose buffers the parent enlarges. */
+  z.object({ type: z.literal("socket") }),
   /** The worker listens. */
   z.object({ type: z.literal("ready") }),
   z.object({ type: z.literal("failed"), reason: text }),

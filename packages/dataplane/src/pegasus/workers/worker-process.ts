@@ -9,6 +9,7 @@ import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
+import { forceBuffers } from "../link/link-socket.ts";
 import type { LoggedFlow } from "../metrics/flow-log.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import type { WorkerCommand } from "./worker-command.ts";
@@ -64,7 +65,10 @@ export class WorkerProcess {
     this.#child.stderr?.on("data", (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString("utf8")).slice(-STDERR_KEPT);
     });
-    this.#child.on("message", (raw) => this.#receive(raw));
+    this.#child.on("message", (raw, handle) => {
+      forceBuffers(handle);
+      this.#receive(raw);
+    });
     void this.exited.then((reason) => {
       void rm(socketPath, { force: true });
       for (const answer of [...this.#answersByRequest.values()]) answer({ error: reason });
@@ -213,6 +217,9 @@ export class WorkerProcess {
         for (const [key, { bytes }] of this.#useByKey) {
           this.#bytesByKey.set(key, (this.#bytesByKey.get(key) ?? 0) + bytes);
         }
+        return;
+      case "socket":
+        this.#send({ type: "socket_returned" });
         return;
       case "exits":
         this.onExits(message.reports);

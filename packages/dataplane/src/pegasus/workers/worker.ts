@@ -6,6 +6,7 @@ import { libc } from "../../linux/libc.ts";
 import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
 import { openRawSockets } from "../ends/syn-packet.ts";
+import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
 import { listenForSuccessor, type ToFormerWorker } from "./successor.ts";
@@ -52,6 +53,10 @@ setInterval(() => {
   reportUse();
   reportFlows();
 }, USE_EVERY_MS).unref();
+// Node's types omit that it can pass a bare handle.
+lendSocketsBy(
+  (handle) => process.connected && process.send?.({ type: "socket" }, handle as never, () => {}) !== undefined,
+);
 void sayHello();
 
 /** Leaves libuv's pool in the inner namespace, moves the main thread to the host's, and gives up root. */
@@ -94,6 +99,9 @@ function receive(message: ToWorker): void {
       return;
     case "former_workers_ended":
       hasFormerWorkers = false;
+      return;
+    case "socket_returned":
+      socketReturned();
       return;
     case "rates":
       path?.setRates(message.rates);

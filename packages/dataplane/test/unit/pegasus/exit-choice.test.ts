@@ -3,7 +3,7 @@ import { parseAddress } from "../../../src/addresses/cidr.ts";
 import type { ExitReport } from "../../../src/contract/exit-report.ts";
 import { createMatcher, type RoutedService } from "../../../src/contract/match.ts";
 import { desiredState } from "../../../src/gateway/desired-state.ts";
-import { ExitWatch } from "../../../src/pegasus/link/exit-watch.ts";
+import { ExitWatch } from "../../../src/pegasus/paths/exit-watch.ts";
 import { CONFIG, hostInfoFor, LINKS, link, plan, service } from "../support/example.ts";
 
 const to = (
