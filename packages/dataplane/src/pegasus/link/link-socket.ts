@@ -1,4 +1,5 @@
 import type { Server, Socket } from "node:net";
+import { useBbr } from "../../linux/bbr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET } from "../../linux/libc.ts";
 import { handleOf, isHandle, type SocketHandle, unconnectedSocket } from "./node-internals.ts";
 
@@ -36,9 +37,10 @@ export function forceBuffers(handle: unknown): void {
   handle.close();
 }
 
-/** Resolves when the parent has enlarged the buffers, or if it does not answer. A listener passes them on to its connections. */
+/** Selects BBR. Resolves when the parent has enlarged the buffers, or does not answer. A listener passes both on. */
 export function enlargeBuffers(socket: Socket | Server): Promise<void> {
   const handle = handleOf(socket);
+  if (handle !== undefined) useBbr(handle.fd);
   if (handle === undefined || lend?.(handle) !== true) return Promise.resolve();
   return new Promise((resolve) => {
     waiting.push(resolve);

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import type { Clock } from "../../../src/pegasus/flows/clock.ts";
-import type { Flow } from "../../../src/pegasus/flows/flow.ts";
-import type { Receiver, SessionLink } from "../../../src/pegasus/flows/lane.ts";
-import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { Session } from "../../../src/pegasus/flows/session.ts";
+import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
+import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
+import type { Receiver, SessionLink } from "../../../../src/pegasus/flows/lane.ts";
+import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
+import { Session } from "../../../../src/pegasus/flows/session.ts";
 
 /** Two sessions, joined by simulated lines in simulated time. */
 
