@@ -15,7 +15,9 @@ import { ticketFrom } from "../ticket/ticket.ts";
 import { countText } from "../view/format.ts";
 
 const CONNECT_LIMIT_MS = 20_000;
-const POLL_MS = 500;
+/** A member behind NAT dials the newcomer within this time, or cannot reach it at all. */
+const DIALLED_WITHIN_MS = 6_000;
+const POLL_MS = 200;
 /** For each address of the inviting host. It may have some that only its own site can reach. */
 const ADDRESS_LIMIT_SECONDS = 8;
 
@@ -71,12 +73,18 @@ function memberElsewhere(clusterId: string): Failure {
   );
 }
 
-/** The local agent's status once it is connected to every member, or as it is after the time limit. */
+/** The local agent's status once it is connected to every member that is up, or as it is after the time limit. */
 async function connectedStatus({ client }: LocalAgent): Promise<ClusterStatus> {
-  const endAt = performance.now() + CONNECT_LIMIT_MS;
+  const startedAt = performance.now();
   for (;;) {
     const status = await client.getStatus();
-    if (status.totals.connected >= status.totals.members - 1 || performance.now() > endAt) return status;
+    const awaited = status.peers.filter(({ state, reached_by, unreached_by = [] }) => {
+      const isDown = reached_by === 0 && unreached_by.length > 0;
+      return (state === "idle" || state === "unreachable") && !isDown;
+    });
+    const isLinked = status.totals.connected > 0;
+    const isLate = performance.now() - startedAt > (isLinked ? DIALLED_WITHIN_MS : CONNECT_LIMIT_MS);
+    if ((isLinked && awaited.length === 0) || isLate) return status;
     await sleep(POLL_MS);
   }
 }

@@ -133,9 +133,11 @@ class PlanRunner {
           .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer), step.current));
         return;
       }
-      case "delete_service":
-        await this.#requireHub().client.deleteService(step.id);
+      case "delete_service": {
+        const seen = this.#prepared.observed.services.find(({ id }) => id === step.id);
+        await this.#requireHub().client.ifMatch(seen?.etag).deleteService(step.id);
         return;
+      }
       case "approve_service":
         return this.#requireHub().client.approveService(step.current);
       default:

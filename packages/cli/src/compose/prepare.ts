@@ -10,12 +10,12 @@ import {
   TlsMismatchError,
   type Trust,
 } from "@arctic/agent/client";
-import type { KnownCluster } from "../config/config.ts";
+import { endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
 import { credentialsOf, identityOf, openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
-import { isEnded } from "../session/pick.ts";
+import { isEnded, withName } from "../session/pick.ts";
 import { acceptTimeoutMsOf, givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 import { observeAccess } from "./access-plan.ts";
 import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
@@ -83,9 +83,12 @@ export interface Access {
 
 /** Asks every host in the file for its identity. */
 async function probePeers(compose: Compose, access: Access): Promise<Map<string, Probe>> {
-  const probes = compose.peers.map(
-    async ({ name, address }): Promise<[string, Probe]> => [name, await probe(address, access)],
-  );
+  const known = new Set(access.store.clusters().flatMap(endpointsOf));
+  const probes = compose.peers.map(async ({ name, address }): Promise<[string, Probe]> => {
+    // The other members can speak for one whose agent hangs. A new host has to answer itself.
+    const isReplaceable = known.has(address) && compose.peers.length > 1;
+    return [name, await probe(address, isReplaceable ? access.acceptTimeoutMs : access.timeoutMs, access)];
+  });
   return new Map(await Promise.all(probes));
 }
 
@@ -139,7 +142,29 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
       observedPeer(name, address, probes.get(name), members),
     ]),
   );
+  requireNoneReinstalled(compose, peerByName, members);
   return { peerByName, services, access: hub && (await observeAccess(hub.client)) };
+}
+
+/**
+ * Throws a Failure if a new host would get the name of a member. Whoever answers at an address could take that member's
+ * place, so only an operator can say that it was reinstalled.
+ */
+function requireNoneReinstalled(compose: Compose, peerByName: Observed["peerByName"], members: readonly Peer[]): void {
+  const listed = new Set([...peerByName.values()].flatMap((one) => (one.type === "member" ? one.peer.id : [])));
+  const others = members.filter((peer) => !isEnded(peer) && !listed.has(peer.id));
+  const found = compose.peers.flatMap(({ name, address }) => {
+    const type = peerByName.get(name)?.type;
+    if (type !== "not_bootstrapped" && type !== "stranger") return [];
+    return withName(others, name).map(({ id }) => ({ peer: name, address, peer_id: id }));
+  });
+  if (found.length === 0) return;
+  const lines = found.map((one) => `\n  ${one.peer}: the host at ${one.address} is not the member ${one.peer_id}`);
+  const commands = found.map(({ peer_id }) => `arctic peers delete ${peer_id}`).join("; ");
+  throw new Failure(EXIT.general, "PEER_REINSTALLED", `these hosts were reinstalled or replaced:${lines.join("")}`, {
+    next: `Nothing was changed. Check the address. If it is right, revoke the old peer and apply the file again: ${commands}`,
+    details: found,
+  });
 }
 
 export function addressOf(compose: Compose, name: string): string {
@@ -147,9 +172,9 @@ export function addressOf(compose: Compose, name: string): string {
   return peer?.address ?? "";
 }
 
-async function probe(address: string, { timeoutMs, acceptTimeoutMs }: Access): Promise<Probe> {
+async function probe(address: string, handshakeMs: number, { timeoutMs, acceptTimeoutMs }: Access): Promise<Probe> {
   try {
-    await requireListening(address, acceptTimeoutMs);
+    await requireListening(address, handshakeMs, acceptTimeoutMs);
     const fingerprint = await fetchTlsFingerprint(address, timeoutMs);
     const client = openClient({ endpoints: [address], trust: pinned(fingerprint), timeoutMs });
     const identity = await identityOf(client);

@@ -7,7 +7,7 @@ export function failureFromClient(error: unknown): unknown {
     return new Failure(EXIT.connection, "CONNECTION", `${error.message}.`, {
       next: error.wasSent
         ? "The agent may have carried out the request. Check before you repeat it."
-        : "Check that arctic-agent runs on that host, and that a firewall does not block the port.",
+        : "Check that arctic-agent runs on that host, and that a firewall does not block the port. On a very slow line, add --timeout 30.",
     });
   }
   if (error instanceof TlsMismatchError) {
@@ -53,7 +53,7 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
   STORAGE_FULL: "Free disk space on that host. Nothing was changed.",
   NODE_LIMIT_EXCEEDED: "Renew the license with a higher --max-nodes.",
   SERVICE_LIMIT_EXCEEDED: "Renew the license with a higher --max-services.",
-  PEER_UNREACHABLE: "Nothing was changed. To see which peers are connected: arctic cluster status",
+  PEER_UNREACHABLE: "Nothing was changed. To see which peers are down: arctic status",
   OUTCOME_UNKNOWN: "The change may have been made. Check before you repeat it.",
   PRECONDITION_FAILED: "Somebody else changed it at the same time. Run the command again.",
   RATE_LIMITED: "Wait a minute, then try again.",

@@ -28,9 +28,9 @@ export function closeClients(): void {
   for (const client of clients.splice(0)) client.close();
 }
 
-/** Throws ConnectionError unless the host accepts a connection in time. A dead host, or one behind NAT, never answers. */
-export async function requireListening(endpoint: string, timeoutMs: number): Promise<void> {
-  const outcome = await firstListening([parseEndpoint(endpoint)], timeoutMs);
+/** Throws ConnectionError unless the agent answers in time. A dead host, or one behind NAT, never does. See `firstListening`. */
+export async function requireListening(endpoint: string, timeoutMs: number, acceptTimeoutMs?: number): Promise<void> {
+  const outcome = await firstListening([parseEndpoint(endpoint)], timeoutMs, acceptTimeoutMs);
   if (Array.isArray(outcome)) throw outcome[0];
 }
 

@@ -13,7 +13,7 @@ import { configPathOf, readConfig } from "../config/config-file.ts";
 import { environmentOf } from "../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf, usageFailure, valueFrom } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
-import { credentialsOf, openClient, pinned, trustOfCluster } from "./clients.ts";
+import { credentialsOf, openClient, pinned, requireListening, trustOfCluster } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";
 import { pickPeer } from "./pick.ts";
 
@@ -62,8 +62,9 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   const endpoints = (isPinned ? clusterAt(config, known[0] ?? "")?.peer.endpoints : undefined) ?? known;
   const timeoutMs = timeoutMsOf(flags, config);
   const auth: ClientAuth = kind === "public" ? { type: "none" } : authOf(flags, cluster);
-  const trust = await trustOf(flags, cluster, endpoints, timeoutMs, kind);
-  const client = openClient({ endpoints, auth, timeoutMs, trust });
+  const acceptTimeoutMs = acceptTimeoutMsOf(flags, config);
+  const trust = await trustOf(flags, cluster, endpoints, { timeoutMs, acceptTimeoutMs }, kind);
+  const client = openClient({ endpoints, auth, timeoutMs, acceptTimeoutMs, trust });
   const answering = flags.peer === undefined ? undefined : await peerNamed(client, flags.peer);
   return {
     client: client.viaPeer(answering),
@@ -89,7 +90,7 @@ export function timeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? DEFAULT_TIMEOUT_SECONDS) * 1000;
 }
 
-/** How long a command that asks many hosts waits for each to accept. The default allows for one lost SYN. */
+/** How long a command waits for a host to accept its connection. The default allows for one lost SYN. */
 export function acceptTimeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? 1.4) * 1000;
 }
@@ -132,7 +133,7 @@ async function trustOf(
   flags: SessionFlags,
   cluster: KnownCluster | undefined,
   endpoints: readonly string[],
-  timeoutMs: number,
+  { timeoutMs, acceptTimeoutMs }: { readonly timeoutMs: number; readonly acceptTimeoutMs: number },
   kind: SessionKind,
 ): Promise<Trust | undefined> {
   const parsed = endpoints.map(checkedEndpoint);
@@ -142,6 +143,7 @@ async function trustOf(
   if (cluster !== undefined && !isPublicElsewhere) return trustOfCluster(cluster);
   const [first] = parsed;
   if (first === undefined || parsed.every((endpoint) => !endpoint.isTls)) return undefined;
+  await requireListening(first.text, timeoutMs, acceptTimeoutMs);
   const shown = await fetchTlsFingerprint(first.text, timeoutMs);
   if (kind === "public") return pinned(shown);
   throw new Failure(

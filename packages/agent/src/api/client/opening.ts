@@ -42,41 +42,51 @@ export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<U
   });
 }
 
-/** The time in which a working host accepts a connection, also over a satellite link. */
+/** The time in which a working host finishes a handshake, unless it is very far away. */
 const HEAD_START_MS = 750;
 
 /**
- * Finds an endpoint that accepts a TCP connection, as in Happy Eyeballs (RFC 8305). Each one that refuses passes its turn
- * to the next. If one stays silent for 750 ms, all others are tried at once. Sends nothing.
+ * Finds an endpoint that answers, as in Happy Eyeballs (RFC 8305). Each one that fails passes its turn to the next. If one
+ * stays silent for 750 ms, all others are tried at once. It sends a TLS handshake and nothing else, because the kernel also
+ * accepts connections for a program that hangs.
+ * @param acceptTimeoutMs gives up earlier on the hosts that have not even accepted the connection by then
  * @returns the endpoint, or else the error of each
  */
 export function firstListening(
   endpoints: readonly Endpoint[],
   timeoutMs: number,
+  acceptTimeoutMs: number = timeoutMs,
 ): Promise<Endpoint | ConnectionError[]> {
   return new Promise((resolve) => {
     const waiting = [...endpoints];
     const sockets: Socket[] = [];
     const errors = new Map<Endpoint, ConnectionError>();
     const finish = (outcome: Endpoint | ConnectionError[]) => {
-      cancel();
+      for (const cancel of timers) cancel();
       waiting.length = 0;
       for (const socket of sockets) socket.destroy();
       resolve(outcome);
     };
     const tryNext = (count: number) => {
       for (const endpoint of waiting.splice(0, count)) {
-        const socket = tcpConnect({ host: endpoint.host, port: endpoint.port });
-        sockets.push(socket);
-        once(socket, "connect", endpoint, timeoutMs, (error) => {
+        const opened = (error: Error | undefined) => {
           if (error === undefined) return finish(endpoint);
           errors.set(endpoint, error as ConnectionError);
           if (errors.size < endpoints.length) tryNext(1);
           else finish(endpoints.flatMap((one) => errors.get(one) ?? []));
-        });
+        };
+        sockets.push(endpoint.isTls ? openTls(endpoint, {}, timeoutMs, opened) : openTcp(endpoint, timeoutMs, opened));
       }
     };
-    const cancel = systemClock.after(HEAD_START_MS, () => tryNext(waiting.length));
+    const giveUp = () => {
+      for (const socket of sockets.filter(({ connecting }) => connecting))
+        socket.destroy(new Error(`no connection within ${acceptTimeoutMs} ms`));
+    };
+    const timers = [
+      systemClock.after(HEAD_START_MS, () => tryNext(waiting.length)),
+      // A busy process first has to notice the connections that were accepted meanwhile.
+      systemClock.after(acceptTimeoutMs, () => setImmediate(giveUp)),
+    ];
     tryNext(1);
   });
 }
@@ -84,8 +94,7 @@ export function firstListening(
 /** Opens a connection and authenticates the server by `trust`. */
 export function openSocket(endpoint: Endpoint, trust: Trust | undefined, timeoutMs: number, opened: Opened): void {
   if (!endpoint.isTls) {
-    const socket = tcpConnect({ host: endpoint.host, port: endpoint.port, noDelay: true });
-    once(socket, "connect", endpoint, timeoutMs, (error) => opened(error ?? socket));
+    const socket = openTcp(endpoint, timeoutMs, (error) => opened(error ?? socket));
   } else if (trust === undefined) {
     opened(new ConnectionError(endpoint.text, "there is no fingerprint or CA to verify the server with", false));
   } else if (trust.type === "ca_file") {
@@ -101,6 +110,12 @@ function pinned(socket: TLSSocket, endpoint: Endpoint, sha256: readonly string[]
   if (sha256.includes(fingerprint)) return socket;
   socket.destroy();
   return new TlsMismatchError(endpoint.text, fingerprint);
+}
+
+function openTcp(endpoint: Endpoint, timeoutMs: number, callback: (error: Error | undefined) => void): Socket {
+  const socket = tcpConnect({ host: endpoint.host, port: endpoint.port, noDelay: true });
+  once(socket, "connect", endpoint, timeoutMs, callback);
+  return socket;
 }
 
 function openTls(

@@ -33,6 +33,8 @@ export interface ClientOptions {
   readonly peer?: PeerId;
   /** The time limit for a request, including opening its connection. 30 s by default. */
   readonly timeoutMs?: number;
+  /** The time in which some host has to accept the connection. `timeoutMs` by default. */
+  readonly acceptTimeoutMs?: number;
   /** @deprecated Has no effect. */
   readonly tokens?: TokenStore;
 }
@@ -288,10 +290,9 @@ export class Session {
   async #takeNext(left: Map<Endpoint, Connection>, failures: Error[]): Promise<Connection | undefined> {
     const [first, ...others] = left.keys();
     if (first === undefined) return undefined;
-    const found =
-      others.length === 0 || first === this.#working
-        ? first
-        : await firstListening([first, ...others], this.#timeoutMs);
+    const { acceptTimeoutMs } = this.#options;
+    const isSettled = first === this.#working || (others.length === 0 && acceptTimeoutMs === undefined);
+    const found = isSettled ? first : await firstListening([first, ...others], this.#timeoutMs, acceptTimeoutMs);
     if (Array.isArray(found)) return void failures.push(...found);
     const connection = left.get(found);
     left.delete(found);

@@ -1,5 +1,6 @@
-import { isId, type PeerId, parseJson } from "@arctic/core";
+import { isId, LIMITS, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
+import { systemClock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Conditions } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
@@ -56,12 +57,32 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
   if (request.hops > MAX_HOPS)
     throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} links to reach ${to}`);
   if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
+  if (await staysUnlinked(peer, to)) throw unreachable(to);
   const outcome = await peer.call(to, JSON.stringify({ format: 1, ...request }));
   if (outcome.type === "answered") return answerFrom(to, request, outcome.body);
   if (outcome.wasSent) {
     throw unknownOutcome(request, `the request was sent to ${to}, and no answer came`);
   }
-  throw new Problem("PEER_UNREACHABLE", `${to} cannot be reached from here; nothing was changed`);
+  throw unreachable(to);
+}
+
+const LINK_WAIT_MS = 700;
+
+/**
+ * Gives a peer that should be linked, or that was not reached before, a short time to answer a dial. An empty call starts
+ * the dial: the request itself would stay in the queue, and could be carried out after its caller was told otherwise.
+ */
+async function staysUnlinked(peer: LocalPeer, to: PeerId): Promise<boolean> {
+  const reachability = peer.node.peers.get(to)?.reachability;
+  if (reachability === "connected") return false;
+  // In a large cluster, most peers are dialled only when they are needed.
+  if (reachability === "idle" && peer.otherMembers().length >= LIMITS.fullMeshPeers) return false;
+  await Promise.race([peer.call(to, "{}"), new Promise<void>((resolve) => systemClock.after(LINK_WAIT_MS, resolve))]);
+  return peer.node.peers.get(to)?.reachability !== "connected";
+}
+
+function unreachable(to: PeerId): Problem {
+  return new Problem("PEER_UNREACHABLE", `${to} cannot be reached from here; nothing was changed`);
 }
 
 /** This peer forwards the other peer's answer, so it must be a valid HTTP response. */

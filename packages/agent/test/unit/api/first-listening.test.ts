@@ -8,10 +8,11 @@ import { firstListening } from "../../../src/api/client/opening.ts";
 /** Longer than the test may take, so a search that waits for a silent host fails. */
 const TIMEOUT_MS = 600_000;
 
-async function listening(isClosed = false): Promise<Endpoint> {
-  const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+/** The server says nothing, so only a plain endpoint counts as answering. */
+async function listening(scheme: "http" | "https", isClosed = false): Promise<Endpoint> {
+  const server = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
   await once(server, "listening");
-  const endpoint = parseEndpoint(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const endpoint = parseEndpoint(`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`);
   if (isClosed) server.close();
   else onTestFinished(() => void server.close());
   return endpoint;
@@ -34,10 +35,15 @@ async function silent(): Promise<Endpoint> {
   return endpoint;
 }
 
-it("the first endpoint that listens is found, behind hosts that refuse or stay silent", async () => {
-  const [refusing, dead, alive] = await Promise.all([listening(true), silent(), listening()]);
-  expect(await firstListening([refusing, dead, { ...dead }, alive], TIMEOUT_MS)).toBe(alive);
-  expect(await firstListening([dead, refusing], 10)).toMatchObject([
+it("the first endpoint that listens is found, behind hosts that refuse, hang or stay silent", async () => {
+  const [refusing, hung, dead, alive] = await Promise.all([
+    listening("https", true),
+    listening("https"),
+    silent(),
+    listening("http"),
+  ]);
+  expect(await firstListening([refusing, hung, dead, { ...dead }, alive], TIMEOUT_MS)).toBe(alive);
+  expect(await firstListening([dead, refusing], TIMEOUT_MS, 10)).toMatchObject([
     { endpoint: dead.text },
     { endpoint: refusing.text },
   ]);

@@ -16,7 +16,10 @@ const request: RelayedRequest = {
 
 /** A peer that answers each call with the given outcome. */
 const peerWith = (outcome: object) =>
-  ({ node: { peers: { isMember: () => true } }, call: async () => outcome }) as unknown as LocalPeer;
+  ({
+    node: { peers: { isMember: () => true, get: () => ({ reachability: "connected" }) } },
+    call: async () => outcome,
+  }) as unknown as LocalPeer;
 
 describe("a relayed call", () => {
   const answerWith = (body: string) =>
@@ -53,6 +56,16 @@ describe("a relayed call", () => {
       code: "PEER_UNREACHABLE",
       message: expect.stringContaining("more than 2 links"),
     });
+  });
+
+  it("is not left in the queue of a peer that does not answer a dial", async () => {
+    const bodies: string[] = [];
+    const peers = { isMember: () => true, get: () => ({ reachability: "unreachable" }) };
+    const peer = { node: { peers }, call: async (_: PeerId, body: string) => bodies.push(body) };
+    await expect(relay(peer as unknown as LocalPeer, FROM, request)).rejects.toMatchObject({
+      code: "PEER_UNREACHABLE",
+    });
+    expect(bodies).toEqual(["{}"]);
   });
 
   it("distinguishes an unsent call, an unknown outcome and a malformed answer", async () => {

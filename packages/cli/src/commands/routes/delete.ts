@@ -18,7 +18,7 @@ export default class RoutesDelete extends ClusterCommand {
     const service = pickService(await client.allServices(), flags.service);
     const { route_id } = pickRoute(service, flags.route);
     await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
-    await client.deleteRoute(service.id, route_id);
+    await client.ifMatch(service.etag).deleteRoute(service.id, route_id);
     this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);
   }
 }

@@ -1,11 +1,12 @@
-import type { Service } from "@arctic/agent/client";
+import type { Peer, Service } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer, warnOfNamesakes } from "../../session/pick.ts";
+import { isEnded, pickPeer, warnOfNamesakes } from "../../session/pick.ts";
+import type { Session } from "../../session/session.ts";
 import { say } from "../../view/output.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
 
@@ -47,8 +48,11 @@ export default class ServicesCreate extends ClusterCommand {
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];
-    const { client } = await this.connect(flags);
-    const peers = await client.allPeers();
+    const session = await this.connect(flags);
+    const peers = await session.client.allPeers();
+    if (flags["source-peer"] === undefined && flags.peer === undefined) requireUsualPeer(session, peers);
+    // If two commands choose the same free name at once, one fails.
+    const client = fields.name === undefined ? session.client.ifNew() : session.client;
     const target = pickPeer(peers, flags["target-peer"]);
     const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
     const services = await client.allServices();
@@ -66,6 +70,13 @@ export default class ServicesCreate extends ClusterCommand {
         "Note: TCP connections to these networks that are open over another path end now, and their clients must connect again.",
       );
   }
+}
+
+/** If the configuration's first peer is down, another one answers. The operator did not mean that one as the source. */
+function requireUsualPeer({ cluster }: Session, peers: readonly Peer[]): void {
+  const usual = peers.find(({ id }) => id === (cluster?.default_peer ?? cluster?.peers[0]?.peer_id));
+  if (usual === undefined || usual.is_local || isEnded(usual) || usual.api_access === "internal") return;
+  throw usageFailure(`${usual.name} does not answer, so the source peer is not clear.`, "Name it with --source-peer.");
 }
 
 /** The name, with a number if another service has it. */
