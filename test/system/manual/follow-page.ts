@@ -7,7 +7,7 @@ import type { Sites } from "./sites.ts";
  */
 
 const BLOCK = /^```console\n([\s\S]*?)^```$|^<!-- until (\S+) # (.+) -->$/gm;
-const TICKET = /\barctic1:[\w-]{100,}/g;
+const TICKET = /\barctic(?:-login)?1:[\w-]{100,}/g;
 /** Values that differ between runs: ids, fingerprints and keys. */
 const VARYING = [/\b[a-z]+_[0-9A-Z]{26}\b/g, /\b[0-9a-f]{64}\b/g, /(?<![\w/-])[\w-]{43}(?![\w-])/g];
 const WAIT_LIMIT_MS = 90_000;
@@ -38,7 +38,7 @@ async function runStep(sites: Sites, step: string, realByShown: Map<string, stri
   const { code, output } = await sites.run(machine, line);
   if (code !== Number(/# exits with (\d+)$/.exec(line)?.[1] ?? 0))
     throw new Error(`${machine} # ${written}\nexited with ${code}:\n${output}`);
-  for (const ticket of output.match(TICKET) ?? []) realByShown.set("arctic1:…", ticket);
+  for (const ticket of output.match(TICKET) ?? []) realByShown.set(shortened(ticket), ticket);
   for (const pattern of VARYING) {
     const real = output.match(pattern) ?? [];
     for (const [at, value] of (shown.match(pattern) ?? []).entries()) realByShown.set(value, real[at] ?? value);
@@ -56,7 +56,9 @@ async function until(sites: Sites, machine: string, line: string): Promise<void>
   }
 }
 
-const withoutSecrets = (text: string): string => text.replace(TICKET, "arctic1:…").replace(/\bsec_[\w-]{43}/g, "sec_…");
+const shortened = (ticket: string): string => ticket.replace(/:.*/, ":…");
+
+const withoutSecrets = (text: string): string => text.replace(TICKET, shortened).replace(/\bsec_[\w-]{43}/g, "sec_…");
 
 /** The words of a page, without the ids, numbers and padding that differ between runs. */
 export function wordsOf(page: string): string {

@@ -9,9 +9,11 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((field) => {
     const [old, next] = [before[field], after[field]];
     if (JSON.stringify(old) === JSON.stringify(next)) return [];
-    const label = field.replace(/_id$/, "");
+    const label = labelOf(field);
     if (!Array.isArray(old ?? next) || !Array.isArray(next ?? old)) return `${label}: ${textOf(old)} → ${textOf(next)}`;
     const [had = [], has = []] = [old, next].map((list) => ((list ?? []) as unknown[]).map(textOf));
+    // The order of gateways says which one is preferred.
+    if (field === "peer_ids") return `${label}: ${had.join(" ")} → ${has.join(" ")}`;
     const removed = had.filter((text) => !has.includes(text)).map((text) => `-${text}`);
     const added = has.filter((text) => !had.includes(text)).map((text) => `+${text}`);
     return removed.length + added.length === 0 ? [] : `${label}: ${shortList([...removed, ...added])}`;
@@ -24,8 +26,12 @@ export function settingsText(settings: Settings, nameOf: (id: string) => string)
     const texts = [value].flat().filter(Boolean);
     if (field === "name" || texts.length === 0) return [];
     const list = texts.map((one) => (typeof one === "string" ? nameOf(one) : plainText(one)));
-    return `${field.replace(/_id$/, "")}: ${shortList(list)}`;
+    return `${labelOf(field)}: ${shortList(list)}`;
   });
+}
+
+function labelOf(field: string): string {
+  return field.replace(/_id(s?)$/, "$1");
 }
 
 const MAX_LISTED = 8;

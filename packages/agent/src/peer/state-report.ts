@@ -20,6 +20,8 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
+  /** Faults of the site that no single service shows. */
+  problems: z.array(z.string()),
 });
 export type StateReport = z.infer<typeof stateReportSchema>;
 
@@ -47,6 +49,8 @@ const WORST_FIRST = ["inactive", "degraded", "active"] as const;
 const MAX_REPORT_BYTES = 7500;
 const MAX_REASON_CHARS = 600;
 const MAX_WITHOUT_AGENT = 32;
+const MAX_PROBLEMS = 6;
+const MAX_PROBLEM_CHARS = 300;
 
 /** Whether no member reaches the peer. A member that does reach it refutes the suspicions of the others within a second or two. */
 export function isDown({ standing, reachability, reachedBy, unreachedBy }: PeerView): boolean {
@@ -76,7 +80,11 @@ function seenFromOutside({ id, name, isDown, state }: End, other: End, role: str
 }
 
 /** Makes a report that fits into a record. If there is no room, it leaves out the reasons, and then calls all services degraded. */
-export function stateReportOf(stateById: ReadonlyMap<string, EndState>, withoutAgent: readonly string[]): StateReport {
+export function stateReportOf(
+  stateById: ReadonlyMap<string, EndState>,
+  withoutAgent: readonly string[],
+  problems: readonly string[] = [],
+): StateReport {
   const ids = [...stateById.keys()].sort();
   const reportWith = (stateOf: (state: EndState) => EndState): StateReport => {
     const groups = Map.groupBy(ids, (id) => JSON.stringify(stateOf(stateById.get(id) as EndState)));
@@ -86,6 +94,7 @@ export function stateReportOf(stateById: ReadonlyMap<string, EndState>, withoutA
       usual: usual === undefined ? { state: "unknown" } : JSON.parse(usual[0]),
       exceptions: others.map(([state, group]) => ({ ...JSON.parse(state), services: group.map(shortId) })),
       without_agent: withoutAgent.slice(0, MAX_WITHOUT_AGENT),
+      problems: problems.slice(0, MAX_PROBLEMS).map((text) => text.slice(0, MAX_PROBLEM_CHARS).toWellFormed()),
     };
   };
   const fits = (report: StateReport) => Buffer.byteLength(JSON.stringify(report)) <= MAX_REPORT_BYTES;

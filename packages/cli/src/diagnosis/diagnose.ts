@@ -12,7 +12,7 @@ export interface Diagnosis {
 
 const SEVERITIES = ["failing", "warning", "note"] as const;
 /** TCP slows down considerably beyond this share. */
-const HIGH_LOSS = 0.02;
+export const HIGH_LOSS = 0.02;
 
 /** Finds what is wrong from the reports of all peers. `others` were found elsewhere. Pure. The worst comes first. */
 export function diagnose(

@@ -9,7 +9,7 @@ const HIDDEN = "[hidden]";
 export function redact(text: string): string {
   return hideSecrets(text)
     .replace(/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, HIDDEN)
-    .replace(/\barctic1:[A-Za-z0-9_.-]+/g, HIDDEN)
+    .replace(/\barctic(?:-login)?1:[A-Za-z0-9_.-]+/g, HIDDEN)
     .replace(/\b(bearer|basic)\s+[A-Za-z0-9+/._~=-]{8,}/gi, `$1 ${HIDDEN}`)
     .replace(/(\b[a-z][a-z0-9+.-]*:\/\/)[^\s/@"]+@/gi, `$1${HIDDEN}@`)
     .replace(

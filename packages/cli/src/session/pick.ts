@@ -1,4 +1,4 @@
-import type { Credential, Peer, Route, Service } from "@arctic/agent/client";
+import { ApiError, type Client, type Credential, type Peer, type Route, type Service } from "@arctic/agent/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 
@@ -44,10 +44,23 @@ interface Named {
   readonly name: string;
 }
 
-/** The client with that id. Clients have no names. */
+/** Warns if a client has this name already. A caller that may not list clients gets no warning. */
+export async function warnOfClientNamed(client: Client, name: string): Promise<void> {
+  const all = await client.allCredentials().catch((error: unknown) => {
+    if (error instanceof ApiError) return [];
+    throw error;
+  });
+  const others = all.filter((one) => one.name === name).map(({ client_id }) => client_id);
+  if (others.length > 0) say(`Warning: ${others.join(", ")} is also named "${name}", so commands need the id.`);
+}
+
+/** The client with that id or name. */
 export function pickCredential(credentials: readonly Credential[], text: string): Credential {
   const found = credentials.find((credential) => credential.client_id === text);
   if (found !== undefined) return found;
+  const all = credentials.map((credential) => ({ credential, id: credential.client_id, name: credential.name ?? "" }));
+  const named = text.trim() === "" ? [] : withName(all, text);
+  if (named.length > 0) return onlyOne("client", text, named, all).credential;
   const ids = credentials.map((credential) => credential.client_id);
   throw new Failure(EXIT.general, "NOT_FOUND", `there is no client "${text}".`, {
     next: `Clients: ${ids.join(", ")}`,

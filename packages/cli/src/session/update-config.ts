@@ -81,7 +81,11 @@ export async function configEntryOf(session: Session): Promise<ClusterEntry> {
 }
 
 /** Saves a cluster's new client and makes the cluster the current one. */
-export function saveClient({ configPath }: Session, entry: ClusterEntry, client: KnownClient): void {
+export function saveClient(
+  { configPath }: Pick<Session, "configPath">,
+  entry: ClusterEntry,
+  client: KnownClient,
+): void {
   const { client_id, client_secret } = client;
   saveSecret(() => {
     // Another command may have changed the file meanwhile.

@@ -1,4 +1,4 @@
-import { readTicket, type Ticket } from "@arctic/agent/client/portable";
+import { LOGIN_PREFIX, readTicket, type Ticket } from "@arctic/agent/client/portable";
 import { usageFailure } from "../host/failure.ts";
 
 const FAILURES = {
@@ -7,8 +7,20 @@ const FAILURES = {
   damaged: ["the ticket is incomplete or was changed.", "Copy the whole text again."],
 } as const;
 
-/** Finds the ticket in a text. Throws a usage failure if there is none. */
+/** Finds an operator's ticket in a text. Throws a usage failure if there is none. */
+export function loginTicketFrom(text: string): Ticket {
+  if (text.includes(LOGIN_PREFIX)) return ticketFrom(text.replaceAll(LOGIN_PREFIX, "arctic"));
+  if (readTicket(text) !== "missing")
+    throw usageFailure("this ticket is for a host.", "Run arctic join with it there.");
+  throw usageFailure(
+    `this is not a ticket: tickets begin with ${LOGIN_PREFIX}1:`,
+    "Ask for one: arctic credentials invite",
+  );
+}
+
+/** Finds a host's ticket in a text. Throws a usage failure if there is none. */
 export function ticketFrom(text: string): Ticket {
+  if (text.includes(LOGIN_PREFIX)) throw usageFailure("this ticket is for an operator.", "Run arctic login with it.");
   const found = readTicket(text);
   if (typeof found !== "string") return found;
   const [message, next] = FAILURES[found];

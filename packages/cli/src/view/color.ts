@@ -19,6 +19,7 @@ export function colorOfState(state: string): Color | undefined {
   switch (state) {
     case "connected":
     case "answering":
+    case "up":
     case "active":
     case "valid":
       return "green";
@@ -27,6 +28,7 @@ export function colorOfState(state: string): Color | undefined {
     case "grace":
       return "yellow";
     case "unreachable":
+    case "down":
     case "inactive":
     case "revoked":
     case "read_only":

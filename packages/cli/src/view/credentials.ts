@@ -6,6 +6,7 @@ export function credentialsTable(credentials: readonly Credential[]): string {
   return table(
     [
       { head: "client", cell: (client) => (client.is_current ? `${client.client_id} *` : client.client_id) },
+      { head: "name", cell: (client) => client.name ?? "" },
       { head: "scopes", cell: (client) => scopesText(client.scopes) },
       { head: "shared", cell: (client) => (client.is_shared ? "yes" : "no") },
       { head: "created by", cell: (client) => client.created_by ?? "-" },

@@ -79,6 +79,6 @@ function dataplaneText({ dataplane }: ClusterStatus): string {
   return parts.length === 0 ? "connected" : `connected (${parts.join(", ")})`;
 }
 
-function millisText(ms: number | undefined): string {
+export function millisText(ms: number | undefined): string {
   return ms === undefined ? "-" : `${ms < 10 && ms > -10 ? ms.toFixed(1) : ms.toFixed(0)} ms`;
 }

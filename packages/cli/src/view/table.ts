@@ -47,7 +47,7 @@ function pad(text: string, width: number, align: "left" | "right"): string {
 }
 
 /** Names and reasons come from other hosts, so control characters are replaced. */
-function oneLine(text: string): string {
+export function oneLine(text: string): string {
   if (/^[ -~]*$/.test(text)) return text;
   return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, "\u{fffd}");
 }

@@ -2,7 +2,6 @@ import * as nodeCrypto from "node:crypto";
 import {
   admitPeer,
   type ClientId,
-  createClient as createClientRecord,
   cryptoFromNode,
   type Decider,
   isId,
@@ -17,6 +16,8 @@ import {
   type ServiceId,
   type SignedRecord,
 } from "@arctic/core";
+import { systemClock } from "../../host/clock.ts";
+import { createNamedClient } from "../access/client-names.ts";
 import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
 import type { OldPeer } from "../schema/cluster.ts";
 import type { Credential } from "../schema/credential.ts";
@@ -28,10 +29,11 @@ import { accessMethods } from "./access.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./error.ts";
 import { allPages } from "./pages.ts";
+import { prepareLogin } from "./portable/ticket.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
 export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
-export { differencesOf } from "../../history/describe.ts";
+export { differencesOf, settingsText } from "../../history/describe.ts";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
 export {
@@ -242,10 +244,26 @@ function clientOver(session: Session, extra: CallHeaders) {
     createCredential: async (body: BodyOf<"createCredential"> = {}) => {
       const secret = newSecret();
       const made = await decided("createCredential", { body }, (by, { scopes }) =>
-        createClientRecord(by, operatorKeyFrom(by.crypto, secret, { now: by.now }), parseScopes(scopes as string[])),
+        createNamedClient(
+          by,
+          operatorKeyFrom(by.crypto, secret, { now: by.now }),
+          parseScopes(scopes as string[]),
+          body.name,
+        ),
       );
       return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
+    /** Signs a client that comes into being when somebody redeems the returned ticket. */
+    createLogin: async (terms: BodyOf<"createCredential">) => {
+      const login = prepareLogin();
+      const key = operatorKeyFrom(crypto, login.clientSecret, { now: systemClock.now() });
+      const body = { ...terms, ...login.body, client_id: key.clientId };
+      const reply = await decided("createLogin", { body }, (by, { scopes }) =>
+        createNamedClient(by, key, parseScopes(terms.scopes?.length ? terms.scopes : (scopes as string[])), terms.name),
+      );
+      return { ticket: login.textFor(reply), client_id: key.clientId, expires_at: reply.expires_at };
+    },
+    redeemLogin: (body: BodyOf<"redeemLogin">) => call("redeemLogin", { body }),
     /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
@@ -317,6 +335,7 @@ const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "bootstrap",
   "join",
   "redeemTicket",
+  "redeemLogin",
   "createDashboardLink",
   "getDiscovery",
   "getJwks",

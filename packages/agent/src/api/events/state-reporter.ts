@@ -4,6 +4,7 @@ import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
+import { ownProblems } from "../resources/peer-state.ts";
 import { bodyOf, liveServices, liveState } from "../resources/service-records.ts";
 
 const DEBOUNCE_MS = 200;
@@ -13,7 +14,7 @@ const REFILL_MS = 5_000;
 /** A data plane that answers this long after its agent was last seen has outlived it. */
 const OUTLIVED_MS = 2_000;
 
-/** Keeps this peer's state report up to date until the peer stops. A peer that never had a service writes none. */
+/** Keeps this peer's state report up to date until the peer stops. A peer that never had a service or a problem writes none. */
 export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }): void {
   const self = peer.identity.peerId;
   let fullAtMs = 0;
@@ -25,7 +26,9 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     const held = peer.node.registry.get(STATE_REPORT, self, self);
     const body = jsonFromBody(report);
     if (
-      held === undefined || isTombstone(held) ? report.newest === "" : canonicalJson(held.body) === canonicalJson(body)
+      held === undefined || isTombstone(held)
+        ? report.newest === "" && report.problems.length === 0
+        : canonicalJson(held.body) === canonicalJson(body)
     )
       return;
     if (peer.storageError !== undefined) return;
@@ -65,5 +68,5 @@ function currentReport(peer: LocalPeer): StateReport {
     if (view?.lastSeenAt === undefined || !isDown(view)) return false;
     return (msFromRfc3339(probedAt) ?? 0) > view.lastSeenAt + OUTLIVED_MS;
   });
-  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort());
+  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort(), ownProblems(peer));
 }

@@ -5,25 +5,32 @@ import {
   isId,
   isOperatorKeyId,
   isTombstone,
+  type LiveRecord,
   type Millis,
   type PeerId,
   rfc3339FromMs,
   type SignedRecord,
-  subjectOf,
   versionAt,
 } from "@arctic/core";
+import { policySubjectOf } from "@arctic/core/access";
 import { differencesOf, type Settings, settingsText } from "../../history/describe.ts";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import { type Log, messageOf } from "../../host/log.ts";
+import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { STATE_REPORT } from "../../peer/state-report.ts";
+import { clientNames } from "../access/client-names.ts";
+import { bodyOf, liveServices } from "../resources/service-records.ts";
 import type { Change } from "../schema/event.ts";
-import { clientNames, type Subject, subjectsOf } from "./subjects.ts";
+import { causeOf } from "./causes.ts";
+import { type Subject, subjectsOf } from "./subjects.ts";
 
 const RETRY_MS = 10_000;
 /** Smaller differences between clocks are noise of the measurement. */
 const SKEW_NOTABLE_MS = 1_000;
+/** A client approves its own write within this time. */
+const APPROVED_WITHIN_MS = 5_000;
 
 /** Records the changes that the peer sees, until it stops. Those from while it was off are recorded when it learns of them. */
 export function recordHistory(
@@ -34,7 +41,7 @@ export function recordHistory(
   let known: { cluster: string; settingsByKey: Map<string, string>; since: Millis } | undefined;
   let cancelRetry: (() => void) | undefined;
 
-  const compare = (arrived: readonly SignedRecord[]) => {
+  const compare = (arrived: Scene["arrived"]) => {
     // The space that is left on a full disk belongs to the records.
     if (peer.storageError !== undefined) throw peer.storageError;
     const now = clock.now();
@@ -51,25 +58,26 @@ export function recordHistory(
     const settingsByKey = new Map<string, string | undefined>();
     for (const [key, { settings }] of subjectByKey) if (before.get(key) !== settings) settingsByKey.set(key, settings);
     for (const key of before.keys()) if (!subjectByKey.has(key)) settingsByKey.set(key, undefined);
-    if (settingsByKey.size === 0) return;
-    const scene = { peer, arrived, now, since, before, clientName: clientNames(peer) };
+    if (settingsByKey.size === 0 && !arrived?.some(({ kind }) => kind === "policy")) return;
+    const scene = { peer, arrived, now, since, before, clientNames: clientNames(peer.node) };
     const changes = [...settingsByKey.keys()].flatMap((key) => changeOf(key, subjectByKey.get(key), scene) ?? []);
     // Peers give changes of the same instant the same order.
     changes.sort((a, b) => (`${b.type}${b.subject_id}` < `${a.type}${a.subject_id}` ? -1 : 1));
-    store.add({ settingsByKey, changes });
+    changes.push(...approvalsIn(scene));
+    if (settingsByKey.size + changes.length > 0) store.add({ settingsByKey, changes });
     for (const [key, settings] of settingsByKey) {
       if (settings === undefined) before.delete(key);
       else before.set(key, settings);
     }
   };
 
-  const record = (arrived: readonly SignedRecord[]) => {
+  const record = (arrived: Scene["arrived"]) => {
     try {
       compare(arrived);
     } catch (error) {
       if (cancelRetry === undefined) log.warn("history.not_written", { reason: messageOf(error) });
       cancelRetry?.();
-      cancelRetry = clock.after(RETRY_MS, () => record([]));
+      cancelRetry = clock.after(RETRY_MS, () => record(undefined));
       return;
     }
     cancelRetry?.();
@@ -84,7 +92,7 @@ export function recordHistory(
     unsubscribe();
     cancelRetry?.();
   });
-  record([]);
+  record(undefined);
 }
 
 function isSetting({ kind }: SignedRecord): boolean {
@@ -98,72 +106,74 @@ function keyOf({ type, id, record }: Subject): string {
 
 interface Scene {
   readonly peer: LocalPeer;
-  readonly arrived: readonly SignedRecord[];
+  /** `undefined` after a start, or after a failure. */
+  readonly arrived: readonly SignedRecord[] | undefined;
   readonly now: Millis;
   readonly since: Millis;
   readonly before: ReadonlyMap<string, string>;
-  readonly clientName: (id: string) => string | undefined;
+  readonly clientNames: ReadonlyMap<string, string>;
 }
 
 /** `undefined` for a difference that nobody made: a peer has a new address, or this peer learns what existed before it joined. */
 function changeOf(key: string, subject: Subject | undefined, scene: Scene): Change | undefined {
   const [type = "", id = "", owner = ""] = key.split(" ");
   const [before, after] = [scene.before.get(key), subject?.settings].map(settingsFrom);
-  const cause = causeOf({ type, id, owner }, subject, before, scene);
-  const at = cause === undefined ? scene.now : timeOf(cause, scene);
-  if (before === undefined && at < Math.min(scene.since, scene.now)) return undefined;
-  const author = authorOf(cause, scene);
-  const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : text);
   const action = before === undefined ? "created" : after === undefined ? "deleted" : "changed";
+  const { record, revoked } = causeOf({ type, id, owner, action, record: subject?.record }, scene.peer, scene.arrived);
+  const head = headOf(`${key} ${record?.signature ?? `${subject?.settings} ${scene.before.get(key)}`}`, record, scene);
+  if (action === "created" && Date.parse(head.at) < Math.min(scene.since, scene.now)) return undefined;
+  const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : (scene.clientNames.get(text) ?? text));
   const details = before && after ? differencesOf(before, after, nameOf) : settingsText(after ?? before ?? {}, nameOf);
-  const isAutomatic = author.by === undefined && details.every((text) => text.startsWith("addresses:"));
+  const isAutomatic = head.by === undefined && details.every((text) => text.startsWith("addresses:"));
   if (action === "changed" && (details.length === 0 || isAutomatic)) return undefined;
-  const name = String((after ?? before)?.name ?? scene.clientName(id) ?? id);
-  const revoked = cause?.kind === "revocation" ? subjectOf(cause.id) : undefined;
+  const name = String((after ?? before)?.name ?? scene.clientNames.get(id) ?? id);
+  const change = { ...head, type, subject_id: id, name, action, before, after, revoked } as const;
+  const { policy } = scene.peer;
+  const isBlocked =
+    type === "service" &&
+    revoked === owner &&
+    policy.requiresApproval &&
+    !isApproved(policy, { id, owner, body: before } as unknown as LiveRecord);
   return {
-    id: createHash("sha256")
-      .update(`${key} ${cause?.signature ?? subject?.settings ?? at}`)
-      .digest("hex")
-      .slice(0, 8),
-    at: rfc3339FromMs(at),
-    ...author,
-    type,
-    subject_id: id,
-    name,
-    action,
-    summary: summaryOf({ type, subject_id: id, name, action, revoked }, details, cause, nameOf),
-    before,
-    after,
-    revoked,
+    ...change,
+    summary: summaryOf(change, details, record, nameOf),
+    ...(isBlocked ? { was_blocked: true } : {}),
+  };
+}
+
+/** An approval is a change of its own only if no operator has just written the service. */
+function approvalsIn(scene: Scene): Change[] {
+  const { peer, arrived = [], since } = scene;
+  return arrived.flatMap((approval): Change[] => {
+    const [kind, id = ""] = approval.kind === "policy" ? policySubjectOf(approval.id).split(":") : [];
+    const service = kind === "approval" ? liveServices(peer).find((record) => record.id === id) : undefined;
+    if (service === undefined || !isApproved(peer.policy, service)) return [];
+    const { by } = service as { readonly by?: unknown };
+    const isLater = by === undefined && versionAt(approval.version) > versionAt(service.version) + APPROVED_WITHIN_MS;
+    const head = headOf(approval.signature, approval, scene);
+    if ((by !== "root" && !isLater) || Date.parse(head.at) < since) return [];
+    const { name } = bodyOf(service);
+    return [
+      { ...head, type: "approval", subject_id: id, name, action: "created", summary: `approved service ${name}` },
+    ];
+  });
+}
+
+/** `identity` is a text that only this change has, and that is the same on every peer. */
+function headOf(
+  identity: string,
+  cause: SignedRecord | undefined,
+  scene: Scene,
+): Pick<Change, "id" | "at" | "by" | "by_name"> {
+  return {
+    id: createHash("sha256").update(identity).digest("hex").slice(0, 8),
+    at: rfc3339FromMs(cause === undefined ? scene.now : timeOf(cause, scene)),
+    ...authorOf(cause, scene),
   };
 }
 
 function settingsFrom(text: string | undefined): Settings | undefined {
   return text === undefined ? undefined : JSON.parse(text);
-}
-
-/** The record that made a subject appear, change or disappear. */
-function causeOf(
-  { type, id, owner }: { readonly type: string; readonly id: string; readonly owner: string },
-  subject: Subject | undefined,
-  before: Settings | undefined,
-  { peer, arrived }: Scene,
-): SignedRecord | undefined {
-  const { registry } = peer.node;
-  const decision = (kind: string, about: string) =>
-    registry.live(kind).find((record) => subjectOf(record.id) === about || record.body.client_id === about);
-  if (subject !== undefined) {
-    if (type === "peer" && before === undefined) return decision("admission", id) ?? subject.record;
-    if (type === "client" && before !== undefined) return arrived.findLast(({ kind }) => kind === "rotation");
-    return subject.record;
-  }
-  const host = (type === "peer" ? id : owner) as PeerId;
-  const tombstones = [registry.get(type, host, id), registry.get("peer", host, host)];
-  return (
-    tombstones.find((record) => record !== undefined && isTombstone(record)) ??
-    decision("revocation", owner || id) ??
-    arrived.findLast((record) => isOperatorKeyId(record.owner))
-  );
 }
 
 /** The record's time by this peer's clock. */
@@ -177,9 +187,18 @@ function authorOf(cause: SignedRecord | undefined, scene: Scene): Pick<Change, "
   if (cause === undefined) return { by_name: "unknown" };
   const { owner, by: claimed } = cause as SignedRecord & { readonly by?: unknown };
   const by = isOperatorKeyId(owner) ? scene.peer.node.cluster.clients.key(owner)?.clientId : claimed;
-  if (isId("cli", by)) return { by, by_name: scene.clientName(by) ?? by };
+  if (isId("cli", by)) return { by, by_name: clientLabel(by, scene) };
   const host = peerName(owner, scene);
   return by === "root" ? { by, by_name: `root on ${host}` } : { by_name: `unknown on ${host}` };
+}
+
+/** The client's name, with its id if another client could be meant. */
+function clientLabel(id: string, { clientNames }: Scene): string {
+  const name = clientNames.get(id);
+  if (name === undefined) return id;
+  const isUnclear =
+    /^(root on |unknown|cli_)/.test(name) || [...clientNames.values()].filter((one) => one === name).length > 1;
+  return isUnclear ? `${name} (${id})` : name;
 }
 
 function peerName(id: string, { peer, before }: Scene): string {
@@ -194,7 +213,10 @@ function summaryOf(
 ): string {
   if (revoked === subject_id && cause !== undefined && !isTombstone(cause))
     return `revoked ${type} ${name}: ${cause.body.reason}`;
-  if (revoked !== undefined) return `deleted ${type} ${name}, because ${nameOf(revoked)} was revoked`;
+  if (revoked === "license") return `${action} ${type} ${name}, because the license has revoked its author`;
+  if (revoked !== undefined) return `${action} ${type} ${name}, because ${nameOf(revoked)} was revoked`;
+  if (type === "setting")
+    return action === "created" ? "required approvals for services" : "no longer required approvals";
   if (type === "peer" && action !== "changed") return `${action === "created" ? "added" : "removed"} peer ${name}`;
   return `${action} ${type} ${name}: ${details.join(", ")}`;
 }

@@ -1,8 +1,10 @@
 /** Everything that the history follows, with the settings that an operator can change. */
 
-import { type ClientId, founderOf, type LiveRecord, type PeerBody, type Scope } from "@arctic/core";
+import type { ClientId, LiveRecord, PeerBody, Scope } from "@arctic/core";
+import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
 import type { Settings } from "../../history/describe.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
 import { compact } from "../service-body.ts";
@@ -12,7 +14,7 @@ export interface Subject {
   readonly id: string;
   /** JSON text. */
   readonly settings: string;
-  /** The record that gave the subject these settings. */
+  /** The record of a peer, a service or a client. */
   readonly record: LiveRecord | undefined;
 }
 
@@ -21,6 +23,10 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   peer: "peers.read",
   license: "peers.read",
   service: "services.read",
+  approval: "services.read",
+  setting: "services.read",
+  network: "access.read",
+  rule: "access.read",
   client: "credentials.read",
 };
 
@@ -32,31 +38,12 @@ export function subjectsOf(peer: LocalPeer): Subject[] {
   return [
     ...members.map((record) => subjectOf("peer", record, peerSettings)),
     ...liveServices(peer).map((record) => subjectOf("service", record, serviceSettings)),
-    ...[...credentialsOf(peer).values()]
+    ...[...credentialsOf(peer.node).values()]
       .filter(({ id }) => cluster.clients.get(id as ClientId)?.ended === undefined)
       .map((record) => clientSubject(peer, record)),
+    ...policySubjects(peer.policy),
     { type: "license", id: "license", settings: JSON.stringify(license), record: undefined },
   ];
-}
-
-/** The name that a client was given when it was created. */
-export function clientNames(peer: LocalPeer): (id: string) => string | undefined {
-  const credentials = credentialsOf(peer);
-  return (id) => {
-    const name = credentials.get(id)?.body.name;
-    if (typeof name === "string") return name.slice(0, 255);
-    return id === founderOf(peer.node.cluster.id) ? "founder" : undefined;
-  };
-}
-
-/** The record that created each client. Others with its id do not count. */
-function credentialsOf({ node }: LocalPeer): Map<string, LiveRecord> {
-  const { clients } = node.cluster;
-  const counting = node.registry.live("credential").filter(({ id, owner }) => {
-    const client = clients.get(id as ClientId);
-    return client !== undefined && (owner === id || clients.key(owner as ClientId)?.clientId === client.madeBy);
-  });
-  return new Map(counting.map((record) => [record.id, record]));
 }
 
 /** Each change is compared with all subjects, and most of their records are the same as before. */
@@ -68,6 +55,26 @@ function subjectOf(type: string, record: LiveRecord, settingsOf: (record: LiveRe
   const subject = { type, id: record.id, settings: JSON.stringify(settingsOf(record)), record };
   subjectByRecord.set(record, subject);
   return subject;
+}
+
+const subjectsByPolicy = new WeakMap<Policy, Subject[]>();
+
+function policySubjects(policy: Policy): Subject[] {
+  const subjectOf = (type: string, { name, changed_at: _, changed_by: __, ...value }: Authored & { name: string }) => ({
+    type,
+    id: name,
+    settings: JSON.stringify({ name, ...value }),
+    record: undefined,
+  });
+  const subjects = subjectsByPolicy.get(policy) ?? [
+    ...policy.networks.map((network) => subjectOf("network", network)),
+    ...policy.rules.map((rule) => subjectOf("rule", rule)),
+    ...(policy.changedAt(APPROVALS_REQUIRED) > 0
+      ? [{ type: "setting", id: "approvals", settings: "{}", record: undefined }]
+      : []),
+  ];
+  subjectsByPolicy.set(policy, subjects);
+  return subjects;
 }
 
 function peerSettings(record: LiveRecord): Settings {

@@ -8,6 +8,7 @@ import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
+import { loginHandlers } from "../login/handlers.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { networkHandlers } from "../policy/networks.ts";
@@ -57,6 +58,7 @@ const HANDLERS: Handlers = {
   ...reportHandlers,
   ...dashboardHandlers,
   ...historyHandlers,
+  ...loginHandlers,
 };
 
 /** State that all requests share. */

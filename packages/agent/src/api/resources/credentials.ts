@@ -1,7 +1,6 @@
 import {
   type Client,
   type ClientId,
-  createClient,
   founderOf,
   includesScope,
   msFromRfc3339,
@@ -13,6 +12,7 @@ import {
   scopeName,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { clientNames, createNamedClient } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { oldClientsOf, opensUntilOf } from "../access/old-clients.ts";
 import { createSecret } from "../access/secret.ts";
@@ -40,7 +40,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const record = call.decide({
       kind: "credential",
       details: { scopes },
-      sign: (by) => createClient(by, key, scopes),
+      sign: (by) => createNamedClient(by, key, scopes, call.body.name),
     });
     applyDecisions(peer, record);
     const client = clientOrProblem(peer, record.id as ClientId);
@@ -65,16 +65,17 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
 };
 
 /** A client under the id that its users know. For a client from 0.1, `clientId` names its stand-in. */
-type ShownClient = Client & { readonly shownId: ClientId };
+type ShownClient = Client & { readonly shownId: ClientId; readonly name?: string | undefined };
 
 function clientsOf({ node }: LocalPeer): ShownClient[] {
   const old = oldClientsOf(node);
+  const names = clientNames(node);
   const standIns = new Set(old.map(({ standIn }) => standIn.clientId));
   const present = [...node.cluster.clients.all()].filter(({ clientId }) => !standIns.has(clientId));
   // Peers that knew different secrets of one client have signed a stand-in for each. All but the first are revoked.
   const firsts = new Map(old.toReversed().map((one) => [one.client_id, one]));
   return [
-    ...present.map((client) => ({ ...client, shownId: client.clientId })),
+    ...present.map((client) => ({ ...client, shownId: client.clientId, name: names.get(client.clientId) })),
     ...[...firsts].map(([shownId, one]) => {
       const keys = one.standIn.keys.map((key) => ({ ...key, opensUntil: opensUntilOf(one) }));
       return { ...one.standIn, keys, shownId };
@@ -89,7 +90,7 @@ function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
 }
 
 /** The named scopes, or by default the caller's own. Throws Problem if the caller does not have one of them. */
-function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
+export function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
   if (named.length === 0) return granted;
   const scopes = parseScopes(named);
   const beyond = scopes.filter((scope) => !includesScope(granted, scope));
@@ -109,6 +110,7 @@ function credentialFrom(
   const { clientId, scopes, createdAt, madeBy, ended } = client;
   return {
     client_id: client.shownId,
+    name: client.name,
     scopes: scopes.map(scopeName),
     created_at: rfc3339FromMs(createdAt),
     ...(madeBy === undefined ? {} : { created_by: madeBy }),

@@ -18,7 +18,7 @@ import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.
 import type { Peer } from "../schema/peer.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
-import { ownState, servesDashboard, stateOfPeer } from "./peer-state.ts";
+import { ownProblems, ownState, reportedProblems, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<
   Handlers,
@@ -188,6 +188,7 @@ function ownPeer(peer: LocalPeer): Peer {
     public_key: peer.metadata.public_key,
     is_local: true,
     state: ownState(peer),
+    problems: ownProblems(peer),
   };
 }
 
@@ -199,6 +200,7 @@ function otherPeer(peer: LocalPeer, view: PeerView): Peer {
     is_local: false,
     ...(isDown(view) ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
     state: stateOfPeer(view),
+    problems: reportedProblems(peer, view.peerId),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
   };

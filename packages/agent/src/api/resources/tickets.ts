@@ -26,14 +26,7 @@ export const ticketHandlers: Pick<Handlers, "createTicket" | "redeemTicket"> = {
     recordsFor(peer, admission);
     const expires_at = context.clock.now() + TICKET_MS;
     context.tickets.add({ ...body, admission, expires_at });
-    const ticket = {
-      expires_at: rfc3339FromMs(expires_at),
-      addresses: [...peer.announcedAddresses()],
-      tls_fingerprint: context.tlsFingerprint,
-      cluster_id: peer.node.cluster.id,
-      license_root: licenseRootOf(peer),
-    };
-    return reply(ticket, { peer_id });
+    return reply(ticketTerms(call, expires_at), { peer_id });
   },
   redeemTicket: (call) => {
     const peer = call.peer();
@@ -56,7 +49,20 @@ export const ticketHandlers: Pick<Handlers, "createTicket" | "redeemTicket"> = {
   },
 };
 
-const TICKET_MS = 3_600_000;
+export const TICKET_MS = 3_600_000;
+
+export function ticketTerms(
+  { peer, context }: Pick<Call<"createTicket">, "peer" | "context">,
+  expiresAt: number,
+): TicketTerms {
+  return {
+    expires_at: rfc3339FromMs(expiresAt),
+    addresses: [...peer().announcedAddresses()],
+    tls_fingerprint: context.tlsFingerprint,
+    cluster_id: peer().node.cluster.id,
+    license_root: licenseRootOf(peer()),
+  };
+}
 
 function openTicketFor({ context, body }: Call<"redeemTicket">): OpenTicket {
   const { clock, crypto, tickets } = context;

@@ -1,8 +1,21 @@
 import { type ClientId, type PeerId, parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
 import { OLD_FIELDS } from "../deprecated/fields.ts";
-import { clientId, clusterId, instant, nextCursor, pageQuery, queryFlag, yesOrNo } from "./fields.ts";
+import {
+  bytes32,
+  clientId,
+  clusterId,
+  customerId,
+  instant,
+  name,
+  nextCursor,
+  pageQuery,
+  peerId,
+  queryFlag,
+  yesOrNo,
+} from "./fields.ts";
 import { base, type Operation } from "./operation.ts";
+import { ticketSchema } from "./ticket.ts";
 
 /** A scope's short or full name. */
 const scopeText = z.enum([...SCOPES, ...SCOPES.map(scopeName)]);
@@ -22,11 +35,13 @@ const scopeList = z
   });
 
 /** `scopes` defaults to the caller's own, also if it is empty. */
-const createCredentialSchema = z.strictObject({ scopes: scopeList.optional() });
+const createCredentialSchema = z.strictObject({ name: name.optional(), scopes: scopeList.optional() });
 export type CreateCredential = z.infer<typeof createCredentialSchema>;
 
 const credentialSchema = z.object({
   client_id: clientId,
+  /** Given when the client was created. It need not be unique. */
+  name: z.string().optional(),
   /** Full scope names. */
   scopes: z.array(z.string()),
   created_at: instant,
@@ -92,6 +107,24 @@ const rotatedSchema = z.object({
 });
 export type Rotated = z.infer<typeof rotatedSchema>;
 
+const createLoginSchema = createCredentialSchema.extend({
+  /** The new client's id. Its secret follows from `key_half` and from a secret that only the ticket contains. */
+  client_id: clientId,
+  key_half: bytes32,
+  /** SHA-256 of the proof. */
+  proof_hash: bytes32,
+});
+
+const redeemedLoginSchema = z.object({
+  client_id: clientId,
+  name: z.string(),
+  key_half: bytes32,
+  customer_id: customerId,
+  /** The answering peer. */
+  peer_id: peerId,
+  peer_name: z.string(),
+});
+
 const oneClient = z.strictObject({ client_id: clientId });
 
 /** Operations on clients of the API and their secrets. */
@@ -116,6 +149,28 @@ export const credentialOperations = {
     body: createCredentialSchema,
     reply: createdCredentialSchema,
     status: 201,
+  },
+  createLogin: {
+    ...base,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/logins",
+    access: "credentials.write",
+    effect: "write",
+    summary: "Lets one operator get a new client within an hour, by a ticket",
+    body: createLoginSchema,
+    reply: ticketSchema,
+    status: 201,
+  },
+  redeemLogin: {
+    ...base,
+    method: "POST",
+    path: "/v1/logins/redeem",
+    access: "own_rule",
+    effect: "write",
+    summary: "Creates the client for the first caller that proves a ticket's secret",
+    body: z.strictObject({ proof: bytes32 }),
+    reply: redeemedLoginSchema,
   },
   deleteCredential: {
     ...base,

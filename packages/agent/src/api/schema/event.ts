@@ -58,7 +58,7 @@ const changeSchema = z.object({
   by: z.string().optional(),
   /** For a person: the client's name, or its id if it has none. */
   by_name: z.string(),
-  /** `peer`, `service`, `network`, `rule`, `client` or `license`. */
+  /** `peer`, `service`, `network`, `rule`, `approval`, `setting`, `client` or `license`. */
   type: z.string(),
   subject_id: z.string(),
   name: z.string(),
@@ -68,8 +68,10 @@ const changeSchema = z.object({
   /** The subject's settings, under the names that the API has for them. */
   before: settingsSchema.optional(),
   after: settingsSchema.optional(),
-  /** The peer or client whose revocation caused the change. */
+  /** The peer or client whose revocation caused the change, or `license`. */
   revoked: z.string().optional(),
+  /** Present if a service that ended with its source peer lacked an approval. */
+  was_blocked: z.boolean().optional(),
 });
 export type Change = z.infer<typeof changeSchema>;
 

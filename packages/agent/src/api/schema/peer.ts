@@ -47,6 +47,8 @@ const peerSchema = z.object({
   state: peerStateSchema,
   /** Present if no member reaches the peer. One that is only `unreachable` is up, but has no line to the answering peer. */
   is_down: z.boolean().optional(),
+  /** Faults of its site, as the peer last reported them. */
+  problems: z.array(z.string()).optional(),
   last_seen_at: instant.optional(),
   /** The client that revoked it, or `license`. */
   revoked_by: z.string().optional(),

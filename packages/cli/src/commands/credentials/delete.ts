@@ -14,11 +14,11 @@ export default class CredentialsDelete extends ClusterCommand {
     "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
   static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
-    "arctic credentials delete cli_01JD0000000000000000000000 --yes",
+    "arctic credentials delete bob --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
-    client: Args.string({ required: true, ignoreStdin: true, description: "Id of the client." }),
+    client: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the client." }),
   };
   static override flags = {
     "decisions-until": Flags.string({

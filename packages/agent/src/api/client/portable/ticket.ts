@@ -44,29 +44,44 @@ interface PreparedTicket {
 }
 
 const PREFIX = "arctic1:";
+/** An operator's ticket is like a host's, but has this in the place of `arctic`. */
+export const LOGIN_PREFIX = "arctic-login";
 const CHECK_BYTES = 4;
 
 /** Draws the secrets of a new ticket. */
 export function prepareTicket(now: number): PreparedTicket {
+  const { secret, half, body, textFor } = drawSecrets();
+  const peer_id = invitedIdentity(secret, half, now).peerId;
+  return {
+    body: { peer_id, ...body },
+    issue: (terms) => ({ ticket: textFor(terms), peer_id, expires_at: terms.expires_at }),
+  };
+}
+
+/** Draws the secrets of a ticket for an operator. */
+export function prepareLogin() {
+  const { secret, body, textFor } = drawSecrets();
+  return {
+    body,
+    clientSecret: clientSecretOf(secret, body.key_half),
+    textFor: (terms: TicketTerms): string => textFor(terms).replace("arctic", LOGIN_PREFIX),
+  };
+}
+
+function drawSecrets() {
   const secret = nobleCrypto.randomBytes(32);
   const half = nobleCrypto.randomBytes(32);
-  const peer_id = invitedIdentity(secret, half, now).peerId;
   const proof_hash = base64urlFromBytes(nobleCrypto.sha256(proofOf(secret)));
-  return {
-    body: { peer_id, key_half: base64urlFromBytes(half), proof_hash },
-    issue: ({ expires_at, license_root, tls_fingerprint, cluster_id, addresses }) => ({
-      ticket: ticketText({
-        expiresAt: Date.parse(expires_at),
-        secret,
-        licenseRoot: license_root.public_key,
-        tlsFingerprint: tls_fingerprint,
-        clusterId: cluster_id,
-        addresses,
-      }),
-      peer_id,
-      expires_at,
-    }),
-  };
+  const textFor = ({ expires_at, license_root, tls_fingerprint, cluster_id, addresses }: TicketTerms) =>
+    ticketText({
+      expiresAt: Date.parse(expires_at),
+      secret,
+      licenseRoot: license_root.public_key,
+      tlsFingerprint: tls_fingerprint,
+      clusterId: cluster_id,
+      addresses,
+    });
+  return { secret, half, body: { key_half: base64urlFromBytes(half), proof_hash }, textFor };
 }
 
 /** `arctic1:` and base64url of: expiry (u32, seconds), secret, license root, certificate, ULID and addresses, check sum. */
@@ -123,6 +138,11 @@ function checkSum(body: Uint8Array): Uint8Array {
 export function invitedIdentity(secret: Uint8Array, keyHalf: Uint8Array, now: number): Identity {
   const seed = derived("peer", secret, keyHalf);
   return createIdentity({ ...nobleCrypto, randomBytes: () => seed }, now);
+}
+
+/** The secret of an invited client. It needs both as well. */
+export function clientSecretOf(secret: Uint8Array, keyHalf: string): string {
+  return `sec_${base64urlFromBytes(derived("client", secret, bytesFromBase64url(keyHalf)))}`;
 }
 
 /** Proves the ticket to the inviting agent, which cannot compute the secret from it. */

@@ -1,0 +1,52 @@
+/** Finds the record that made a subject appear, change or disappear. */
+
+import { isTombstone, type LiveRecord, type PeerId, type SignedRecord, subjectOf } from "@arctic/core";
+import { policySubjectOf } from "@arctic/core/access";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+
+export interface Difference {
+  readonly type: string;
+  readonly id: string;
+  /** The source peer of a service. Otherwise empty. */
+  readonly owner: string;
+  readonly action: "created" | "changed" | "deleted";
+  /** The subject's own record, if it has one. */
+  readonly record: LiveRecord | undefined;
+}
+
+export interface Cause {
+  readonly record: SignedRecord | undefined;
+  /** The peer or client whose revocation it is, or `license`. */
+  readonly revoked?: string | undefined;
+}
+
+/** @param arrived the records that led to the difference; `undefined` if it was found after a start */
+export function causeOf(difference: Difference, peer: LocalPeer, arrived: readonly SignedRecord[] | undefined): Cause {
+  const record = recordBehind(difference, peer, arrived);
+  if (record !== undefined) return { record, revoked: record.kind === "revocation" ? subjectOf(record.id) : undefined };
+  // Apart from a revocation, only a license can void what an operator has signed.
+  const isVoided = arrived !== undefined && (difference.type === "network" || difference.type === "rule");
+  return { record, revoked: isVoided ? "license" : undefined };
+}
+
+function recordBehind(
+  { type, id, owner, action, record }: Difference,
+  { node: { registry }, policy }: LocalPeer,
+  arrived: readonly SignedRecord[] | undefined,
+): SignedRecord | undefined {
+  const revocation = arrived?.findLast(({ kind }) => kind === "revocation");
+  const decision = (kind: string, about: string) => registry.live(kind).find((one) => subjectOf(one.id) === about);
+  const statement = (subject: string, among: readonly SignedRecord[] = registry.live("policy")) =>
+    among
+      .filter((one) => one.kind === "policy" && policySubjectOf(one.id) === subject)
+      .sort((a, b) => b.version - a.version)[0];
+  if (type === "network" || type === "rule") return statement(`${type}:${id}`, arrived) ?? revocation;
+  if (type === "setting") return statement(`setting:${id}`, arrived) ?? revocation;
+  if (type === "peer" && action === "created") return decision("admission", id) ?? record;
+  if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");
+  if (action !== "deleted") return record;
+  if (type === "service" && policy.approvalOf(id) === "ended") return statement(`approval:${id}`);
+  const host = (owner || id) as PeerId;
+  const own = [registry.get(type, host, id), registry.get("peer", host, host)];
+  return own.find((one) => one !== undefined && isTombstone(one)) ?? decision("revocation", host) ?? revocation;
+}

@@ -1,0 +1,32 @@
+import * as Flags from "@oclif/core/flags";
+import { scopesFlag, scopesFrom } from "../../flags/scopes-flag.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { warnOfClientNamed } from "../../session/pick.ts";
+
+export default class CredentialsInvite extends ClusterCommand {
+  static override summary = "Create a ticket with which another operator or machine can log in.";
+  static override description =
+    "Run arctic login with the ticket on the other machine. It must be able to reach the answering peer, and gets a client " +
+    "of its own, which the history shows under this name. The ticket works once, within one hour. Keep it secret until then.";
+  static override examples = [
+    "arctic credentials invite --name bob",
+    "arctic credentials invite --name pipeline --scopes peers.read,services.read,services.write",
+  ];
+  static override flags = {
+    name: Flags.string({ required: true, helpValue: "NAME", summary: "Name of the person or machine." }),
+    scopes: scopesFlag,
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(CredentialsInvite);
+    const scopes = scopesFrom(flags);
+    const { client } = await this.connect(flags);
+    await warnOfClientNamed(client, flags.name);
+    const invited = await client.createLogin({ name: flags.name, scopes });
+    this.print(
+      flags,
+      invited,
+      () => `To log in as ${flags.name}, run there:  arctic login ${invited.ticket}  (once, valid for 1 hour)`,
+    );
+  }
+}

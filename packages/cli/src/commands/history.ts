@@ -1,0 +1,61 @@
+import type { Change } from "@arctic/agent/client";
+import * as Args from "@oclif/core/args";
+import * as Flags from "@oclif/core/flags";
+import { timeFrom } from "../flags/time-flag.ts";
+import { readHistory } from "../history/configuration.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
+import { integerFlag } from "../oclif/read-flags.ts";
+import { withName } from "../session/pick.ts";
+import { table } from "../view/table.ts";
+
+export default class History extends ClusterCommand {
+  static override summary = "Show who changed what, and when.";
+  static override description =
+    "Lists the changes of peers, networks, rules, services, clients and the license, the newest first. Every peer keeps the " +
+    "latest 16 MiB of them, from the time when it joined. --json also has the settings before and after each change.";
+  static override examples = [
+    "arctic history",
+    "arctic history web --limit 5",
+    "arctic history --by bob --since 2026-03-01",
+  ];
+  static override args = {
+    name: Args.string({ ignoreStdin: true, description: "Show only the changes of what has this name or id." }),
+  };
+  static override flags = {
+    limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many changes. Default: 20." }),
+    by: Flags.string({ helpValue: "CLIENT", summary: "Show only the changes by the client with this name or id." }),
+    since: Flags.string({ helpValue: "TIME", summary: "Show only the changes from this time on." }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(History);
+    const { limit = 20 } = flags;
+    const from = Date.parse(timeFrom(flags, "since") ?? "1970-01-01T00:00:00Z");
+    const matches = (text: string | undefined, id: string | undefined, name: string) =>
+      text === undefined || text === id || withName([{ name }], text).length > 0;
+    const isWanted = ({ at, subject_id, name, by, by_name }: Change) =>
+      Date.parse(at) >= from && matches(args.name, subject_id, name) && matches(flags.by, by, by_name);
+    const { client } = await this.connect(flags);
+    const { changes: all, since } = await readHistory(client, (read) => read.filter(isWanted).length > limit);
+    const wanted = all.filter(isWanted);
+    const changes = wanted.slice(0, limit);
+    const more = wanted.length > limit ? "\nThere are older changes: raise --limit." : "";
+    this.print(flags, { changes, since }, () =>
+      changes.length === 0
+        ? `The answering peer has seen no such change since ${since}.`
+        : changesTable(changes) + more,
+    );
+  }
+}
+
+function changesTable(changes: readonly Change[]): string {
+  return table(
+    [
+      { head: "change", cell: ({ id }) => id },
+      { head: "time", cell: ({ at }) => at.replace(/\.\d+Z$/, "Z") },
+      { head: "by", cell: ({ by_name }) => by_name },
+      { head: "what", cell: ({ summary }) => summary },
+    ],
+    changes,
+  );
+}

@@ -1,0 +1,98 @@
+import * as Flags from "@oclif/core/flags";
+import { type Overview, overviewOf, type Site } from "../diagnosis/overview.ts";
+import { watch, watchFlags } from "../flags/watch-flags.ts";
+import { unlessUnavailable } from "../history/configuration.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
+import { savePeers } from "../session/update-config.ts";
+import { colorOfState, type Paint } from "../view/color.ts";
+import { countText } from "../view/format.ts";
+import { millisText } from "../view/status.ts";
+import { type Column, oneLine, table } from "../view/table.ts";
+
+/** Of each list, so that all four fit on one screen. */
+const MAX_ROWS = 8;
+
+export default class Status extends ClusterCommand {
+  static override summary = "Show the sites, their lines and their networks, with problems first.";
+  static override description =
+    "It asks only one peer, so it is quick even if sites are down. Root can run it on any member, without a configuration. " +
+    "Lines are those from the answering peer. arctic doctor looks deeper into each host.";
+  static override examples = ["arctic status", "arctic status --watch", "arctic status --peer lyon --all"];
+  static override flags = {
+    all: Flags.boolean({ summary: `Show every row. Default: the first ${MAX_ROWS} of each list.` }),
+    ...watchFlags,
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(Status);
+    const session = await this.connect(flags);
+    const { client } = session;
+    await watch(flags, async () => {
+      const [report, peers, services = [], networks = []] = await Promise.all([
+        client.getReport(),
+        client.allPeers(),
+        unlessUnavailable(client.allServices()),
+        unlessUnavailable(client.allNetworks()),
+      ]);
+      savePeers(session, peers);
+      const overview = overviewOf({ report, peers, services, networks, now: Date.now() });
+      this.print(flags, overview, (paint) => overviewText(overview, flags.all ? Infinity : MAX_ROWS, paint));
+    });
+  }
+}
+
+function overviewText(
+  { seen_from, problems, sites, networks, services }: Overview,
+  maxRows: number,
+  paint: Paint,
+): string {
+  const more = (rows: readonly unknown[]) =>
+    rows.length > maxRows ? `\nand ${rows.length - maxRows} more (--all)` : "";
+  const section = <Row>(columns: readonly Column<Row>[], rows: readonly Row[]) =>
+    rows.length === 0 ? [] : table(columns, rows.slice(0, maxRows), paint) + more(rows);
+  const state = { head: "state", cell: (row: { readonly state: string }) => row.state, color: colorOfState };
+  const up = sites.filter((site) => site.state === "up").length;
+  const verdict = problems.length === 0 ? "No problems" : countText(problems.length, "problem");
+  const lines = problems
+    .slice(0, maxRows)
+    .map(({ severity, text }) => `\n${paint(severity === "failing" ? "red" : "yellow", severity)}  ${oneLine(text)}`);
+  return [
+    oneLine(`${verdict}. ${up} of ${countText(sites.length, "site")} up, as seen from ${seen_from}.`) +
+      lines.join("") +
+      more(problems),
+    section<Site>(
+      [
+        { head: "site", cell: ({ name }) => name },
+        state,
+        { head: "line", cell: ({ line }) => line },
+        { head: "rtt", cell: ({ rtt_ms }) => millisText(rtt_ms), align: "right" },
+        {
+          head: "loss",
+          cell: ({ loss }) => (loss === undefined ? "" : `${(loss * 100).toFixed(1)} %`),
+          align: "right",
+        },
+      ],
+      sites,
+    ),
+    section<Overview["networks"][number]>(
+      [
+        { head: "network", cell: ({ name }) => name },
+        state,
+        { head: "addresses", cell: ({ cidr }) => cidr },
+        { head: "gateway", cell: ({ gateways }) => gateways.join(", ") },
+      ],
+      networks,
+    ),
+    section<Overview["services"][number]>(
+      [
+        { head: "service", cell: ({ name }) => name },
+        state,
+        { head: "from", cell: ({ from }) => from },
+        { head: "to", cell: ({ to }) => to },
+      ],
+      services,
+    ),
+  ]
+    .flat()
+    .join("\n\n");
+}

@@ -1,0 +1,75 @@
+import type { Change } from "@arctic/agent/client";
+import { isEnded } from "../session/pick.ts";
+import {
+  type Configuration,
+  peersIn,
+  type Settings,
+  type Subject,
+  successorOf,
+  withPeersMapped,
+} from "./configuration.ts";
+import { inOrder, type Plan, type Step } from "./steps.ts";
+
+/** What ends with a peer's revocation: its own settings, and the services that start there. */
+export interface Legacy {
+  readonly id: string;
+  readonly settings: Settings;
+  readonly services: readonly Pick<Subject, "settings" | "isBlocked">[];
+}
+
+export function legacyOfMember(id: string, { subjects }: Configuration): Legacy {
+  return {
+    id,
+    settings: subjects.find((subject) => subject.id === id)?.settings ?? {},
+    services: subjects.filter(({ settings }) => settings.source_peer_id === id),
+  };
+}
+
+/** The legacy of each revoked peer that the history still knows, the latest first. */
+export function legaciesIn(changes: readonly Change[]): Legacy[] {
+  return changes.flatMap(({ type, subject_id: id, revoked, before: settings }) => {
+    if (type !== "peer" || revoked !== id || settings === undefined) return [];
+    const ended = changes.filter((change) => change.type === "service" && change.revoked === id);
+    return {
+      id,
+      settings,
+      services: ended.map(({ before = {}, was_blocked = false }) => ({ settings: before, isBlocked: was_blocked })),
+    };
+  });
+}
+
+/** The steps that put a member in the place of a revoked peer. Those that were made before are left out. */
+export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers }: Configuration): Plan {
+  const moved = (settings: Settings) =>
+    withPeersMapped(settings, (id) => (id === legacy.id ? newId : successorOf(id, peers)));
+  const isGone = (id: unknown) => peers.some((peer) => peer.id === id && isEnded(peer));
+  const existing = new Set(
+    subjects.filter(({ settings }) => settings.source_peer_id === newId).map(({ settings }) => settings.name),
+  );
+  const missing = legacy.services.filter(({ settings }) => !existing.has(settings.name));
+  // To create a service is to approve it, and the old host may have been stolen.
+  const blocked = missing.filter(({ isBlocked }) => isBlocked);
+  const { addresses: _, ...inherited } = legacy.settings;
+  const wantedSteps: Step[] = [
+    ...subjects
+      .filter(({ id }) => id === newId)
+      .map((present) => ({ type: "peer", present, wanted: { ...present.settings, ...inherited } })),
+    ...subjects
+      .filter(({ settings }) => peersIn(settings).includes(legacy.id))
+      .map((present) => ({ type: present.type, present, wanted: moved(present.settings) })),
+    ...missing
+      .filter(({ isBlocked }) => !isBlocked)
+      .map(({ settings }) => ({ type: "service", wanted: moved(settings) })),
+  ];
+  const leadsNowhere = ({ type, wanted = {} }: Step) =>
+    type === "service" && (wanted.source_peer_id === wanted.target_peer_id || isGone(wanted.target_peer_id));
+  return {
+    steps: inOrder(wantedSteps.filter((step) => !leadsNowhere(step))),
+    notes: [
+      ...wantedSteps
+        .filter(leadsNowhere)
+        .map(({ wanted }) => `the service ${wanted?.name} is not moved: its other end is gone, or is the new host`),
+      ...blocked.map(({ settings }) => `the service ${settings.name} is not moved: no operator has approved it`),
+    ],
+  };
+}

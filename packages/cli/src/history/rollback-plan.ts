@@ -1,0 +1,74 @@
+import type { Change } from "@arctic/agent/client";
+import { isEnded } from "../session/pick.ts";
+import {
+  type Configuration,
+  peersIn,
+  type Settings,
+  type Subject,
+  successorOf,
+  withPeersMapped,
+} from "./configuration.ts";
+import { inOrder, type Plan, type Step } from "./steps.ts";
+
+/**
+ * The steps that undo these changes, which come newest first. Members, clients and the license stay as they are, and so
+ * does everything that a revocation has changed, unless a new host has replaced the revoked one.
+ */
+export function rollbackPlan(changes: readonly Change[], { subjects, peers }: Configuration): Plan {
+  const successor = (id: string) => successorOf(id, peers);
+  const isGone = (id: string) => peers.some((peer) => peer.id === id && isEnded(peer));
+  const presentByKey = new Map(subjects.map((subject) => [`${subject.type} ${subject.id}`, subject]));
+  const steps: Step[] = [];
+  const notes: string[] = [];
+  const keptServices = new Set<string>();
+
+  for (const [key, own] of Map.groupBy(changes.toReversed(), ({ type, subject_id }) => `${type} ${subject_id}`)) {
+    const { type, name, before } = own[0] as Change;
+    const present = presentByKey.get(key);
+    if (type === "peer" && present !== undefined && before !== undefined) {
+      steps.push({ type, present, wanted: withChangesUndone(present.settings, own) });
+    } else if (type === "service" || type === "network" || type === "rule") {
+      const wanted = before && withPeersMapped(before, successor);
+      const isRevoked = own.some(
+        ({ revoked, was_blocked }) => was_blocked || (revoked !== undefined && successor(revoked) === revoked),
+      );
+      const isRestorable = !isRevoked && !peersIn(wanted ?? {}).some(isGone);
+      if (isRestorable || (wanted ?? present) === undefined) steps.push({ type, present, wanted });
+      else {
+        notes.push(`the ${type} ${name} is not restored: it depends on a peer or client that is gone`);
+        if (type === "service") keptServices.add(name);
+      }
+    } else {
+      const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
+      notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
+    }
+  }
+  // The operator may have created a service again by hand, for the new host of a site.
+  const isStandIn = ({ type, present, wanted }: Step) =>
+    type === "service" && wanted === undefined && keptServices.has(String(present?.settings.name));
+  return { steps: inOrder(withRecreatedPaired(steps.filter((step) => !isStandIn(step)))), notes };
+}
+
+/** Only the fields that the changes touched go back, because a peer also updates its own record. */
+function withChangesUndone(present: Settings, oldestFirst: readonly Change[]): Settings {
+  const wanted = { ...present };
+  for (const { before = {}, after = {} } of oldestFirst.toReversed())
+    for (const field of Object.keys(before))
+      if (JSON.stringify(before[field]) !== JSON.stringify(after[field])) wanted[field] = before[field];
+  return wanted;
+}
+
+/** A service that was deleted and created again has a new id. It is changed in place, so that its connections stay open. */
+function withRecreatedPaired(steps: readonly Step[]): Step[] {
+  const keyOf = ({ name, source_peer_id }: Settings) => `${source_peer_id} ${name}`;
+  const isSurplus = (step: Step): step is Step & { present: Subject } =>
+    step.type === "service" && step.present !== undefined && step.wanted === undefined;
+  const surplusByKey = Map.groupBy(steps.filter(isSurplus), ({ present }) => keyOf(present.settings));
+  const paired = steps
+    .filter((step) => !isSurplus(step))
+    .map((step) => {
+      if (step.type !== "service" || step.present !== undefined || step.wanted === undefined) return step;
+      return { ...step, present: surplusByKey.get(keyOf(step.wanted))?.pop()?.present };
+    });
+  return [...paired, ...[...surplusByKey.values()].flat()];
+}

@@ -1,0 +1,48 @@
+import type { Report } from "@arctic/agent/client";
+import { expect, test } from "vitest";
+import { type Answers, overviewOf } from "../../../src/diagnosis/overview.ts";
+import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
+
+const report = { name: "alpha", checks: [], links: [] } as unknown as Report;
+const alpha = samplePeer("alpha", { is_local: true });
+const overview = (more: Partial<Answers>) =>
+  overviewOf({ report, peers: [alpha], services: [], networks: [], now: 0, ...more });
+
+test("a dead site is one problem, however many services it has, and comes before warnings", () => {
+  const { problems, sites } = overview({
+    peers: [
+      alpha,
+      samplePeer("beta", { state: "unreachable", is_down: true }),
+      samplePeer("gamma", { problems: ["the backup line is down"] }),
+    ],
+    services: ["x", "y"].map((name) => sampleService(name, { state: "inactive", reason: name })),
+  });
+  expect(problems).toEqual([
+    { severity: "failing", text: "beta is down. It affects 2 services. If it is lost: arctic peers replace beta" },
+    { severity: "warning", text: "gamma: the backup line is down" },
+  ]);
+  expect(sites.map(({ name }) => name)).toEqual(["beta", "alpha", "gamma"]);
+});
+
+test("a site that only others reach is up, and no problem", () => {
+  const { problems, sites } = overview({ peers: [alpha, samplePeer("beta", { state: "unreachable" })] });
+  expect([problems, sites[1]]).toMatchObject([[], { state: "up", line: "none from here" }]);
+});
+
+test("a site that reaches no other one suspects its own line", () => {
+  const dead = ["beta", "gamma"].map((name) => samplePeer(name, { state: "unreachable", is_down: true }));
+  expect(overview({ peers: [alpha, ...dead] }).problems).toMatchObject([
+    { text: expect.stringContaining("this site") },
+  ]);
+});
+
+test("services with the same fault share a line, and repeated names are reported", () => {
+  const { problems } = overview({
+    peers: [alpha, samplePeer("alpha", { id: peerId("b") })],
+    services: ["x", "y", "z"].map((name) => sampleService(name, { state: "degraded", reason: "no tunnel" })),
+  });
+  expect(problems.map(({ text }) => text)).toEqual([
+    "x and 2 other services are degraded: no tunnel",
+    "2 peers are named alpha, so commands need their ids",
+  ]);
+});
