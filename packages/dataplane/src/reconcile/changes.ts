@@ -276,6 +276,9 @@ const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toStr
 /** Twenty milliseconds at the full rate, but at least some full packets. */
 const BURST_S = 0.02;
 const MIN_BURST_BYTES = 15_000;
+/** The longest wait in a class's queue. The queue still holds two full packets. */
+const QUEUE_S = 0.05;
+const MIN_QUEUE_BYTES = 3_000;
 /** `tc` prints rounded rates. */
 const ROUNDING = 0.002;
 
@@ -293,7 +296,7 @@ function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: R
       if (wanted.length === 0) return isKept ? [{ line: `qdisc delete dev ${name} root`, owner }] : [];
       return [
         ...(isKept ? [] : [{ line: `qdisc replace dev ${name} root handle 1: htb default 0`, owner }]),
-        ...wanted.filter((limit) => !existing.some((found) => isSameLimit(limit, found))).map(classChange),
+        ...wanted.filter((limit) => !existing.some((found) => isSameLimit(limit, found))).flatMap(classChanges),
         ...existing
           .filter((found) => !wanted.some((limit) => limit.serviceIndex === found.serviceIndex))
           .map((found) => ({ line: `class delete dev ${name} classid ${classId(found.serviceIndex)}`, owner })),
@@ -301,15 +304,21 @@ function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: R
     });
 }
 
-export function classChange({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change {
+/**
+ * Sets a class's rate and the size of its queue. The queue is a token bucket that never throttles: unlike a FIFO, it splits a
+ * batch of datagrams (GSO) that it could not hold whole.
+ */
+export function classChanges({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change[] {
   const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * BURST_S));
-  return {
-    line: `class replace dev ${link} parent 1: classid ${classId(serviceIndex)} htb rate ${bitsPerSecond}bit burst ${burst}b cburst ${burst}b quantum 15140`,
-    owner,
-  };
+  const queue = Math.max(MIN_QUEUE_BYTES, Math.round((bitsPerSecond / 8) * QUEUE_S));
+  const id = classId(serviceIndex);
+  return [
+    `class replace dev ${link} parent 1: classid ${id} htb rate ${bitsPerSecond}bit burst ${burst}b cburst ${burst}b quantum 15140`,
+    `qdisc replace dev ${link} parent ${id} tbf rate 1tbit burst ${Math.round(queue / 2)}b limit ${queue}b`,
+  ].map((line) => ({ line, owner }));
 }
 
 function isSameLimit(limit: DesiredLimit, found: ObservedLimit): boolean {
   const isRateSame = Math.abs(limit.bitsPerSecond - found.bitsPerSecond) <= limit.bitsPerSecond * ROUNDING;
-  return limit.serviceIndex === found.serviceIndex && isRateSame;
+  return limit.serviceIndex === found.serviceIndex && isRateSame && found.hasQueue;
 }

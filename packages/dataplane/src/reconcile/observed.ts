@@ -59,6 +59,8 @@ export interface ObservedLimit {
   readonly link: string;
   readonly serviceIndex: number;
   readonly bitsPerSecond: number;
+  /** Whether the class has a queue of ours. The kernel's own has no handle. */
+  readonly hasQueue: boolean;
 }
 
 /** Reads the current state. Throws if a program fails. */
@@ -315,7 +317,8 @@ export function limitsFromTc(link: string, text: string): ObservedLimit[] {
     const found = /^class htb 1:([0-9a-f]+) .*\brate ([0-9.]+)([KMGT]?)bit\b/.exec(line);
     if (found === null) return [];
     const [, minor = "", rate = "", unit = ""] = found;
-    return [{ link, serviceIndex: Number.parseInt(minor, 16), bitsPerSecond: Number(rate) * (UNITS[unit] ?? 1) }];
+    const [serviceIndex, bitsPerSecond] = [Number.parseInt(minor, 16), Number(rate) * (UNITS[unit] ?? 1)];
+    return [{ link, serviceIndex, bitsPerSecond, hasQueue: / leaf [1-9a-f]/.test(line) }];
   });
 }
 

@@ -13,7 +13,7 @@ import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { announceAddresses, findAddressOwners } from "./address-owners.ts";
-import { classChange } from "./changes.ts";
+import { classChanges } from "./changes.ts";
 import { hasHostChanged, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
 import {
@@ -169,7 +169,7 @@ export class Reconciler {
   async setClassRate(limit: DesiredLimit, bitsPerSecond: number): Promise<void> {
     if (this.#last?.desired.limits.some((known) => keyOf(known) === keyOf(limit)) !== true) return;
     this.#classRates.set(keyOf(limit), { planned: limit.bitsPerSecond, current: bitsPerSecond });
-    await this.#inner.runTc([classChange({ ...limit, bitsPerSecond })]);
+    await this.#inner.runTc(classChanges({ ...limit, bitsPerSecond }));
   }
 
   async #desiredFor(plan: NetworkPlan): Promise<{ desired: DesiredState; hostInfo: HostInfo }> {

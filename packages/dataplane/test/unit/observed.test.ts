@@ -136,7 +136,9 @@ test("only the data plane's own rules and routes are observed", async () => {
       metric: 1024,
     },
   ]);
-  expect(observed.limits).toEqual([{ link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000 }]);
+  expect(observed.limits).toEqual([
+    { link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000, hasQueue: false },
+  ]);
   expect((await observeTable(runner)).tableDigest).toBeUndefined();
 });
 
@@ -153,8 +155,13 @@ test.each([
   ["rate 800bit ceil", 800],
 ])("tc's %s is read", (rate, bitsPerSecond) => {
   expect(limitsFromTc("x", `class htb 1:1 root prio 0 ${rate} 1Gbit burst 1b`)).toEqual([
-    { link: "x", serviceIndex: 1, bitsPerSecond },
+    { link: "x", serviceIndex: 1, bitsPerSecond, hasQueue: false },
   ]);
+});
+
+test("a class with a queue of ours is recognised, and that queue's own class is no limit", () => {
+  const text = "class htb 1:2 root leaf 8001: prio 0 rate 2Mbit ceil 2Mbit\nclass tbf 8001:1 parent 8001: ";
+  expect(limitsFromTc("x", text)).toEqual([{ link: "x", serviceIndex: 2, bitsPerSecond: 2e6, hasQueue: true }]);
 });
 
 test("the table's digest depends on its rules, not on handles or counters", () => {

@@ -26,6 +26,7 @@ export const kernelHtbCounters = (): HtbCounters => ({ read });
 const RTM_NEWTCLASS = 40;
 const RTM_GETTCLASS = 42;
 const TCMSG_BYTES = 20;
+const HTB_MAJOR = 1;
 const TCA_STATS2 = 7;
 const TCA_STATS_BASIC = 1;
 const TCA_STATS_QUEUE = 3;
@@ -46,6 +47,8 @@ export function classCountsFrom(messages: readonly NetlinkMessage[]): Map<number
   return new Map(
     messages.flatMap(({ type, body }): [number, ClassCount][] => {
       if (type !== RTM_NEWTCLASS || body.length < TCMSG_BYTES) return [];
+      // The queue of a class reports a class of its own, with another major number.
+      if (body.readUInt16LE(10) !== HTB_MAJOR) return [];
       const statistics = attributesFrom(body.subarray(TCMSG_BYTES)).find((one) => one.type === TCA_STATS2)?.value;
       const parts = statistics === undefined ? [] : attributesFrom(statistics);
       const basic = parts.find((one) => one.type === TCA_STATS_BASIC)?.value;

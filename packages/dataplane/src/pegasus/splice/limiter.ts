@@ -1,6 +1,9 @@
 import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 
-/** Limits the rate of one service in one direction. Its flows take turns to use one token bucket. */
+/**
+ * Limits the rate of one service in one direction. Its flows take turns to use one token bucket. Small messages have
+ * every second turn, so that they do not wait for a round of all downloads.
+ */
 
 export interface LimiterClock {
   nowMs(): number;
@@ -31,10 +34,15 @@ export interface LimitUse {
   readonly waiting: number;
 }
 
+const SMALL_BYTES = 4096;
+
 export class Limiter {
   readonly #clock: LimiterClock;
   #bucket: TokenBucket | undefined;
-  readonly #waiting = new Set<Paced>();
+  #bitsPerSecond = 0;
+  readonly #small = new Set<Paced>();
+  readonly #bulk = new Set<Paced>();
+  #lastServed = this.#bulk;
   #cancelTimer: (() => void) | undefined;
   #releasedBytes = 0;
   #maxWaiting = 0;
@@ -46,10 +54,16 @@ export class Limiter {
   /** Sets the limit in bits per second. 0 removes it. */
   setRate(bitsPerSecond: number): void {
     const now = this.#clock.nowMs();
+    this.#bitsPerSecond = bitsPerSecond;
     if (bitsPerSecond === 0) this.#bucket = undefined;
     else if (this.#bucket === undefined) this.#bucket = new TokenBucket(bitsPerSecond, now);
     else this.#bucket.setRate(bitsPerSecond, now);
     this.#restart();
+  }
+
+  /** 0 if there is no limit. */
+  get bitsPerSecond(): number {
+    return this.#bitsPerSecond;
   }
 
   get isUnlimited(): boolean {
@@ -60,19 +74,25 @@ export class Limiter {
   takeUse(): LimitUse {
     const use = { bytes: this.#releasedBytes, waiting: this.#maxWaiting };
     this.#releasedBytes = 0;
-    this.#maxWaiting = this.#waiting.size;
+    this.#maxWaiting = this.#waitingFlows;
     return use;
   }
 
   /** Releases the flow's waiting bytes, now or when its turn comes. */
   request(paced: Paced): void {
-    this.#waiting.add(paced);
+    if (!this.#small.has(paced) && !this.#bulk.has(paced))
+      (paced.waitingBytes <= SMALL_BYTES ? this.#small : this.#bulk).add(paced);
     if (this.#cancelTimer === undefined) this.#serve();
   }
 
   /** Forgets a flow that has ended. */
   cancel(paced: Paced): void {
-    this.#waiting.delete(paced);
+    this.#small.delete(paced);
+    this.#bulk.delete(paced);
+  }
+
+  get #waitingFlows(): number {
+    return this.#small.size + this.#bulk.size;
   }
 
   #restart(): void {
@@ -81,20 +101,25 @@ export class Limiter {
     this.#serve();
   }
 
-  /** Releases a slice of each waiting flow in turn. A flow with more bytes joins the set again at the end. */
+  /** Releases a slice of each waiting flow in turn. A flow with more bytes joins its set again at the end. */
   #serve(): void {
-    for (const paced of this.#waiting) {
+    for (;;) {
+      const isSmallDue = this.#small.size > 0 && (this.#bulk.size === 0 || this.#lastServed === this.#bulk);
+      const queue = isSmallDue ? this.#small : this.#bulk;
+      const [paced] = queue;
+      if (paced === undefined) return;
       const bucket = this.#bucket;
       const bytes = Math.min(paced.waitingBytes, bucket?.sliceBytes ?? Number.POSITIVE_INFINITY);
       if (bucket !== undefined && !bucket.take(bytes, this.#clock.nowMs())) {
-        this.#maxWaiting = Math.max(this.#maxWaiting, this.#waiting.size);
+        this.#maxWaiting = Math.max(this.#maxWaiting, this.#waitingFlows);
         this.#cancelTimer = this.#clock.after(bucket.waitMs(bytes, this.#clock.nowMs()), () => this.#restart());
         return;
       }
-      this.#waiting.delete(paced);
+      queue.delete(paced);
+      this.#lastServed = queue;
       this.#releasedBytes += bytes;
       if (bytes > 0) paced.release(bytes);
-      if (paced.waitingBytes > 0) this.#waiting.add(paced);
+      if (paced.waitingBytes > 0) queue.add(paced);
     }
   }
 }

@@ -73,6 +73,33 @@ describe("a limit", () => {
     }
   });
 
+  test.each([2, 20, 200])("of %i Mbit/s delays a request beside 100 downloads by less than 50 ms", (mbps) => {
+    const { clock, advance } = fakeClock(() => 0);
+    const limiter = new Limiter(clock);
+    limiter.setRate(mbps * 1e6);
+    for (let count = 0; count < 100; count += 1) greedy(limiter);
+    advance(1000);
+    const request = {
+      waitingBytes: 3000,
+      release: (bytes: number) => {
+        request.waitingBytes -= bytes;
+      },
+    };
+    limiter.request(request);
+    advance(1049);
+    expect(request.waitingBytes).toBe(0);
+  });
+
+  test("leaves a download a share beside small messages without end", () => {
+    const { clock, advance } = fakeClock(() => 0);
+    const limiter = new Limiter(clock);
+    limiter.setRate(2e6);
+    for (let count = 0; count < 100; count += 1) limiter.request({ waitingBytes: 1000, release: () => {} });
+    const download = greedy(limiter);
+    advance(1000);
+    expect(download.sent).toBeGreaterThan(2e6 / 8 / 3);
+  });
+
   test("saves at most the bytes of 50 ms while no flow sends", () => {
     const { clock, advance } = fakeClock(() => 0);
     const limiter = new Limiter(clock);
