@@ -2,6 +2,7 @@ import { createServer } from "node:net";
 import { formatAddress, parseAddress, parseSocketAddress } from "../../../packages/dataplane/src/addresses/cidr.ts";
 import type { Endpoint } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
 import { bindTransparent, listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
+import { prepareLanSocket } from "../../../packages/dataplane/src/pegasus/splice/lan-socket.ts";
 import { Limiter } from "../../../packages/dataplane/src/pegasus/splice/limiter.ts";
 import { Splice } from "../../../packages/dataplane/src/pegasus/splice/splice.ts";
 import { crossedFlows } from "./crossed.ts";
@@ -45,7 +46,7 @@ for (const text of ["127.0.0.1", "::1"]) {
       watcher: { connected: () => {}, fromSocket: () => {}, toSocket: count, finished: () => {} },
     });
   });
-  server.listen({ fd: await listenTransparent({ address, port: PORT }, 1024) });
+  server.listen({ fd: await listenTransparent({ address, port: PORT }, 1024, prepareLanSocket) });
 }
 process.stdin.on("data", () => process.stdout.write(`carried ${carried}\n`));
 process.stdout.write("listening\n");

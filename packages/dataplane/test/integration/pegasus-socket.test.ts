@@ -22,9 +22,9 @@ import {
   bindTransparent,
   checkTransparent,
   isBindable,
-  KEEP_ALIVE,
   listenTransparent,
 } from "../../src/pegasus/link/socket.ts";
+import { KEEP_ALIVE, prepareLanSocket } from "../../src/pegasus/splice/lan-socket.ts";
 import { freePort, listen } from "./pegasus/splice-world.ts";
 
 /** Checks Pegasus' Linux sockets, and each private API in node-internals.ts on the running Node. */
@@ -125,7 +125,7 @@ describeUnlessMissing(missing, "a connection to a transparent listener", () => {
     cleanUps.push(() => server.close());
     const accepted = once(server, "connection") as Promise<[net.Socket]>;
     const port = await freePort();
-    server.listen({ fd: await listenTransparent(at("127.0.0.1", port), 16) });
+    server.listen({ fd: await listenTransparent(at("127.0.0.1", port), 16, prepareLanSocket) });
     await once(server, "listening");
     const client = net.connect(port, "127.0.0.1");
     cleanUps.push(() => client.destroy());
@@ -135,7 +135,7 @@ describeUnlessMissing(missing, "a connection to a transparent listener", () => {
     const [SOL_SOCKET, SO_KEEPALIVE, TCP, TCP_NODELAY, TCP_KEEPIDLE] = [1, 9, 6, 1, 4];
     expect(optionOf(fd, TCP, TCP_NODELAY)).toBe(1);
     expect(optionOf(fd, SOL_SOCKET, SO_KEEPALIVE)).toBe(1);
-    expect(optionOf(fd, TCP, TCP_KEEPIDLE)).toBe(KEEP_ALIVE.idleMs / 1000);
+    expect(optionOf(fd, TCP, TCP_KEEPIDLE)).toBe(KEEP_ALIVE.idleS);
   });
 });
 
@@ -202,7 +202,10 @@ describeUnlessMissing(missing, "a transparent listener", () => {
     "at %s shares its port with other workers and serves Node's own server",
     async (host) => {
       const port = await freePort();
-      const fds = [await listenTransparent(at(host, port), 16), await listenTransparent(at(host, port), 16)];
+      const fds = [
+        await listenTransparent(at(host, port), 16, prepareLanSocket),
+        await listenTransparent(at(host, port), 16, prepareLanSocket),
+      ];
       let accepted = 0;
       for (const fd of fds) {
         const server = net.createServer((socket) => {
@@ -226,7 +229,7 @@ describeUnlessMissing(missing, "a transparent listener", () => {
     const taken = net.createServer();
     cleanUps.push(() => taken.close());
     const port = await listen(taken);
-    await expect(listenTransparent(at("127.0.0.1", port), 16)).rejects.toThrow(
+    await expect(listenTransparent(at("127.0.0.1", port), 16, prepareLanSocket)).rejects.toThrow(
       new SocketError("bind", `127.0.0.1 port ${port}`, 98),
     );
   });

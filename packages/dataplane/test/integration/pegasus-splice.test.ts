@@ -172,6 +172,31 @@ describe("a splice", () => {
     expect(await end).toBe("ECONNRESET");
   });
 
+  test("passes on a reset that arrives together with the last bytes as a reset", async () => {
+    const { port, next } = await serve();
+    const client = await connect(port);
+    client.write("x");
+    const server = await next();
+    await once(server, "data");
+    const pieces: Buffer[] = [];
+    const end = endOf(client.on("data", (piece) => pieces.push(piece)));
+    // Both happen in one turn of the event loop, so the splice finds both at once.
+    server.write("a part");
+    server.resetAndDestroy();
+    const first = await Promise.race([end, once(client, "end").then(() => "the end of the stream", String)]);
+    expect([Buffer.concat(pieces).toString(), first]).toEqual(["a part", expect.stringContaining("ECONNRESET")]);
+  });
+
+  test("delivers the last bytes to a reader that returns after both directions have ended", async () => {
+    const { port, next } = await serve();
+    const client = await connect(port);
+    const server = (await next()).pause();
+    server.end();
+    const sent = await send(client.resume(), 7, 200_000);
+    await until(() => world.exit.finished.length === 1, "the exit has closed its socket");
+    expect(await receive(server)).toEqual({ digest: sent, bytes: 200_000 });
+  });
+
   test("resets a client that keeps writing after the server has answered and gone", async () => {
     const { port, next } = await serve();
     const client = await connect(port);

@@ -15,6 +15,7 @@ import type { PeerLinks } from "../link/peer-links.ts";
 import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "../link/socket.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
+import { prepareLanSocket } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
@@ -52,7 +53,7 @@ const LINK_WAIT_MS = 5000;
 const EXIT_DOWN_GRACE_MS = 10_000;
 /** How long a recovered exit may take to answer a PING. */
 const ANSWER_MS = 1000;
-const BACKLOG = 1024;
+const BACKLOG = 4096;
 type Take = (socket: net.Socket, endpoints: AcceptedEndpoints) => void;
 
 const LOOPBACK = ["127.0.0.1", "::1"] as const;
@@ -352,7 +353,7 @@ const REASONS: Readonly<Record<Exclude<ResetCode, "cancelled">, string>> = {
 /** Undefined if the host lacks this address family. Pegasus then captures only the other one. */
 async function listenUnlessMissing(endpoint: Endpoint): Promise<number | undefined> {
   try {
-    return await listenTransparent(endpoint, BACKLOG);
+    return await listenTransparent(endpoint, BACKLOG, prepareLanSocket);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return undefined;

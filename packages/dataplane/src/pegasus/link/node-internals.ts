@@ -12,6 +12,8 @@ const MSG_DONTWAIT = 0x40;
 export interface OnRead {
   readonly buffer: Uint8Array;
   callback(length: number, buffer: Uint8Array): boolean;
+  /** Called before Node closes a socket whose two directions have ended. */
+  onEnded?(fd: number): void;
 }
 
 /** Node's constructor options, and some that Node uses itself but does not document. */
@@ -70,6 +72,7 @@ function spliceOptions(onread: OnRead): SocketOptions {
     onread: { buffer: onread.buffer, callback: (length, buffer) => onread.callback(length, buffer) },
     destroy(error, callback) {
       if (error !== null) drainReceiveQueue(this, onread);
+      else if (this.readableEnded && this.writableFinished) onread.onEnded?.(fdOf(this) ?? -1);
       net.Socket.prototype._destroy.call(this, error, callback);
     },
   };

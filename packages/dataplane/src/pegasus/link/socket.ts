@@ -30,31 +30,24 @@ import { fdOf } from "./node-internals.ts";
 
 /**
  * Creates a listening, non-blocking descriptor. Several workers may listen on one port. IPv6 listeners accept no IPv4.
- * Accepted connections send without delay and use {@link KEEP_ALIVE}.
+ * @param prepare sets the options that accepted connections inherit.
  * @throws SocketError EPERM without CAP_NET_RAW or CAP_NET_ADMIN, EADDRINUSE, …
  */
-export async function listenTransparent(endpoint: Endpoint, backlog: number): Promise<number> {
+export async function listenTransparent(
+  endpoint: Endpoint,
+  backlog: number,
+  prepare: (fd: number) => void,
+): Promise<number> {
   const { family } = endpoint.address;
   return prepared(await innerSocket(family), family, endpoint, (fd) => {
     setOption(fd, SOL_SOCKET, SO_REUSEADDR, 1, endpoint);
     setOption(fd, SOL_SOCKET, SO_REUSEPORT, 1, endpoint);
     setTransparent(fd, endpoint.address.family, endpoint);
-    // Accepted connections inherit these options, which saves several system calls for each.
-    setOption(fd, IPPROTO_TCP, TCP_NODELAY, 1, endpoint);
-    setOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1, endpoint);
-    setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_ALIVE.idleMs / 1000, endpoint);
-    setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_ALIVE.probeEveryMs / 1000, endpoint);
-    setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEP_ALIVE.probes, endpoint);
+    prepare(fd);
     bindTo(fd, endpoint, endpoint);
     if (libc().listen(fd, backlog) !== 0) throw failureOf("listen", endpoint);
   });
 }
-
-/**
- * TCP keep-alive: the idle time before the first probe, and the interval and number of probes. Node sets the same
- * interval and number.
- */
-export const KEEP_ALIVE = { idleMs: 60_000, probeEveryMs: 1000, probes: 10 } as const;
 
 /** @throws SocketError EPERM if this process may not create transparent sockets. */
 export function checkTransparent(): void {
@@ -149,14 +142,6 @@ export function limitUnsent(socket: net.Socket, bytes: number): void {
   if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
 }
 
-/** Resets a connection, also one whose end waits to be sent. Node's `resetAndDestroy` would then leave the descriptor open. */
-export function resetSocket(socket: net.Socket): void {
-  const fd = fdOf(socket);
-  // close() sends a reset if it must not wait for unsent data.
-  if (fd !== undefined) libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER_ZERO, LINGER_ZERO.length);
-  socket.destroy();
-}
-
 /** The kernel's measurements of a connection. */
 export interface PathMeasure {
   /** Smoothed round-trip time. */
@@ -183,11 +168,6 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   };
 }
 
-/** Whether the other side of a connection still has to acknowledge bytes that were written. */
-export function hasUnacknowledged(socket: net.Socket): boolean {
-  return measurePath(socket)?.isIdle === false;
-}
-
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
 const info = Buffer.alloc(168);
 const infoLength = Buffer.alloc(4);
@@ -201,10 +181,6 @@ const NOTSENT_AT = 144;
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SO_REUSEADDR = 2;
-const SO_KEEPALIVE = 9;
-const SO_LINGER = 13;
-/** struct linger: on, 0 seconds. */
-const LINGER_ZERO = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]);
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
 const SO_MARK = 36;
@@ -215,10 +191,6 @@ const IPPROTO_IPV6 = 41;
 const IPV6_V6ONLY = 26;
 const IPV6_TRANSPARENT = 75;
 const IPPROTO_TCP = 6;
-const TCP_NODELAY = 1;
-const TCP_KEEPIDLE = 4;
-const TCP_KEEPINTVL = 5;
-const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;

@@ -3,8 +3,15 @@ import { libc, type SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
-import { adoptAccepted, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
-import { hasUnacknowledged, KEEP_ALIVE, resetSocket } from "../link/socket.ts";
+import { adoptAccepted, fdOf, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import {
+  closeWith,
+  hasUnacknowledged,
+  prepareLanSocket,
+  resetSocket,
+  sizeReceiveBuffer,
+  wasReset,
+} from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 
 /**
@@ -65,6 +72,9 @@ type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 /** Errors of a source port that another connection to the same destination still uses, or that is privileged. */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
 
+/** Up to here, the kernel has not enlarged a connection's receive buffer. */
+const SHORT_FLOW_BYTES = 64 * 1024;
+
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
 export class Splice {
@@ -82,6 +92,9 @@ export class Splice {
   #hasFlowEnded = false;
   /** The connection was reset. Its earlier data is still delivered, and data for it is dropped. */
   #isBroken = false;
+  #readBytes = 0;
+  /** The limit for which the receive buffer was sized. */
+  #sizedForBps: number | undefined;
   #state: "connecting" | "splicing" | "finished";
 
   constructor(job: SpliceJob) {
@@ -139,15 +152,14 @@ export class Splice {
     this.#state = "splicing";
     this.#job.flow.accept();
     this.#job.watcher.connected();
-    socket.setNoDelay(true);
-    socket.setKeepAlive(true, KEEP_ALIVE.idleMs);
+    prepareLanSocket(fdOf(socket) ?? -1);
     socket.resume();
     this.#writeGathered();
     if (this.#hasFlowEnded) socket.end();
   }
 
   #onRead(): OnRead {
-    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer) };
+    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer), onEnded: closeCleanly };
   }
 
   /**
@@ -162,7 +174,10 @@ export class Splice {
       if (this.#state === "connecting") this.reset(connectCodeOf(error));
       else this.#break();
     });
-    socket.on("end", () => this.#fromSocket.end());
+    socket.on("end", () => {
+      if (wasReset(socket)) socket.destroy(new Error("the other side reset the connection"));
+      else this.#fromSocket.end();
+    });
     socket.on("close", () => {
       if (isOurs) this.#socketClosed();
     });
@@ -174,9 +189,22 @@ export class Splice {
     if (this.#state === "finished") return false;
     const piece = buffers.copy(buffer.subarray(0, length));
     this.#job.watcher.fromSocket(length);
+    this.#readBytes += length;
+    this.#fitReceiveBuffer();
     // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
     this.#fromSocket.push(piece);
     return this.#fromSocket.waitingBytes === 0 && !this.#isFlowFull;
+  }
+
+  /** Short flows without a limit save the system calls. */
+  #fitReceiveBuffer(): void {
+    const { bitsPerSecond: limit } = this.#job.limit;
+    const before = this.#sizedForBps;
+    const isDue =
+      before === undefined ? limit > 0 || this.#readBytes > SHORT_FLOW_BYTES : Math.abs(limit - before) > before / 4;
+    if (!isDue) return;
+    this.#sizedForBps = limit;
+    sizeReceiveBuffer(this.#socket, limit);
   }
 
   #passToFlow({ bytes, giveBack }: PooledBuffer): void {
@@ -303,6 +331,8 @@ export class Splice {
   }
 }
 
+const closeCleanly = (fd: number): void => closeWith(fd, "end_of_stream");
+
 function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
   switch (error.code) {
     case "ECONNREFUSED":
@@ -311,6 +341,8 @@ function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
       return "connect_timeout";
     case "ENETUNREACH":
     case "EHOSTUNREACH":
+    // A router of IPv6 has answered "administratively prohibited".
+    case "EACCES":
       return "connect_unreachable";
   }
   return "connect_failed";

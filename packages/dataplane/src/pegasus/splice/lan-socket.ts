@@ -1,0 +1,117 @@
+import type { Socket } from "node:net";
+import { libc, SOL_SOCKET } from "../../linux/libc.ts";
+import { fdOf } from "../link/node-internals.ts";
+
+/**
+ * The options that make a connection to a client or a server behave as if it led to the other one (tcp(7), socket(7)). A
+ * connection that has ended ignores them.
+ */
+
+/**
+ * Probes keep the state of firewalls alive, as those of the two programs would, and find a host that has restarted. A silent
+ * host is given up after four hours. RFC 5382 demands two of a NAT, and Linux allows no more probes.
+ */
+export const KEEP_ALIVE = { idleS: 60, probeEveryS: 120, probes: 127 } as const;
+
+/** What the kernel keeps for a reader that has stopped. Bytes on their way do not count, so far readers lose no speed. */
+const UNSENT_BYTES = 128 * 1024;
+
+/**
+ * For a socket that is connected, or a listener, whose connections inherit the options. From now on the connection ends with
+ * a reset, so that a part of a stream does not look like the whole.
+ */
+export function prepareLanSocket(fd: number): void {
+  closeWith(fd, "reset");
+  setOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES);
+  setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_ALIVE.idleS);
+  setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_ALIVE.probeEveryS);
+  setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEP_ALIVE.probes);
+  setOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+/** Says how the kernel ends the connection when its descriptor is closed, also by the death of this process. */
+export function closeWith(fd: number, end: "reset" | "end_of_stream"): void {
+  libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER[end], LINGER[end].length);
+}
+
+/** Resets a connection, also one whose end waits to be sent. Node's `resetAndDestroy` would then leave the descriptor open. */
+export function resetSocket(socket: Socket): void {
+  const fd = fdOf(socket);
+  if (fd !== undefined) closeWith(fd, "reset");
+  socket.destroy();
+}
+
+/** Whether the end that Node has reported is a reset. libuv takes one that arrives together with data for the end of the stream. */
+export function wasReset(socket: Socket): boolean {
+  const fd = fdOf(socket);
+  return fd !== undefined && libc().recv(fd, optionBytes, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
+}
+
+/** Whether the other side of a connection still has to acknowledge bytes that were written. */
+export function hasUnacknowledged(socket: Socket): boolean {
+  return readInfo(socket) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
+}
+
+/** Sizes the buffer for received bytes. @param limitBps 0 if there is no limit. */
+export function sizeReceiveBuffer(socket: Socket, limitBps: number): void {
+  const fd = fdOf(socket);
+  if (fd === undefined || !readInfo(socket)) return;
+  const bytes = receiveBufferBytes(info.readUInt32LE(MIN_RTT_AT) / 1000, limitBps);
+  if (bytes === undefined) setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
+  else setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
+}
+
+/** The most that Linux allows by default (`rmem_max`). It doubles each size for its own bookkeeping. */
+const MAX_RECEIVE_BYTES = 208 * 1024;
+const MIN_RECEIVE_BYTES = 4 * 1024;
+/** Up to this round trip, the largest buffer carries several Gbit/s. */
+const NEAR_MS = 1;
+/** The doubled buffer and the read that waits for the limiter then hold 50 ms together. */
+const LIMITED_QUEUE_MS = 12.5;
+
+/**
+ * The buffer that a sender needs to keep its rate. All beyond that would only be a queue. Undefined for a far and fast sender,
+ * whose buffer the kernel has to tune.
+ */
+export function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
+  const forLimit = Math.ceil((limitBps / 8000) * (LIMITED_QUEUE_MS + 2 * roundTripMs));
+  if (limitBps > 0 && forLimit <= MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forLimit);
+  return roundTripMs <= NEAR_MS ? MAX_RECEIVE_BYTES : undefined;
+}
+
+/** The beginning of struct tcp_info. Times are in microseconds. */
+const info = Buffer.alloc(152);
+const UNACKED_AT = 24;
+const NOTSENT_AT = 144;
+const MIN_RTT_AT = 148;
+
+function readInfo(socket: Socket): boolean {
+  const fd = fdOf(socket);
+  optionBytes.writeUInt32LE(info.length);
+  return fd !== undefined && libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, optionBytes) === 0;
+}
+
+const optionBytes = Buffer.alloc(4);
+
+function setOption(fd: number, level: number, name: number, value: number): void {
+  optionBytes.writeInt32LE(value);
+  libc().setsockopt(fd, level, name, optionBytes, optionBytes.length);
+}
+
+/** struct linger. With a time of 0, the kernel drops unsent data and sends a reset. */
+const LINGER = { reset: Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]), end_of_stream: Buffer.alloc(8) } as const;
+const MSG_PEEK = 0x2;
+const MSG_DONTWAIT = 0x40;
+const SO_RCVBUF = 8;
+const SO_KEEPALIVE = 9;
+const SO_LINGER = 13;
+/** Since Linux 5.14. */
+const SO_BUF_LOCK = 72;
+const IPPROTO_TCP = 6;
+const TCP_NODELAY = 1;
+const TCP_KEEPIDLE = 4;
+const TCP_KEEPINTVL = 5;
+const TCP_KEEPCNT = 6;
+const TCP_INFO = 11;
+const TCP_NOTSENT_LOWAT = 25;
