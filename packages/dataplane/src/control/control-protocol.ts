@@ -2,10 +2,9 @@ import type { Socket } from "node:net";
 import * as z from "zod";
 import { inspectionSchema, inspectRequestSchema, traceRequestSchema, traceSchema } from "../contract/inspection.ts";
 import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
+import { createLineReader } from "./line-reader.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
-
-export const MAX_LINE_BYTES = 4 * 1024 * 1024;
 
 /** The plan is checked separately, so that the reply to an invalid one can name the problem. */
 export const requestSchema = z.discriminatedUnion("method", [
@@ -62,24 +61,4 @@ export function receiveLines(socket: Socket, onLine: (line: string) => void): vo
       socket.destroy();
     }
   });
-}
-
-/** Splits a stream into lines. Throws if a line exceeds the limit. The caller then closes the connection. */
-export function createLineReader(onLine: (line: string) => void): (chunk: Buffer) => void {
-  let parts: Buffer[] = [];
-  let size = 0;
-  return (chunk) => {
-    let rest = chunk;
-    for (let at = rest.indexOf(10); at >= 0; at = rest.indexOf(10)) {
-      const line = Buffer.concat([...parts, rest.subarray(0, at)]);
-      rest = rest.subarray(at + 1);
-      parts = [];
-      size = 0;
-      if (line.length > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`);
-      onLine(line.toString("utf8"));
-    }
-    size += rest.length;
-    if (size > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`);
-    if (rest.length > 0) parts.push(rest);
-  };
 }

@@ -1,5 +1,6 @@
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { HUNG, isStopped, watchForHang } from "../linux/hangs.ts";
 import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 
@@ -53,7 +54,16 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
     else if (event === "nak" || (event === "deconfig" && hasStarted)) onLease(undefined);
     hasStarted = true;
   });
+  // It sleeps for most of a lease and answers no question, so only its state tells.
+  const endWatch = watchForHang(
+    () => !isStopped(child.pid),
+    () => {
+      lastError = HUNG;
+      child.kill("SIGKILL");
+    },
+  );
   const ended = (reason: string): void => {
+    endWatch();
     if (!isOurEnd) onEnd(reason);
     isOurEnd = true;
   };

@@ -23,6 +23,8 @@ export interface Libc {
   prctl(option: number, value: number, zero3: 0, zero4: 0, zero5: 0): number;
   capset(header: Uint32Array, data: Uint32Array): number;
   if_nametoindex(name: string): number;
+  /** Does nothing if the C library is not glibc. */
+  malloc_trim(padBytes: number): number;
   /** For calls that older C libraries lack. */
   syscall(number: number, first: number, second: number, third: 0, fourth: 0, fifth: 0): number;
   /** The descriptor is closed on exec. */
@@ -67,10 +69,19 @@ export function libc(): Libc {
     prctl: library.func("int prctl(int option, long value, long zero3, long zero4, long zero5)"),
     capset: library.func("int capset(void *header, const void *data)"),
     if_nametoindex: library.func("uint32_t if_nametoindex(const char *name)"),
+    malloc_trim: optional(() => library.func("int malloc_trim(size_t pad)")),
     syscall: library.func("int syscall(long number, long first, long second, long third, long fourth, long fifth)"),
     fsopen: (name) => library.func("int syscall(long number, const char *name, long flags)")(FSOPEN, name, 1),
   };
   return loaded;
+}
+
+function optional(find: () => (value: number) => number): (value: number) => number {
+  try {
+    return find();
+  } catch {
+    return () => 0;
+  }
 }
 
 /** A system call that failed; `code` is the errno's name. */

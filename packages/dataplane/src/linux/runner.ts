@@ -1,12 +1,13 @@
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, writeFile } from "node:fs";
+import { HUNG, makesProgress, watchForHang } from "./hangs.ts";
 import { lastError, libc, SOCK_CLOEXEC } from "./libc.ts";
 
 /** Starts all processes of the data plane, without a shell. Input goes through standard input. */
 
 export interface RunResult {
-  /** The exit code. 124 if the time limit ended the program, 127 if it is missing. */
+  /** The exit code. 124 if the program hung or exceeded the time limit, 127 if it is missing. */
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -50,11 +51,11 @@ export async function endProcess(child: ChildProcess, limitMs: number): Promise<
   clearTimeout(timer);
 }
 
-/** Ends programs that hang. On a busy host the first ruleset takes minutes, because the kernel loads its modules for it. */
+/** Ends programs that work without end. On a busy host the first ruleset takes minutes, because the kernel loads its modules for it. */
 const DEFAULT_LIMIT_MS = 5 * 60_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 
-/** The real runner. It kills a program that outlives the limit and reports code 124. */
+/** The real runner. It kills a program that hangs or outlives the limit, and reports code 124. */
 export function createRunner(limitMs: number = DEFAULT_LIMIT_MS): Runner {
   return {
     run: ([command, ...args], stdin) => {
@@ -89,10 +90,12 @@ function runProgram(command: string, args: string[], stdin: string | undefined, 
     const output = { stdout: "", stderr: "" };
     const finish = (code: number, note = ""): void => {
       clearTimeout(timer);
+      endWatch();
       child.kill("SIGKILL");
       resolve({ code, stdout: output.stdout, stderr: output.stderr + note });
     };
     const timer = setTimeout(() => finish(124, `ended after ${limitMs} ms`), limitMs);
+    const endWatch = watchForHang(makesProgress(child.pid), () => finish(124, `ended: ${HUNG}`));
     for (const name of ["stdout", "stderr"] as const)
       child[name]?.setEncoding("utf8").on("data", (text: string) => {
         output[name] += text;

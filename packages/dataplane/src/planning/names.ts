@@ -47,6 +47,8 @@ export const nextHopTable = (serviceIndex: number): number => 2 * SERVICE_TABLES
 export const VXLAN_PORT = 51_841;
 /** The UDP port inside the tunnel at which each peer returns packets, so that others learn which sizes pass. */
 export const PATH_PROBE_PORT = 51_842;
+/** The largest packet inside WireGuard on the narrowest path, with its padding. The links carry a narrower path's packets. */
+export const NARROWEST_TUNNEL_BYTES = 1360;
 
 /** 14 characters. The end of a peer id is derived from its key. */
 export const vxlanName = (peerId: string): string => VXLAN_PREFIX + peerId.slice(-10);

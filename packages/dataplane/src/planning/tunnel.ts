@@ -31,8 +31,6 @@ const VXLAN_OVERHEAD = 70;
 export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
 /** The size of the packet that WireGuard gets for a packet inside. */
 export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
-/** The largest packet inside WireGuard on the narrowest path, with its padding. The links carry a narrower path's packets. */
-export const NARROWEST_TUNNEL_BYTES = 1360;
 
 const MISSING_IPV6 =
   "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. " +

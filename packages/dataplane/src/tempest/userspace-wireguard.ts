@@ -1,6 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { HUNG, makesProgress, watchForHang } from "../linux/hangs.ts";
 import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../linux/runner.ts";
 import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
@@ -57,10 +58,20 @@ export class UserspaceWireguard implements Wireguard {
       output?.setEncoding("utf8").on("data", (chunk: string) => {
         errorOutput = (errorOutput + chunk).slice(-2_000);
       });
+    const [isWorking, hasAnswered] = [makesProgress(child.pid), answersAt(this.#socketPath)];
+    const endWatch = watchForHang(
+      () => (this.#child === child ? hasAnswered() : isWorking()),
+      () => {
+        errorOutput = HUNG;
+        child.kill("SIGKILL");
+      },
+    );
     child.on("error", (error) => {
+      endWatch();
       errorOutput += error.message;
     });
     child.on("exit", (code, signal) => {
+      endWatch();
       if (this.#child !== child) return;
       this.#child = undefined;
       this.#options.onLost(`wireguard-go ended (${signal ?? code}): ${errorOutput.trim() || "no message"}`);
@@ -106,7 +117,7 @@ export class UserspaceWireguard implements Wireguard {
 
   async #answers(child: ChildProcess): Promise<boolean> {
     const endsAt = performance.now() + START_LIMIT_MS;
-    while (performance.now() < endsAt && child.exitCode === null && child.pid !== undefined) {
+    while (performance.now() < endsAt && (child.exitCode ?? child.signalCode) === null && child.pid !== undefined) {
       const answered = await uapiRequest(this.#socketPath, "get=1\n\n").then(
         () => true,
         () => false,
@@ -130,6 +141,20 @@ export class UserspaceWireguard implements Wireguard {
     }
     await rm(this.#socketPath, { force: true });
   }
+}
+
+/** Each call says whether the last request has ended, and then sends the next one, which changes nothing. */
+function answersAt(socketPath: string): () => boolean {
+  let isWaiting = false;
+  const ended = (): void => {
+    isWaiting = false;
+  };
+  return () => {
+    if (isWaiting) return false;
+    isWaiting = true;
+    uapiRequest(socketPath, "set=1\n\n").then(ended, ended);
+    return true;
+  };
 }
 
 /** Finds `wireguard-go -f NAME` in this network namespace. Other namespaces may use the same name. */

@@ -14,8 +14,8 @@ import {
 } from "@arctic/dataplane";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { MAX_LINE_BYTES } from "../../src/control/control-protocol.ts";
 import { type ControlHandler, type ControlServer, groupId, serveControl } from "../../src/control/control-server.ts";
+import { MAX_LINE_BYTES } from "../../src/control/line-reader.ts";
 import { plan, routed } from "../unit/support/example.ts";
 
 const IDENTITY: DataplaneIdentity = {

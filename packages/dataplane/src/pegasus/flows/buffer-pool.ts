@@ -41,6 +41,11 @@ export class BufferPool {
     return { bytes: memory.subarray(0, length), giveBack: () => this.#giveBack(memory) };
   }
 
+  /** Leaves the free buffers to the garbage collector. */
+  clear(): void {
+    this.#freeBySize.clear();
+  }
+
   #take(size: number): Buffer {
     return this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
   }

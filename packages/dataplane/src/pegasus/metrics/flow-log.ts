@@ -1,22 +1,6 @@
-import * as z from "zod";
 import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
-import { count } from "./worker-counts.ts";
-
-/** A TCP connection that has ended, for the log. */
-export const loggedFlowSchema = z.object({
-  service_id: z.string(),
-  /** The client, and the address and port that it connected to. */
-  source: z.string(),
-  destination: z.string(),
-  /** From the client, and to it. */
-  bytes_in: count,
-  bytes_out: count,
-  duration_ms: count,
-  /** Why it was reset. Absent if both ends closed it. */
-  reset: z.string().exactOptional(),
-});
-export type LoggedFlow = z.infer<typeof loggedFlowSchema>;
+import type { LoggedFlow } from "./worker-counts.ts";
 
 /** If more connections end between two messages to the parent, the log says only how many. */
 const MAX_FLOWS_PER_MESSAGE = 5_000;

@@ -2,7 +2,7 @@ import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
 import { type ServiceEnd, serviceKey } from "../contract.ts";
 import type { ResetCode } from "../flows/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
-import { type LastError, type ServiceCounts, zeroCounts } from "./worker-counts.ts";
+import type { LastError, ServiceCounts } from "./worker-counts.ts";
 
 /** Counts the flows of one worker by service, since the worker started. Only `flowsOpen` can decrease. */
 
@@ -81,6 +81,10 @@ export class FlowMetrics {
   #errorNow(text: string): LastError {
     return { at: Date.now(), text: text.slice(0, 1000) };
   }
+}
+
+export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal"> {
+  return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
 }
 
 /** The outcome of a connection whose flow ended before it was established. `undefined`: both ends closed normally. */

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "../../contract/connect-outcomes.ts";
-import type { ServiceEnd } from "../contract.ts";
+
+/** What a worker reports to its parent. A worker imports only the types, because zod would cost it several megabytes. */
 
 export const count = z.int().min(0);
 export const text = z.string().max(1000);
@@ -42,6 +43,17 @@ export type LastError = z.infer<typeof lastSchema>;
 export type WorkerCounts = z.infer<typeof workerCountsSchema>;
 export type ServiceCounts = WorkerCounts["services"][number];
 
-export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal"> {
-  return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
-}
+/** A TCP connection that has ended, for the log. */
+export const loggedFlowSchema = z.object({
+  service_id: z.string(),
+  /** The client, and the address and port that it connected to. */
+  source: z.string(),
+  destination: z.string(),
+  /** From the client, and to it. */
+  bytes_in: count,
+  bytes_out: count,
+  duration_ms: count,
+  /** Why it was reset. Absent if both ends closed it. */
+  reset: z.string().exactOptional(),
+});
+export type LoggedFlow = z.infer<typeof loggedFlowSchema>;

@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import * as z from "zod";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
@@ -11,16 +10,17 @@ import type { TunnelSocket } from "./tunnel-socket.ts";
  * Each NAT then treats the other side's packets as replies.
  */
 
-const endpoint = z.object({ address: z.string().max(45), port: z.int().min(1).max(65_535) });
 /** The sender's STUN username, and its addresses as the relays see them. */
-const located = { name: z.string().max(64), endpoints: z.array(endpoint).max(16) };
-const messageSchema = z.discriminatedUnion("type", [
-  z.object({ type: z.literal("offer"), ...located }),
+interface Located {
+  readonly name: string;
+  readonly endpoints: readonly { readonly address: string; readonly port: number }[];
+}
+
+type Message =
+  | ({ readonly type: "offer" } & Located)
   /** `after_ms`: how long the sender took to answer. */
-  z.object({ type: z.literal("answer"), ...located, after_ms: z.number().min(0) }),
-  z.object({ type: z.literal("start") }),
-]);
-type Message = z.infer<typeof messageSchema>;
+  | ({ readonly type: "answer"; readonly after_ms: number } & Located)
+  | { readonly type: "start" };
 
 export interface HolePunchOptions {
   readonly socket: TunnelSocket;
@@ -105,7 +105,7 @@ export class HolePunch {
     this.#options.socket.answer(this.#name, undefined);
   }
 
-  #gatherCandidates(take: (own: { name: string; endpoints: z.infer<typeof endpoint>[] }) => void): void {
+  #gatherCandidates(take: (own: Located) => void): void {
     const seenByText = new Map<string, Endpoint>();
     const stunServers = this.#options.stunServers();
     for (const server of stunServers)
@@ -169,8 +169,24 @@ export class HolePunch {
 
 function parse(bytes: Buffer): Message | undefined {
   try {
-    return messageSchema.safeParse(JSON.parse(bytes.toString())).data;
+    const message = JSON.parse(bytes.toString()) as Message;
+    return isValid(message) ? message : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** Checks what a peer has sent. A worker does without zod, which would cost it several megabytes. @throws TypeError for `null`. */
+function isValid(message: Message): boolean {
+  if (message.type === "start") return true;
+  const { name, endpoints } = message;
+  const isText = (text: unknown, most: number) => typeof text === "string" && text.length <= most;
+  return (
+    (message.type === "offer" ||
+      (message.type === "answer" && Number.isFinite(message.after_ms) && message.after_ms >= 0)) &&
+    isText(name, 64) &&
+    Array.isArray(endpoints) &&
+    endpoints.length <= 16 &&
+    endpoints.every(({ address, port }) => isText(address, 45) && Number.isInteger(port) && port >= 1 && port <= 65_535)
+  );
 }

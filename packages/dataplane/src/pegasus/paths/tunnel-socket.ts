@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { formatAddress, parseSocketAddress } from "../../addresses/cidr.ts";
-import { NARROWEST_TUNNEL_BYTES } from "../../planning/tunnel.ts";
+import { NARROWEST_TUNNEL_BYTES } from "../../planning/names.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
 import { UdpPort } from "./udp-port.ts";

@@ -155,7 +155,7 @@ export class DataPath {
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
       await sleep(RETIRED_POLL_MS);
-      if (this.#flowCount > 0) idleSince = performance.now();
+      if (this.flowCount > 0) idleSince = performance.now();
     }
     await this.stop(0);
   }
@@ -167,7 +167,7 @@ export class DataPath {
     this.#exit.stopAccepting();
     this.#network?.stopListening();
     const until = performance.now() + drainMs;
-    while (this.#flowCount > 0 && performance.now() < until) {
+    while (this.flowCount > 0 && performance.now() < until) {
       await sleep(DRAIN_POLL_MS);
     }
     this.#entry.resetAll("cancelled");
@@ -177,7 +177,7 @@ export class DataPath {
     this.#network?.close("this host is stopping");
   }
 
-  get #flowCount(): number {
+  get flowCount(): number {
     return this.#entry.flowCount + this.#exit.flowCount;
   }
 

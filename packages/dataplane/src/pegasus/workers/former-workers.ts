@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdir, rm } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
-import { join } from "node:path";
-import { createLineReader } from "../../control/control-protocol.ts";
+import { basename, join } from "node:path";
+import { createLineReader } from "../../control/line-reader.ts";
+import { HUNG, watchForHang } from "../../linux/hangs.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
 import { workerCountsSchema } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
@@ -88,7 +89,13 @@ export class FormerWorkers {
       }
     });
     socket.on("error", () => {});
+    const endWatch = watchForHang(sendsOn(socket), () => {
+      this.#log.error({ reason: HUNG }, "former_worker_ended");
+      // It may still share the ports of the new workers, and so take a part of their connections.
+      void killWorker(basename(path)).then(() => socket.destroy());
+    });
     socket.on("close", () => {
+      endWatch();
       this.#sockets.delete(socket);
       this.#totalsBySocket.set(socket, totalsAfterDeath(this.#totalsBySocket.get(socket) ?? NO_TOTALS));
       void rm(path, { force: true }).then(() => this.onEnded());
@@ -105,5 +112,27 @@ export class FormerWorkers {
 
   #send(message: ToFormerWorker): void {
     for (const socket of this.#sockets) socket.write(`${JSON.stringify(message)}\n`);
+  }
+}
+
+/** A worker sends its counts every second. */
+function sendsOn(socket: Socket): () => boolean {
+  let bytesBefore = 0;
+  return () => {
+    const hasSent = socket.bytesRead > bytesBefore;
+    bytesBefore = socket.bytesRead;
+    return hasSent;
+  };
+}
+
+/** Kills the worker whose last argument is the name of this socket. Workers of version 0.2 have no such argument. */
+async function killWorker(socketName: string): Promise<void> {
+  for (const pid of (await readdir("/proc")).map(Number).filter(Number.isInteger)) {
+    try {
+      const command = await readFile(`/proc/${pid}/cmdline`, "latin1");
+      if (command.endsWith(`\0${socketName}\0`)) process.kill(pid, "SIGKILL");
+    } catch {
+      // The process has ended meanwhile.
+    }
   }
 }

@@ -1,5 +1,5 @@
-import { createServer, type Socket } from "node:net";
-import { createLineReader } from "../../control/control-protocol.ts";
+import type { Server, Socket } from "node:net";
+import { createLineReader } from "../../control/line-reader.ts";
 import type { PegasusPlan } from "../contract.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 
@@ -7,9 +7,6 @@ import type { WorkerCounts } from "../metrics/worker-counts.ts";
  * A worker's end of the socket through which the next data plane of this host controls it. The parent creates the
  * socket in its private folder, and the worker inherits it.
  */
-
-/** The descriptor of the inherited socket. */
-const SUCCESSOR_FD = 4;
 
 /** A line of JSON to a worker of a former data plane. The next version sends it too, so it may only be extended. */
 export type ToFormerWorker =
@@ -19,30 +16,47 @@ export type ToFormerWorker =
   | { readonly type: "end" };
 
 export interface SuccessorOptions {
-  /** Called when the next data plane has connected. On a slow host, its first message follows much later. */
-  readonly onFound: () => void;
   readonly onMessage: (message: ToFormerWorker) => void;
-  /** Called when the next data plane has ended, too. */
-  readonly onGone: () => void;
+  /** Called when the worker has had no data plane for half a minute. */
+  readonly onAbandoned: () => void;
   readonly counts: () => WorkerCounts;
 }
 
 const COUNT_EVERY_MS = 1000;
+const WAIT_MS = 30_000;
 
-export function listenForSuccessor(options: SuccessorOptions): void {
-  createServer((socket) => serve(socket, options)).listen({ fd: SUCCESSOR_FD });
-}
+/** Serves the data planes that follow the worker's parent. */
+export class Successors {
+  readonly #options: SuccessorOptions;
+  /** The parent, and the successors that are connected. On a slow host, their first message follows much later. */
+  #dataplanes = 1;
+  #timer: NodeJS.Timeout | undefined;
 
-function serve(socket: Socket, { onFound, onMessage, onGone, counts }: SuccessorOptions): void {
-  onFound();
-  const read = createLineReader((line) => onMessage(JSON.parse(line) as ToFormerWorker));
-  const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
-  const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();
-  sendCounts();
-  socket.on("data", read);
-  socket.on("error", () => {});
-  socket.on("close", () => {
-    clearInterval(timer);
-    onGone();
-  });
+  /** @param server listens on the worker's socket. */
+  constructor(server: Server, options: SuccessorOptions) {
+    this.#options = options;
+    server.on("connection", (socket) => this.#serve(socket));
+  }
+
+  /** Call it when the parent has left. */
+  countGone(): void {
+    this.#dataplanes -= 1;
+    if (this.#dataplanes === 0) this.#timer = setTimeout(this.#options.onAbandoned, WAIT_MS);
+  }
+
+  #serve(socket: Socket): void {
+    const { onMessage, counts } = this.#options;
+    this.#dataplanes += 1;
+    clearTimeout(this.#timer);
+    const read = createLineReader((line) => onMessage(JSON.parse(line) as ToFormerWorker));
+    const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
+    const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();
+    sendCounts();
+    socket.on("data", read);
+    socket.on("error", () => {});
+    socket.on("close", () => {
+      clearInterval(timer);
+      this.countGone();
+    });
+  }
 }

@@ -28,3 +28,12 @@ export function workerCommand(execPath: string, workerPath: string, namespacePat
 export function workerPathFrom(moduleUrl: string): string {
   return fileURLToPath(new URL(moduleUrl.endsWith(".ts") ? "./worker.ts" : "./pegasus-worker.js", moduleUrl));
 }
+
+/** The descriptor of the socket for the next data plane. */
+export const SUCCESSOR_FD = 4;
+
+/** The descriptor of the log of first packets. The first worker inherits it. */
+export const PACKET_LOG_FD = 5;
+
+/** The descriptor of the host's network namespace. */
+export const HOST_NAMESPACE_FD = 6;

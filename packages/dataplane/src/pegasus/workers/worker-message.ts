@@ -2,19 +2,12 @@ import * as z from "zod";
 import type { PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
-import { loggedFlowSchema } from "../metrics/flow-log.ts";
-import { count, text, workerCountsSchema } from "../metrics/worker-counts.ts";
+import { count, loggedFlowSchema, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 
 /**
  * Messages between the parent and a worker. The worker has fewer rights than the parent, so the parent validates its
  * messages. The worker trusts the parent.
  */
-
-/** The descriptor of the log of first packets. The first worker inherits it. */
-export const PACKET_LOG_FD = 5;
-
-/** The descriptor of the host's network namespace. */
-export const HOST_NAMESPACE_FD = 6;
 
 export type ToWorker =
   | {
@@ -29,7 +22,7 @@ export type ToWorker =
       readonly drainLimitMs: number;
       /** Whether workers of a former data plane of this host still serve their sessions. */
       readonly hasFormerWorkers: boolean;
-      /** The group of the packet log, if the worker has inherited {@link PACKET_LOG_FD}. */
+      /** The group of the packet log, if the worker has inherited its descriptor. */
       readonly packetLogGroup: number | undefined;
       readonly plan: PegasusPlan;
     }

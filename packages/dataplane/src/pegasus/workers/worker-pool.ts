@@ -12,14 +12,14 @@ import {
   serviceKey,
 } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import { zeroCounts } from "../metrics/worker-counts.ts";
+import { zeroCounts } from "../metrics/flow-metrics.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
 import type { WorkerCommand } from "./worker-command.ts";
 import { type StartMessage, WorkerProcess } from "./worker-process.ts";
 import { WorkerRates } from "./worker-rates.ts";
 
-/** Runs the workers of one Pegasus: gives all of them the same plan, restarts those that die, and sums their counts. */
+/** Runs the workers of one Pegasus: gives all of them the same plan, restarts those that die or hang, and sums their counts. */
 
 export interface WorkerPoolOptions {
   readonly workers: number;
@@ -76,6 +76,7 @@ export class WorkerPool {
   static async start(options: WorkerPoolOptions): Promise<WorkerPool> {
     const worker = await firstWorker(options);
     const pool = new WorkerPool(options, worker.keepsRights === undefined ? "own_user" : "parent");
+    pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
     try {
       await Promise.all(
         pool.#slots.map((slot, at) => (at === 0 ? pool.#adopt(slot, worker) : pool.#startWorker(slot))),
@@ -87,7 +88,6 @@ export class WorkerPool {
     options.former.onAllEnded = () => {
       for (const running of pool.#running()) running.notifyFormerWorkersEnded();
     };
-    pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
     return pool;
   }
 

@@ -1,8 +1,9 @@
 import type { ChildProcess } from "node:child_process";
 import { rm } from "node:fs/promises";
 import { getCompileCacheDir } from "node:module";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import type { ExitReport } from "../../contract/exit-report.ts";
+import { HUNG, makesProgress, watchForHang } from "../../linux/hangs.ts";
 import { libc } from "../../linux/libc.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
 import { startProcess } from "../../linux/runner.ts";
@@ -10,8 +11,7 @@ import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { forceBuffers } from "../link/link-socket.ts";
-import type { LoggedFlow } from "../metrics/flow-log.ts";
-import type { WorkerCounts } from "../metrics/worker-counts.ts";
+import type { LoggedFlow, WorkerCounts } from "../metrics/worker-counts.ts";
 import type { WorkerCommand } from "./worker-command.ts";
 import {
   type FromWorker,
@@ -29,12 +29,21 @@ const START_MS = 60_000;
 const ANSWER_MS = 10_000;
 const STDERR_KEPT = 2000;
 
-type Answer = { readonly error?: string; readonly counts?: WorkerCounts | undefined; readonly outcome?: ProbeOutcome };
+interface Answer {
+  readonly error?: string;
+  /** The worker has ended or did not answer. */
+  readonly isMissing?: true;
+  readonly counts?: WorkerCounts | undefined;
+  readonly outcome?: ProbeOutcome;
+}
 
 export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #answersByRequest = new Map<number, (answer: Answer) => void>();
   readonly #nextMessageWaiters: ((message: FromWorker) => void)[] = [];
+  readonly #endWatch: () => void;
+  #isListening = false;
+  #wasHeard = false;
   #lastRequest = 0;
   #stderr = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
@@ -52,7 +61,8 @@ export class WorkerProcess {
     // The worker cannot open it by its path, which is in a private folder. See successor.ts.
     const successorFd = listenUnix(socketPath);
     const hostFd = openOwnNamespace();
-    this.#child = startProcess(command.command, command.args, {
+    // The worker ignores the last argument. By it, the next data plane finds a worker that hangs.
+    this.#child = startProcess(command.command, [...command.args, basename(socketPath)], {
       env: workerEnvironment(),
       stdio: ["ignore", "ignore", "pipe", "ipc", successorFd, packetLogFd ?? "ignore", hostFd],
       ipc: true,
@@ -69,9 +79,18 @@ export class WorkerProcess {
       forceBuffers(handle);
       this.#receive(raw);
     });
+    const isWorking = makesProgress(this.#child.pid);
+    this.#endWatch = watchForHang(
+      () => (this.#isListening ? this.#takeWasHeard() : isWorking()),
+      () => {
+        this.#stderr = HUNG;
+        this.kill();
+      },
+    );
     void this.exited.then((reason) => {
+      this.#endWatch();
       void rm(socketPath, { force: true });
-      for (const answer of [...this.#answersByRequest.values()]) answer({ error: reason });
+      for (const answer of [...this.#answersByRequest.values()]) answer({ error: reason, isMissing: true });
     });
   }
 
@@ -98,15 +117,17 @@ export class WorkerProcess {
   async listen(message: StartMessage): Promise<void> {
     this.#send(message);
     const reply = await this.#next(START_MS);
-    if (reply?.type === "ready") return;
+    this.#isListening = reply?.type === "ready";
+    if (this.#isListening) return;
     this.kill();
     throw new Error(reply?.type === "failed" ? reply.reason : await this.exited);
   }
 
-  /** Resolves when the worker has applied the plan. @throws Error if it failed. */
+  /** Resolves when the worker has applied the plan, or was ended for its silence. @throws Error if it failed. */
   async apply(plan: PegasusPlan): Promise<void> {
     const answer = await this.#ask((request) => ({ type: "apply", request, plan }));
-    if (answer.error !== undefined) throw new Error(answer.error);
+    if (answer.isMissing === true) this.kill();
+    else if (answer.error !== undefined) throw new Error(answer.error);
   }
 
   /** Undefined if the worker does not listen yet, or does not answer. */
@@ -142,6 +163,7 @@ export class WorkerProcess {
 
   /** Detaches from the worker, which keeps running and waits for the next data plane. */
   leave(): void {
+    this.#endWatch();
     if (this.#child.connected) this.#child.disconnect();
     this.#child.stderr?.destroy();
     this.#child.unref();
@@ -155,6 +177,13 @@ export class WorkerProcess {
     this.#child.kill("SIGKILL");
   }
 
+  /** The pool asks for counts every second, so a worker that listens is never silent. */
+  #takeWasHeard(): boolean {
+    const wasHeard = this.#wasHeard;
+    this.#wasHeard = false;
+    return wasHeard;
+  }
+
   #ask(message: (request: number) => ToWorker): Promise<Answer> {
     this.#lastRequest += 1;
     const request = this.#lastRequest;
@@ -164,7 +193,8 @@ export class WorkerProcess {
         this.#answersByRequest.delete(request);
         resolve(given);
       };
-      const timer = setTimeout(() => answer({ error: `it did not answer within ${ANSWER_MS / 1000} s` }), ANSWER_MS);
+      const error = `it did not answer within ${ANSWER_MS / 1000} s`;
+      const timer = setTimeout(() => answer({ error, isMissing: true }), ANSWER_MS);
       this.#answersByRequest.set(request, answer);
       this.#send(message(request));
     });
@@ -192,6 +222,7 @@ export class WorkerProcess {
   }
 
   #receive(raw: unknown): void {
+    this.#wasHeard = true;
     const parsed = fromWorkerSchema.safeParse(raw);
     if (!parsed.success) {
       this.#stderr = "it sent an invalid message";
@@ -242,8 +273,8 @@ export class WorkerProcess {
 
 /** Only what a worker needs: the parent's environment may hold secrets. */
 function workerEnvironment(): Record<string, string> {
-  // The pool only creates sockets.
-  const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", UV_THREADPOOL_SIZE: "1" };
+  // The pool only creates sockets. The C library returns the memory of its first arena more completely than that of others.
+  const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", UV_THREADPOOL_SIZE: "1", MALLOC_ARENA_MAX: "1" };
   const cache = getCompileCacheDir();
   // Node keeps the compiled code in a folder per version below NODE_COMPILE_CACHE.
   return cache === undefined ? path : { ...path, NODE_COMPILE_CACHE: dirname(cache) };

@@ -1,4 +1,5 @@
 import { fstatSync, statSync } from "node:fs";
+import { createServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { startPool } from "../../linux/inner-sockets.ts";
@@ -9,8 +10,10 @@ import { openRawSockets } from "../ends/syn-packet.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
-import { listenForSuccessor, type ToFormerWorker } from "./successor.ts";
-import { type FromWorker, HOST_NAMESPACE_FD, PACKET_LOG_FD, type ToWorker } from "./worker-message.ts";
+import { returnMemoryWhenQuiet } from "./memory-return.ts";
+import { Successors, type ToFormerWorker } from "./successor.ts";
+import { HOST_NAMESPACE_FD, PACKET_LOG_FD, SUCCESSOR_FD } from "./worker-command.ts";
+import type { FromWorker, ToWorker } from "./worker-message.ts";
 import { dropRights } from "./worker-rights.ts";
 
 /**
@@ -30,8 +33,6 @@ const V8_FLAGS = [
 
 const IS_INSIDE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
 const USE_EVERY_MS = 100;
-/** Without a parent, the worker resets its flows and exits after this time. */
-const SUCCESSOR_WAIT_MS = 30_000;
 
 let path: DataPath | undefined;
 let wasUsed = false;
@@ -40,10 +41,10 @@ let applied: Promise<void> = Promise.resolve();
 let drainLimitMs = 0;
 let hasFormerWorkers = false;
 let isRetired = false;
-let orphanTimer: NodeJS.Timeout | undefined;
+let successors: Successors | undefined;
 
 for (const flag of V8_FLAGS) setFlagsFromString(flag);
-process.on("disconnect", () => waitForSuccessor());
+process.on("disconnect", () => (successors === undefined ? process.exit(0) : successors.countGone()));
 // The parent reads standard error. When it has exited, a write must not end this process.
 process.stderr.on("error", () => {});
 // Ctrl-C in a terminal reaches the whole process group. The parent decides how its workers stop.
@@ -131,12 +132,12 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       plan,
     );
     path = started;
-    listenForSuccessor({
-      onFound: () => clearTimeout(orphanTimer),
+    successors = new Successors(createServer().listen({ fd: SUCCESSOR_FD }), {
       onMessage: receiveFromSuccessor,
-      onGone: waitForSuccessor,
+      onAbandoned: () => void stop(0),
       counts: () => started.counts,
     });
+    returnMemoryWhenQuiet(() => started.flowCount);
     send({ type: "ready" });
   } catch (error) {
     send({ type: "failed", reason: messageOf(error) });
@@ -152,14 +153,7 @@ async function apply({ request, plan }: Extract<ToWorker, { type: "apply" }>): P
   }
 }
 
-function waitForSuccessor(): void {
-  if (path === undefined) process.exit(0);
-  clearTimeout(orphanTimer);
-  orphanTimer = setTimeout(() => void stop(0), SUCCESSOR_WAIT_MS);
-}
-
 function receiveFromSuccessor(message: ToFormerWorker): void {
-  clearTimeout(orphanTimer);
   if (message.type === "end") {
     void stop(0);
     return;

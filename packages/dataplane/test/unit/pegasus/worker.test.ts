@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
+import { isWorthCollecting } from "../../../src/pegasus/workers/memory-return.ts";
 import { flowsAtMost } from "../../../src/pegasus/workers/start-pegasus.ts";
 import { workerCommand, workerPathFrom } from "../../../src/pegasus/workers/worker-command.ts";
 
@@ -32,6 +33,15 @@ test("a worker can hold as many flows as its hard limit of descriptors, minus th
   expect(flowsAtMost(limits("65536"))).toBe(65_280);
   expect(flowsAtMost(limits("100"))).toBe(0);
   expect(flowsAtMost(limits("unlimited"))).toBe(2 ** 30);
+});
+
+test("a worker collects garbage if it has grown or most of its flows have ended, and not again and again", () => {
+  const size = (megabytes: number, flows: number) => ({ residentBytes: megabytes * 2 ** 20, flows });
+  const start = size(60, 0);
+  expect(isWorthCollecting(size(300, 0), start, start.residentBytes)).toBe(true);
+  expect(isWorthCollecting(size(150, 10), size(150, 10_000), start.residentBytes)).toBe(true);
+  expect(isWorthCollecting(size(155, 9000), size(150, 10_000), start.residentBytes)).toBe(false);
+  expect(isWorthCollecting(size(90, 0), size(90, 0), start.residentBytes)).toBe(false);
 });
 
 describe("counts", () => {

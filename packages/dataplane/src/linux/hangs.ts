@@ -1,0 +1,54 @@
+import { readFileSync } from "node:fs";
+
+/** Finds child processes that hang, so that their owners can replace them. */
+
+const CHECK_EVERY_MS = 1000;
+/** Checks are counted, not seconds. So a pause of the whole host, or of this process, is not blamed on the child. */
+const SILENT_CHECKS = 10;
+
+/** The reason to give for a child that was ended because it hung. */
+export const HUNG = `it gave no sign of life for ${(SILENT_CHECKS * CHECK_EVERY_MS) / 1000} s`;
+
+/**
+ * Calls `onHang` once, after ten seconds without a sign of life.
+ * @param showsLife whether there was one since its last call.
+ * @returns a function that ends the watch.
+ */
+export function watchForHang(showsLife: () => boolean, onHang: () => void): () => void {
+  let silentChecks = 0;
+  const timer = setInterval(() => {
+    silentChecks = showsLife() ? 0 : silentChecks + 1;
+    if (silentChecks < SILENT_CHECKS) return;
+    clearInterval(timer);
+    onHang();
+  }, CHECK_EVERY_MS).unref();
+  return () => clearInterval(timer);
+}
+
+/**
+ * The sign of life of a program that has work to finish: it computes, or waits for the processor, a disk or a kernel module.
+ * So a slow host may take any time.
+ */
+export function makesProgress(pid: number | undefined): () => boolean {
+  let ticksBefore: number | undefined;
+  return () => {
+    const { state, ticks } = schedulingOf(pid);
+    const hasComputed = ticks !== ticksBefore;
+    ticksBefore = ticks;
+    return hasComputed || state === "R" || state === "D";
+  };
+}
+
+/** Whether a signal or a debugger has stopped the process. */
+export const isStopped = (pid: number | undefined): boolean => schedulingOf(pid).state?.toUpperCase() === "T";
+
+/** The state, and the processor time of the process and its ended children (proc_pid_stat(5)). Empty if it has ended. */
+function schedulingOf(pid: number | undefined): { readonly state?: string | undefined; readonly ticks?: number } {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    return { state: fields[0], ticks: fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0) };
+  } catch {
+    return {};
+  }
+}
