@@ -3,6 +3,7 @@ import { createServer, connect as dial, type Socket } from "node:net";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { parseAddress } from "../../../packages/dataplane/src/addresses/cidr.ts";
 import { listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
+import { prepareLanSocket } from "../../../packages/dataplane/src/pegasus/splice/lan-socket.ts";
 
 /** A simple proxy pair: `entry FOLDER PEER` opens a TLS connection for every TCP connection, `exit FOLDER HOST PORT` forwards it. */
 
@@ -24,7 +25,7 @@ if (role === "entry") {
   const server = createServer({ noDelay: true }, (socket) => {
     join(socket, connect({ ...tls, host, port: LINK_PORT, checkServerIdentity: () => undefined }));
   });
-  server.listen({ fd: await listenTransparent({ address, port: 8701 }, 1024) });
+  server.listen({ fd: await listenTransparent({ address, port: 8701 }, 1024, prepareLanSocket) });
 } else {
   createTlsServer({ ...tls, requestCert: true, rejectUnauthorized: true, noDelay: true }, (socket) => {
     join(socket, dial({ host, port: Number(port), noDelay: true }));

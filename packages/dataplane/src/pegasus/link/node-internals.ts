@@ -12,6 +12,8 @@ const MSG_DONTWAIT = 0x40;
 export interface OnRead {
   readonly buffer: Uint8Array;
   callback(length: number, buffer: Uint8Array): boolean;
+  /** The size of the next read, up to that of the buffer. */
+  nextBytes?(): number;
   /** Called before Node closes a socket whose two directions have ended. */
   onEnded?(fd: number): void;
 }
@@ -67,9 +69,10 @@ export function readInto(socket: net.Socket, { buffer, callback }: OnRead): void
 }
 
 function spliceOptions(onread: OnRead): SocketOptions {
+  const nextBuffer = (): Uint8Array => onread.buffer.subarray(0, onread.nextBytes?.());
   return {
     allowHalfOpen: true,
-    onread: { buffer: onread.buffer, callback: (length, buffer) => onread.callback(length, buffer) },
+    onread: { buffer: nextBuffer, callback: (length, buffer) => onread.callback(length, buffer) },
     destroy(error, callback) {
       if (error !== null) drainReceiveQueue(this, onread);
       else if (this.readableEnded && this.writableFinished) onread.onEnded?.(fdOf(this) ?? -1);

@@ -159,7 +159,12 @@ export class Splice {
   }
 
   #onRead(): OnRead {
-    return { buffer: readBuffer, callback: (length, buffer) => this.#read(length, buffer), onEnded: closeCleanly };
+    return {
+      buffer: readBuffer,
+      nextBytes: () => this.#job.flow.readBytes ?? READ_BYTES,
+      callback: (length, buffer) => this.#read(length, buffer),
+      onEnded: closeCleanly,
+    };
   }
 
   /**
