@@ -274,7 +274,7 @@ export class Dataplane {
   }
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
-    const pegasus = await this.#pegasusReport();
+    const pegasus = await this.pegasusReport();
     const observation = observationFrom(this.#plan, kernel, pegasus, Date.now(), this.#conflictMonitor.conflicts);
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
@@ -299,7 +299,7 @@ export class Dataplane {
     }
   }
 
-  async #pegasusReport(): Promise<PegasusReport> {
+  async pegasusReport(): Promise<PegasusReport> {
     if (this.#pegasusError !== undefined) return { type: "failed", reason: this.#pegasusError };
     if (this.#pegasus === undefined) return { type: "failed", reason: "Pegasus is not running" };
     try {

@@ -4,6 +4,7 @@ import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
+import { loopFindings } from "./diagnose/routing-loops.ts";
 import { traceHere } from "./diagnose/trace.ts";
 import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
@@ -59,17 +60,22 @@ export async function traceHost(
 /** Reports the problems of this host. With texts: also its plan, its rules and its log. */
 export async function inspectHost(
   withTexts: boolean,
-  { plan }: Dataplane,
+  dataplane: Dataplane,
   options: DataplaneOptions,
   log: RecentLines,
 ): Promise<Inspection> {
   const { state, runner, sysctls } = options;
+  const { plan } = dataplane;
   const problems = await findingsOf(plan, options);
+  const pegasus = await dataplane.pegasusReport();
+  const loops = pegasus.type === "running" ? loopFindings(plan, pegasus.counters.services, Date.now()) : [];
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-  const findings = [...problems, ...health, ...uplinkFindings(options.uplinks?.observe())].map(({ part, text }) => ({
-    part,
-    text,
-  }));
+  const findings = [...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map(
+    ({ part, text }) => ({
+      part,
+      text,
+    }),
+  );
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
   return { findings, texts: [planText, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };

@@ -16,6 +16,8 @@ interface Stock {
 
 /** Sockets are ordered this many at a time, so that the pool's thread wakes up rarely. */
 const BATCH = 16;
+/** koffi throws if too many calls wait for the pool. */
+const MAX_ORDERED = 4 * BATCH;
 const DOMAIN = { 4: 2, 6: 10 } as const;
 const TYPE = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
 const stocks: Readonly<Record<4 | 6, Stock>> = {
@@ -38,7 +40,7 @@ export function takeInnerSocket(family: 4 | 6, take: Take): void {
   const stock = stocks[family];
   const fd = stock.spare.pop();
   if (fd === undefined) stock.waiting.push(take);
-  if (stock.spare.length + stock.ordered - stock.waiting.length < BATCH) order(family);
+  orderIfDue(family);
   if (fd !== undefined) take(fd);
 }
 
@@ -49,14 +51,16 @@ export function innerSocket(family: 4 | 6): Promise<number> {
   );
 }
 
-function order(family: 4 | 6): void {
+function orderIfDue(family: 4 | 6): void {
   const stock = stocks[family];
+  if (stock.ordered >= MAX_ORDERED || stock.spare.length + stock.ordered - stock.waiting.length >= BATCH) return;
   stock.ordered += BATCH;
   const deliver = (_error: unknown, fd: number): void => {
     stock.ordered -= 1;
     const take = stock.waiting.shift();
     if (take !== undefined) take(fd >= 0 ? fd : failureOf(family));
     else if (fd >= 0) stock.spare.push(fd);
+    if (stock.waiting.length > 0) orderIfDue(family);
   };
   for (let count = 0; count < BATCH; count += 1) libc().socket.async(DOMAIN[family], TYPE, 0, deliver);
 }

@@ -19,6 +19,8 @@ export function hiddenHopChains(): Chain[] {
       name: "hidden_hop",
       rules: [
         "type filter hook prerouting priority filter; policy accept;",
+        // Pegasus takes TCP, and passes its hop limit on unchanged.
+        "meta l4proto tcp return",
         `ip ttl ${byLimit}`,
         `ip6 hoplimit ${byLimit}`,
       ],

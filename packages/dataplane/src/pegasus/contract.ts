@@ -134,6 +134,8 @@ export interface PegasusServiceCounters extends ServiceEnd {
   readonly connects?: Connects;
   /** The reason for the last refusal, as text for people. */
   readonly lastRefusal?: string;
+  /** The last connection that went round a routing loop: the time since the epoch, and its destination. */
+  readonly lastLoop?: { readonly at: number; readonly text: string };
 }
 
 export interface PegasusCounters {

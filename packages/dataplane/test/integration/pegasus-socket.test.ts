@@ -7,7 +7,8 @@ import koffi from "koffi";
 import { afterEach, describe, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
-import { SocketError } from "../../src/linux/libc.ts";
+import { innerSocket } from "../../src/linux/inner-sockets.ts";
+import { libc, SocketError } from "../../src/linux/libc.ts";
 import { createTlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import {
   adoptAccepted,
@@ -322,3 +323,8 @@ test.each([
     expect(acceptedEndpoints(accepted)).toBeUndefined();
   },
 );
+
+test("thousands of sockets can be requested in one turn of the event loop", async () => {
+  const closed = Array.from({ length: 2000 }, async () => libc().close(await innerSocket(4)));
+  expect(new Set(await Promise.all(closed))).toEqual(new Set([0]));
+});

@@ -27,6 +27,14 @@ const CONNECT = `
   socket.on("connect", () => (said = "connected, ")).on("data", (bytes) => (said += bytes));
   socket.on("error", (error) => (said += error.code ?? error.message)).on("close", () => process.stdout.write(said));
 `;
+/** Begins more connections than the entry keeps for one client. */
+const SCAN = `
+import resource, socket, time
+resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(1050)]
+for port, one in enumerate(sockets, 10000): one.connect_ex(("10.71.3.2", port))
+time.sleep(1000)
+`;
 
 describeUnlessMissing(missing, "a client whose connections are accepted after the exit has connected", () => {
   let pair: Pair;
@@ -57,14 +65,32 @@ describeUnlessMissing(missing, "a client whose connections are accepted after th
     },
   );
 
-  test("a closed port and a host that does not exist refuse the connection", async () => {
+  test("a closed port refuses the connection, and a host that does not exist is unreachable", async () => {
     expect(await Promise.all([connect("10.71.3.2", 81), connect("fd71:3::2", 81), connect("10.71.3.99", 22)])).toEqual([
       "ECONNREFUSED",
       "ECONNREFUSED",
-      "ECONNREFUSED",
+      "EHOSTUNREACH",
     ]);
     const { connects } = await pair.service("a", SERVICE_ROUTED);
     expect(connects).toMatchObject({ refused: 2, unreachable: 1 });
+  });
+
+  test("a client's unanswered attempts do not keep it from a new server, and end when it gives up", async () => {
+    const { world } = pair;
+    await world.inside(
+      "server",
+      "nft",
+      "table inet silent { chain in { type filter hook input priority 0; tcp dport 10000-19999 drop; }; }",
+    );
+    await world.start("server", process.execPath, "-e", GREETER.replace("22", "23")).waitFor(/listening/);
+    const scanner = world.start("client", "python3", "-c", SCAN);
+    const dials = async () => (await world.behindVeth("b", "ss", "-Htn", "state", "syn-sent")).split("\n").length - 1;
+    // The oldest attempts make room.
+    await expect.poll(async () => (await pair.service("a", SERVICE_ROUTED)).connects.cancelled).toBeGreaterThan(0);
+    await expect.poll(dials).toBeGreaterThan(0);
+    expect(await connect("10.71.3.2", 23)).toMatch(/^connected/);
+    await scanner.end("SIGKILL");
+    await expect.poll(dials).toBe(0);
   });
 
   test("programs on the entry's own host use the service", async () => {

@@ -287,7 +287,7 @@ for (const workers of [1, 2])
         const before = await countsOf(a, PLAIN);
         const killed = workersOf(a.pid);
         for (const pid of killed) process.kill(pid, "SIGKILL");
-        expect(["ECONNRESET", "closed"]).toContain(await client("outcome", "cut"));
+        expect(await client("outcome", "cut")).toBe("ECONNRESET");
         await expect.poll(() => workersOf(a.pid).filter((pid) => !killed.includes(pid))).toHaveLength(workers);
         await untilLinked();
         expect(workersOf(a.pid)).not.toContain(killed[0]);

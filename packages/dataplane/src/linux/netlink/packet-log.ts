@@ -1,5 +1,5 @@
 import { PACKET_LOG_GROUPS } from "../../planning/names.ts";
-import { lastError, libc } from "../libc.ts";
+import { lastError, libc, SOL_SOCKET } from "../libc.ts";
 import {
   attribute,
   attributesFrom,
@@ -39,6 +39,9 @@ const NFULA_MARK = 2;
 const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
 const NFGENMSG_BYTES = 4;
+const SO_RCVBUFFORCE = 33;
+/** For a burst of some thousand packets. The client of a lost one waits a second. */
+const BUFFER_BYTES = 8 * 1024 * 1024;
 
 /** Undefined if the kernel has no NFLOG, or all groups are taken. */
 export function openPacketLog(): PacketLog | undefined {
@@ -46,6 +49,7 @@ export function openPacketLog(): PacketLog | undefined {
   for (let group = first; group < first + count; group += 1) {
     const fd = listenNetlink(NETLINK_NETFILTER);
     if (fd === undefined) return undefined;
+    libc().setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, new Uint8Array(Int32Array.of(BUFFER_BYTES).buffer), 4);
     if (bindGroup(fd, group)) return { fd, group };
     libc().close(fd);
   }

@@ -1,18 +1,17 @@
 import type net from "node:net";
-import { formatAddress } from "../../addresses/cidr.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
-import type { AcceptedEndpoints } from "../link/socket.ts";
-import { type FirstPacket, readFirstPacket, sendPacket } from "./syn-packet.ts";
+import { hasComeRound } from "./loop-detector.ts";
+import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and
  * this class gets a copy. When an exit has connected, it sends the packet to the kernel once more, which then accepts the
- * connection. If no exit can connect, the kernel refuses it.
+ * connection. If no exit can connect, the client gets the answer that the exit got: a reset, an ICMP error or none.
  */
 
 export interface ConnectFirstOptions {
@@ -25,18 +24,27 @@ export interface ConnectFirstOptions {
   splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
   /** Counts an attempt that has failed after this time. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
+  /** Reports that a connection has come back to this entry. */
+  looped(service: PegasusService, packet: FirstPacket): void;
 }
 
+/** At a limit, the oldest attempt yields to the new one: a destination that answers does so at once. */
 const MAX_PENDING = 4096;
 /** A client that scans a network must not use up the limit for all others. */
 const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
 /** How long the client may take to answer once the exit has connected. */
 const ANSWER_MS = 5000;
+/**
+ * A client that gives up sends nothing, but it stops repeating its packet. The pause before a repetition is at most the age of
+ * the attempt and the first timeout, which is 3 s on older systems (RFC 6298).
+ */
+const REPEAT_MS = 3500;
 
 export class ConnectFirst {
   readonly #options: ConnectFirstOptions;
   readonly #pendingByClient = new Map<string, PendingConnection>();
-  readonly #countBySource = new Map<string, number>();
+  /** The oldest first. */
+  readonly #pendingBySource = new Map<bigint, Set<PendingConnection>>();
 
   constructor(options: ConnectFirstOptions) {
     this.#options = options;
@@ -51,39 +59,49 @@ export class ConnectFirst {
   /** Takes a client's first packet. The rule's prefix is the port that captures the connection. */
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
-    const key = packet === undefined ? "" : keyOf(packet);
-    // The client retransmits its SYN until it gets an answer.
-    if (packet === undefined || this.#pendingByClient.has(key) || this.#pendingByClient.size >= MAX_PENDING) return;
-    const source = formatAddress(packet.source.address);
-    const count = this.#countBySource.get(source) ?? 0;
-    if (count >= MAX_PENDING_PER_CLIENT) return;
+    if (packet === undefined) return;
+    const key = keyOf(packet);
+    const known = this.#pendingByClient.get(key);
+    if (known !== undefined) {
+      known.repeat(packet);
+      return;
+    }
     const [service, ...others] = this.#options.servicesFor(packet, Number(prefix));
     if (service === undefined) {
       sendPacket(packet, REFUSED_MARK);
       return;
     }
+    const source = packet.source.address.value;
+    this.#makeRoomFor(source);
+    const ofSource = this.#pendingBySource.get(source) ?? new Set();
     const onOver = () => {
-      if (!this.#pendingByClient.delete(key)) return;
-      const left = (this.#countBySource.get(source) ?? 0) - 1;
-      if (left > 0) this.#countBySource.set(source, left);
-      else this.#countBySource.delete(source);
+      if (!ofSource.delete(pending)) return;
+      this.#pendingByClient.delete(key);
+      if (ofSource.size === 0) this.#pendingBySource.delete(source);
     };
     const pending = new PendingConnection({ packet, mark, capturePort: Number(prefix), onOver }, this.#options);
     this.#pendingByClient.set(key, pending);
-    this.#countBySource.set(source, count + 1);
+    this.#pendingBySource.set(source, ofSource.add(pending));
     pending.connectVia(service, others);
   }
 
+  #makeRoomFor(source: bigint): void {
+    const ofSource = this.#pendingBySource.get(source) ?? new Set();
+    const isFull = this.#pendingByClient.size >= MAX_PENDING;
+    const [oldest] = ofSource.size >= MAX_PENDING_PER_CLIENT ? ofSource : isFull ? this.#pendingByClient.values() : [];
+    oldest?.abandon("cancelled");
+  }
+
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
-  take(socket: net.Socket, endpoints: AcceptedEndpoints): void {
-    const pending = this.#pendingByClient.get(keyOf(endpoints));
+  take(socket: net.Socket, opening: Opening): void {
+    const pending = this.#pendingByClient.get(keyOf(opening));
     if (pending === undefined) socket.resetAndDestroy();
     else pending.take(socket);
   }
 }
 
 interface Client {
-  readonly packet: FirstPacket;
+  packet: FirstPacket;
   /** The mark that lets the kernel accept the packet. */
   readonly mark: number;
   readonly capturePort: number;
@@ -103,11 +121,15 @@ class PendingConnection {
   readonly #client: Client;
   readonly #options: ConnectFirstOptions;
   #exit: ExitAttempt | undefined;
-  #answerTimer: NodeJS.Timeout | undefined;
+  readonly #startedAt = performance.now();
+  #isAnswered = false;
+  /** Ends the attempt if the client stays silent. */
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(client: Client, options: ConnectFirstOptions) {
     this.#client = client;
     this.#options = options;
+    this.#waitForClient(REPEAT_MS);
   }
 
   /** The service whose exit connects at present. */
@@ -140,9 +162,34 @@ class PendingConnection {
 
   /** Leaves the present exit and tries the next one, if there is one. */
   failOver(): void {
-    if (this.#exit === undefined || this.#exit.others.length === 0 || this.#answerTimer !== undefined) return;
+    if (this.#exit === undefined || this.#exit.others.length === 0 || this.#isAnswered) return;
     this.#exit.pending?.flow.reset("cancelled");
     this.#fail("link_lost");
+  }
+
+  /** Takes a further first packet with the same addresses and ports. */
+  repeat(packet: FirstPacket): void {
+    if (this.#isAnswered || this.#exit === undefined) return;
+    if (hasComeRound(this.#client.packet.header, packet.header)) {
+      this.#options.looped(this.#exit.service, packet);
+      this.abandon("connect_unreachable");
+      sendPacket(unreachableError(this.#client.packet), 0);
+      return;
+    }
+    // The client may have begun anew from the same port.
+    this.#client.packet = packet;
+    this.#waitForClient(performance.now() - this.#startedAt + REPEAT_MS);
+  }
+
+  /** Ends the attempt at the exit, too, and tells the client nothing. */
+  abandon(code: ResetCode): void {
+    const exit = this.#exit;
+    this.#end();
+    if (exit === undefined) return;
+    exit.pending?.flow.reset("cancelled");
+    if (this.#isAnswered) return;
+    const reason = code === "connect_timeout" && exit.pending === undefined ? "link_lost" : code;
+    this.#options.failed(exit.service, exit.request, reason, performance.now() - exit.startedAt);
   }
 
   take(socket: net.Socket): void {
@@ -155,10 +202,13 @@ class PendingConnection {
   #answer(): void {
     const { packet, mark } = this.#client;
     sendPacket(packet, mark);
-    this.#answerTimer = setTimeout(() => {
-      this.#exit?.pending?.flow.reset("cancelled");
-      this.#end();
-    }, ANSWER_MS);
+    this.#isAnswered = true;
+    this.#waitForClient(ANSWER_MS);
+  }
+
+  #waitForClient(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.abandon("connect_timeout"), ms);
   }
 
   #fail(code: ResetCode): void {
@@ -167,23 +217,25 @@ class PendingConnection {
     this.#options.failed(exit.service, exit.request, code, performance.now() - exit.startedAt);
     const [next, ...others] = exit.others;
     // The destination itself has refused, so another exit would change nothing.
-    if (code !== "connect_refused" && this.#answerTimer === undefined && next !== undefined) {
+    if (code !== "connect_refused" && !this.#isAnswered && next !== undefined) {
       this.connectVia(next, others);
       return;
     }
     this.#end();
+    const { packet } = this.#client;
+    if (code === "connect_unreachable") sendPacket(unreachableError(packet), 0);
     // If the destination has not answered, the client gets no answer either.
-    if (code !== "connect_timeout") sendPacket(this.#client.packet, REFUSED_MARK);
+    else if (code !== "connect_timeout") sendPacket(packet, REFUSED_MARK);
   }
 
   #end(): void {
-    clearTimeout(this.#answerTimer);
+    clearTimeout(this.#timer);
     this.#exit = undefined;
     this.#client.onOver();
   }
 }
 
-const keyOf = ({ source, destination }: AcceptedEndpoints): string =>
+const keyOf = ({ source, destination }: Opening): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");
 
 /**

@@ -1,7 +1,5 @@
-import { once } from "node:events";
-import net from "node:net";
+import type net from "node:net";
 import { PROTOCOLS } from "@arctic/core/match";
-import { parseSocketAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { createAccessCheck } from "../../contract/access.ts";
 import { createMatcher, matchRoute, type RouteMatch } from "../../contract/match.ts";
@@ -9,17 +7,18 @@ import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.t
 import { connectedListener } from "../../planning/names.ts";
 import type { PegasusPlan, PegasusService, ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import { type Endpoint, formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
+import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { PeerLinks } from "../link/peer-links.ts";
-import { type AcceptedEndpoints, acceptedEndpoints, listenTransparent } from "../link/socket.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
-import { prepareLanSocket } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
 import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
+import { openCaptureServers, type Take } from "./capture-server.ts";
 import { ConnectFirst } from "./connect-first.ts";
+import { LoopDetector } from "./loop-detector.ts";
+import type { Opening } from "./syn-packet.ts";
 
 /**
  * Accepts the connections that the kernel captured, finds their service, and sends them over a link to the service's
@@ -31,6 +30,8 @@ export interface EntryOptions {
   readonly capturePort: number;
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
+  /** Whether it is in the inner namespace, so that the host has forwarded the clients' packets and counted a hop. */
+  readonly isInside: boolean;
   readonly metrics: FlowMetrics;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
@@ -53,8 +54,6 @@ const LINK_WAIT_MS = 5000;
 const EXIT_DOWN_GRACE_MS = 10_000;
 /** How long a recovered exit may take to answer a PING. */
 const ANSWER_MS = 1000;
-const BACKLOG = 4096;
-type Take = (socket: net.Socket, endpoints: AcceptedEndpoints) => void;
 
 const LOOPBACK = ["127.0.0.1", "::1"] as const;
 
@@ -66,12 +65,13 @@ export class Entry {
   #isStopped = false;
   /** The services that end on this host. */
   #exits: readonly PegasusService[] = [];
-  #match: (endpoints: AcceptedEndpoints) => readonly RouteMatch<PegasusService>[] = () => [];
-  #isAllowed: (endpoints: AcceptedEndpoints) => boolean = () => false;
+  #match: (opening: Opening) => readonly RouteMatch<PegasusService>[] = () => [];
+  #isAllowed: (opening: Opening) => boolean = () => false;
   /** The timers of services whose exits are down. */
   readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
   readonly #connectFirst: ConnectFirst;
+  readonly #loops = new LoopDetector();
 
   constructor(options: EntryOptions) {
     this.#options = options;
@@ -84,6 +84,7 @@ export class Entry {
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
       splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow).handler),
+      looped: (service, { destination }) => metrics.reportLoop(service, formatEndpoint(destination)),
       failed: (service, request, code, afterMs) => {
         metrics.countConnect(service, outcomeOf(code));
         if (code !== "cancelled") metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[code]}`);
@@ -96,8 +97,8 @@ export class Entry {
   async start(): Promise<void> {
     const { packetLog: log, capturePort } = this.#options;
     if (log === undefined) return;
-    await this.#openServers(capturePort, Object.values(connectedListener(log.group)), (socket, endpoints) =>
-      this.#connectFirst.take(socket, endpoints),
+    await this.#openServers(capturePort, Object.values(connectedListener(log.group)), (socket, opening) =>
+      this.#connectFirst.take(socket, opening),
     );
     receivePackets(log.fd, (packet) => this.#connectFirst.receive(packet));
   }
@@ -205,42 +206,18 @@ export class Entry {
     }
     for (const port of ports) {
       if (this.#serversByPort.has(port)) continue;
-      const take = (socket: net.Socket, endpoints: AcceptedEndpoints) => this.#take(socket, endpoints, port);
+      const take = (socket: net.Socket, opening: Opening) => this.#take(socket, opening, port);
       this.#serversByPort.set(port, await this.#openServers(port, LOOPBACK, take));
     }
   }
 
-  async #openServers(port: number, addresses: readonly string[], take: Take): Promise<net.Server[]> {
-    const servers: net.Server[] = [];
-    for (const text of addresses) {
-      const address = parseSocketAddress(text);
-      const server = address === undefined ? undefined : await this.#openServer({ address, port }, take);
-      if (server !== undefined) servers.push(server);
-    }
-    return servers;
+  #openServers(port: number, addresses: readonly string[], take: Take): Promise<net.Server[]> {
+    return openCaptureServers(port, addresses, take, (reason) => this.#options.metrics.refuseUnmatched(reason));
   }
 
-  /** Undefined if the host lacks this address family. */
-  async #openServer(endpoint: Endpoint, take: Take): Promise<net.Server | undefined> {
-    const fd = await listenUnlessMissing(endpoint);
-    if (fd === undefined) return undefined;
-    const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true });
-    server.on("connection", (socket) => {
-      // Ignore errors until a splice takes over the socket.
-      socket.on("error", () => {});
-      const endpoints = acceptedEndpoints(socket);
-      if (endpoints === undefined) socket.destroy();
-      else take(socket, endpoints);
-    });
-    await once(server.listen({ fd }), "listening");
-    // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
-    server.on("error", (error) => this.#options.metrics.refuseUnmatched(`accepting failed: ${error.message}`));
-    return server;
-  }
-
-  #take(socket: net.Socket, endpoints: AcceptedEndpoints, port: number): void {
-    const { source, destination } = endpoints;
-    const services = this.#servicesFor(endpoints, port);
+  #take(socket: net.Socket, opening: Opening, port: number): void {
+    const { source, destination } = opening;
+    const services = this.#servicesFor(opening, port);
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
@@ -256,7 +233,7 @@ export class Entry {
     }
     const waiting: EntryFlow = {
       service,
-      request: this.#requestFor(service, endpoints, port),
+      request: this.#requestFor(service, opening, port),
       isConnected: false,
       reset: () => {
         if (!this.#flows.delete(waiting)) return;
@@ -277,21 +254,26 @@ export class Entry {
     });
   }
 
-  #requestFor(service: PegasusService, { source, destination }: AcceptedEndpoints, port: number): OpenRequest {
+  #requestFor(service: PegasusService, { source, destination, header }: Opening, port: number): OpenRequest {
     const { serviceId, fullyTransparent: transparent } = service;
-    return { serviceId, source, destination, transparent, byInterface: port !== this.#options.capturePort };
+    const { capturePort, isInside, metrics } = this.#options;
+    const request = { serviceId, source, destination, transparent, byInterface: port !== capturePort };
+    if (header === undefined) return request;
+    if (this.#loops.isLastRound(destination, header.hopLimit, performance.now()))
+      metrics.reportLoop(service, formatEndpoint(destination));
+    return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (isInside ? 0 : 1)) };
   }
 
   /** Returns the services in the order to use them, or the reason why there is none. */
-  #servicesFor(endpoints: AcceptedEndpoints, port: number): readonly PegasusService[] | string {
+  #servicesFor(opening: Opening, port: number): readonly PegasusService[] | string {
     // Traffic to loopback is not captured, so a process on this host has connected to the port itself.
-    if (forbiddenKindOf(endpoints.destination.address) === "loopback")
+    if (forbiddenKindOf(opening.destination.address) === "loopback")
       return "a process on this host connected to the capture port itself";
     if (port !== this.#options.capturePort) {
       const service = this.#servicesByPort.get(port);
       return service === undefined ? "its service was removed" : [service];
     }
-    const services = this.#match(endpoints).map(({ service }) => service);
+    const services = this.#match(opening).map(({ service }) => service);
     if (services.length === 0) return "no route of any service matches";
     // The first exit is the best one, unless it has just lost its link.
     const isLinked = ({ refuse, peerId }: PegasusService) =>
@@ -349,14 +331,3 @@ const REASONS: Readonly<Record<Exclude<ResetCode, "cancelled">, string>> = {
   stopping: "the exit is stopping",
   link_lost: "the session with the exit was lost",
 };
-
-/** Undefined if the host lacks this address family. Pegasus then captures only the other one. */
-async function listenUnlessMissing(endpoint: Endpoint): Promise<number | undefined> {
-  try {
-    return await listenTransparent(endpoint, BACKLOG, prepareLanSocket);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EAFNOSUPPORT" || code === "EADDRNOTAVAIL") return undefined;
-    throw error;
-  }
-}

@@ -1,4 +1,5 @@
 import { formatAddress } from "../../addresses/cidr.ts";
+import { takeInnerSocket } from "../../linux/inner-sockets.ts";
 import { MASQUERADE_MARK } from "../../planning/mark.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
@@ -6,8 +7,9 @@ import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
 import { bindTransparent, describeEndpoint } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
+import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import { Splice, type SpliceEnd } from "../splice/splice.ts";
+import { type DialSource, Splice, type SpliceEnd } from "../splice/splice.ts";
 import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
@@ -91,6 +93,12 @@ export class Exit {
   }
 
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {
+    if (request.hopLimit !== undefined && request.hopLimit <= 1) {
+      this.#options.metrics.refuse(service, `the hop limit to ${describeEndpoint(request.destination)} has run out`);
+      this.#options.metrics.countConnect(service, "unreachable");
+      flow.reset("connect_unreachable");
+      return;
+    }
     let open: ExitFlow | undefined;
     const splice = new Splice({
       end: dialFor(request, this.#options.isInside),
@@ -130,17 +138,21 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
  * host then masquerades the connection, unless it is transparent.
  */
 function dialFor(request: OpenRequest, isInside: boolean): SpliceEnd {
-  const { source, destination, transparent } = request;
-  const dial = {
+  const { source, destination, transparent, dscp, hopLimit } = request;
+  const { family } = destination.address;
+  const mark = transparent ? 0 : MASQUERADE_MARK;
+  const sources: readonly DialSource[] =
+    transparent || isInside
+      ? [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take))
+      : [(take) => takeInnerSocket(family, take)];
+  // The host counts a hop when it forwards the packets of the inner namespace.
+  const header = { dscp, hopLimit: hopLimit === undefined || isInside ? hopLimit : hopLimit - 1 };
+  return {
     type: "dial",
     host: formatAddress(destination.address),
     port: destination.port,
     timeoutMs: CONNECT_MS,
-  } as const;
-  if (!transparent && !isInside) return dial;
-  const mark = transparent ? 0 : MASQUERADE_MARK;
-  return {
-    ...dial,
-    sources: [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take)),
+    sources,
+    prepare: (fd) => setIpHeader(fd, family, header),
   };
 }

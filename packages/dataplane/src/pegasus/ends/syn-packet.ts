@@ -1,50 +1,123 @@
-import { addressFromBytes } from "../../addresses/cidr.ts";
+import type { Socket } from "node:net";
+import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import { setMark, socketAddress } from "../link/socket.ts";
+import { fdOf } from "../link/node-internals.ts";
+import { acceptedEndpoints, setMark, socketAddress } from "../link/socket.ts";
 
-/** The first packet of a TCP connection (SYN), and how to give it to the kernel a second time. */
+/** The first packet of a TCP connection (SYN): what it says, how to give it to the kernel a second time, and how to refuse it. */
 
-export interface FirstPacket {
+/** What a client has asked for. */
+export interface Opening {
   readonly source: Endpoint;
   readonly destination: Endpoint;
+  /** Absent if the kernel has not kept the packet, as with SYN cookies. */
+  readonly header?: { readonly dscp: number; readonly hopLimit: number; readonly sequence: number };
+}
+
+export interface FirstPacket extends Required<Opening> {
   /** From the IP header on, with a correct checksum. */
   readonly bytes: Buffer;
 }
 
 const IPPROTO_TCP = 6;
+const IPV4_HEADER_BYTES = 20;
 const IPV6_HEADER_BYTES = 40;
 const TCP_HEADER_BYTES = 20;
 const CHECKSUM_AT = 16;
 
 /** Undefined for anything but TCP. */
 export function readFirstPacket(packet: Buffer): FirstPacket | undefined {
-  const family = (packet[0] ?? 0) >> 4;
-  if (family !== 4 && family !== 6) return undefined;
-  const [protocolAt, sourceAt, length] = family === 4 ? [9, 12, 4] : [6, 8, 16];
-  const tcpAt = family === 4 ? ((packet[0] ?? 0) & 0xf) * 4 : IPV6_HEADER_BYTES;
-  if (packet[protocolAt] !== IPPROTO_TCP || packet.length < tcpAt + TCP_HEADER_BYTES) return undefined;
+  const opening = readOpening(packet);
+  if (opening === undefined) return undefined;
   const bytes = Buffer.from(packet);
-  const tcp = bytes.subarray(tcpAt);
-  const addresses = bytes.subarray(sourceAt, sourceAt + 2 * length);
-  const source = addressFromBytes(addresses.subarray(0, length));
-  const destination = addressFromBytes(addresses.subarray(length));
-  if (source === undefined || destination === undefined) return undefined;
+  const tcp = bytes.subarray(tcpOffsetOf(bytes));
   // A packet from a virtual link may not have its checksum yet.
   tcp.writeUInt16BE(0, CHECKSUM_AT);
-  tcp.writeUInt16BE(
-    checksumOf([addresses, Buffer.from([0, IPPROTO_TCP, tcp.length >> 8, tcp.length & 0xff]), tcp]),
-    CHECKSUM_AT,
-  );
+  tcp.writeUInt16BE(checksumOf([...pseudoHeader(opening, IPPROTO_TCP, tcp.length), tcp]), CHECKSUM_AT);
+  return { ...opening, bytes };
+}
+
+const TCP_SAVE_SYN = 27;
+const TCP_SAVED_SYN = 28;
+const saved = Buffer.alloc(128);
+const savedLength = Buffer.alloc(4);
+
+/** Makes a listener keep the first packet of each connection for {@link openingOf}. */
+export function keepFirstPackets(fd: number): void {
+  libc().setsockopt(fd, IPPROTO_TCP, TCP_SAVE_SYN, Buffer.from([1, 0, 0, 0]), 4);
+}
+
+/** Call it once for an accepted connection. Undefined if that has already ended. */
+export function openingOf(socket: Socket): Opening | undefined {
+  savedLength.writeUInt32LE(saved.length);
+  const isRead = libc().getsockopt(fdOf(socket) ?? -1, IPPROTO_TCP, TCP_SAVED_SYN, saved, savedLength) === 0;
+  return (isRead ? readOpening(saved.subarray(0, savedLength.readUInt32LE())) : undefined) ?? acceptedEndpoints(socket);
+}
+
+function readOpening(packet: Buffer): Required<Opening> | undefined {
+  const family = (packet[0] ?? 0) >> 4;
+  if (family !== 4 && family !== 6) return undefined;
+  const { protocolAt, hopLimitAt, sourceAt, addressBytes, dscpShift } = LAYOUTS[family];
+  const tcpAt = tcpOffsetOf(packet);
+  if (packet[protocolAt] !== IPPROTO_TCP || packet.length < tcpAt + TCP_HEADER_BYTES) return undefined;
+  const source = addressFromBytes(packet.subarray(sourceAt, sourceAt + addressBytes));
+  const destination = addressFromBytes(packet.subarray(sourceAt + addressBytes, sourceAt + 2 * addressBytes));
+  if (source === undefined || destination === undefined) return undefined;
   return {
-    source: { address: source, port: tcp.readUInt16BE(0) },
-    destination: { address: destination, port: tcp.readUInt16BE(2) },
-    bytes,
+    source: { address: source, port: packet.readUInt16BE(tcpAt) },
+    destination: { address: destination, port: packet.readUInt16BE(tcpAt + 2) },
+    header: {
+      dscp: (packet.readUInt16BE(0) >> dscpShift) & 0x3f,
+      hopLimit: packet.readUInt8(hopLimitAt),
+      sequence: packet.readUInt32BE(tcpAt + 4),
+    },
   };
 }
 
+const LAYOUTS = {
+  4: { protocolAt: 9, hopLimitAt: 8, sourceAt: 12, addressBytes: 4, dscpShift: 2 },
+  6: { protocolAt: 6, hopLimitAt: 7, sourceAt: 8, addressBytes: 16, dscpShift: 6 },
+} as const;
+
+const tcpOffsetOf = ([first = 0]: Buffer): number => (first >> 4 === 4 ? (first & 0xf) * 4 : IPV6_HEADER_BYTES);
+
+function pseudoHeader({ source, destination }: Opening, protocol: number, length: number): Uint8Array[] {
+  const rest = Buffer.from([0, protocol, length >> 8, length & 0xff]);
+  return [addressToBytes(source.address), addressToBytes(destination.address), rest];
+}
+
+/** The protocol, and the types and codes of "time exceeded" and "host unreachable" (RFC 792, RFC 4443). */
+const ICMP = {
+  4: { protocol: 1, expired: [11, 0], unreachable: [3, 1] },
+  6: { protocol: 58, expired: [3, 0], unreachable: [1, 3] },
+} as const;
+/** The exit's kernel reports both errors alike. A hop limit up to this has probably run out, and traceroute must go on. */
+const LOW_HOP_LIMIT = 16;
+const QUOTED_BYTES = 120;
+const ERROR_HOP_LIMIT = 64;
+
+/** The ICMP error for a client whose destination cannot be reached. It comes from that address, as a reset would. */
+export function unreachableError(first: FirstPacket): Pick<FirstPacket, "bytes" | "destination"> {
+  const { family } = first.source.address;
+  const { protocol, expired, unreachable } = ICMP[family];
+  const kind = first.header.hopLimit <= LOW_HOP_LIMIT ? expired : unreachable;
+  const icmp = Buffer.concat([Buffer.from([...kind, 0, 0, 0, 0, 0, 0]), first.bytes.subarray(0, QUOTED_BYTES)]);
+  icmp.writeUInt16BE(checksumOf(family === 4 ? [icmp] : [...pseudoHeader(first, protocol, icmp.length), icmp]), 2);
+  // For IPv4, the kernel fills in the length and the checksum.
+  const header = Buffer.alloc(family === 4 ? IPV4_HEADER_BYTES : IPV6_HEADER_BYTES);
+  const { protocolAt, hopLimitAt, sourceAt, addressBytes } = LAYOUTS[family];
+  header[0] = family === 4 ? 0x45 : 0x60;
+  if (family === 6) header.writeUInt16BE(icmp.length, 4);
+  header[protocolAt] = protocol;
+  header[hopLimitAt] = ERROR_HOP_LIMIT;
+  header.set(addressToBytes(first.destination.address), sourceAt);
+  header.set(addressToBytes(first.source.address), sourceAt + addressBytes);
+  return { bytes: Buffer.concat([header, icmp]), destination: first.source };
+}
+
 /** RFC 1071. */
-function checksumOf(parts: readonly Buffer[]): number {
+function checksumOf(parts: readonly Uint8Array[]): number {
   let sum = 0;
   for (const part of parts)
     for (let at = 0; at < part.length; at += 2) sum += ((part[at] ?? 0) << 8) + (part[at + 1] ?? 0);
@@ -67,7 +140,7 @@ export function openRawSockets(): void {
  * Sends the packet unchanged. The mark selects its firewall rule. If that rule rejects it, `sendto` fails, as expected.
  * @throws SocketError if the socket could not be opened.
  */
-export function sendPacket({ bytes, destination }: FirstPacket, mark: number): void {
+export function sendPacket({ bytes, destination }: Pick<FirstPacket, "bytes" | "destination">, mark: number): void {
   const fd = sockets[destination.address.family] ?? -1;
   setMark(fd, mark);
   const to = socketAddress({ address: destination.address, port: 0 });

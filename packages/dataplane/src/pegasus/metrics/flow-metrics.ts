@@ -17,6 +17,10 @@ export class FlowMetrics {
     counts.lastRefusal = this.#errorNow(reason);
   }
 
+  reportLoop(service: ServiceEnd, destination: string): void {
+    this.#countsOf(service).lastLoop = this.#errorNow(destination);
+  }
+
   /** Counts the final outcome of a connection attempt. */
   countConnect(service: ServiceEnd, outcome: ConnectOutcome): void {
     const { connects } = this.#countsOf(service);
@@ -83,7 +87,7 @@ export class FlowMetrics {
   }
 }
 
-export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal"> {
+export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal" | "lastLoop"> {
   return { serviceId, role, flowsOpen: 0, flowsTotal: 0, flowsRefused: 0, bytesIn: 0, bytesOut: 0, connects: {} };
 }
 

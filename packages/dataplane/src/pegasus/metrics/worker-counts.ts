@@ -22,6 +22,8 @@ export const workerCountsSchema = z.object({
       bytesOut: count,
       connects: z.partialRecord(z.enum(CONNECT_OUTCOMES), count),
       lastRefusal: lastSchema.exactOptional(),
+      /** Its text is the destination. */
+      lastLoop: lastSchema.exactOptional(),
     }),
   ),
   links: z

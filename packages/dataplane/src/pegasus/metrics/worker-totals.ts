@@ -68,6 +68,7 @@ function sumBy<T>(values: readonly T[], keyOf: (value: T) => string, add: (a: T,
 
 function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
   const lastRefusal = latestOf(a.lastRefusal, b.lastRefusal);
+  const lastLoop = latestOf(a.lastLoop, b.lastLoop);
   return {
     serviceId: a.serviceId,
     role: a.role,
@@ -78,6 +79,7 @@ function addServices(a: ServiceCounts, b: ServiceCounts): ServiceCounts {
     bytesOut: a.bytesOut + b.bytesOut,
     connects: addConnects(a.connects, b.connects),
     ...(lastRefusal === undefined ? {} : { lastRefusal }),
+    ...(lastLoop === undefined ? {} : { lastLoop }),
   };
 }
 

@@ -30,6 +30,17 @@ export function prepareLanSocket(fd: number): void {
   setOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+/** Gives the connection's packets the client's traffic class (RFC 2474) and what is left of its hop limit. */
+export function setIpHeader(
+  fd: number,
+  family: 4 | 6,
+  { dscp = 0, hopLimit }: { readonly dscp: number | undefined; readonly hopLimit: number | undefined },
+): void {
+  const { level, trafficClass, hops } = IP_OPTIONS[family];
+  if (dscp !== 0) setOption(fd, level, trafficClass, dscp << 2);
+  if (hopLimit !== undefined) setOption(fd, level, hops, hopLimit);
+}
+
 /** Says how the kernel ends the connection when its descriptor is closed, also by the death of this process. */
 export function closeWith(fd: number, end: "reset" | "end_of_stream"): void {
   libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER[end], LINGER[end].length);
@@ -101,6 +112,8 @@ function setOption(fd: number, level: number, name: number, value: number): void
 
 /** struct linger. With a time of 0, the kernel drops unsent data and sends a reset. */
 const LINGER = { reset: Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]), end_of_stream: Buffer.alloc(8) } as const;
+/** IP_TOS and IP_TTL; IPV6_TCLASS and IPV6_UNICAST_HOPS. */
+const IP_OPTIONS = { 4: { level: 0, trafficClass: 1, hops: 2 }, 6: { level: 41, trafficClass: 67, hops: 16 } } as const;
 const MSG_PEEK = 0x2;
 const MSG_DONTWAIT = 0x40;
 const SO_RCVBUF = 8;

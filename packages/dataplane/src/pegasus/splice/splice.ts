@@ -35,12 +35,14 @@ export type SpliceEnd =
       readonly host: string;
       readonly port: number;
       readonly timeoutMs: number;
-      /**
-       * Each function creates a socket bound to a source address and passes on its descriptor. If that source is taken,
-       * the splice tries the next one. Absent: the kernel chooses the source.
-       */
-      readonly sources?: readonly ((take: (socket: number | SocketError) => void) => void)[];
+      /** If a source is taken, the splice tries the next one. Absent: the kernel chooses the source. */
+      readonly sources?: readonly DialSource[];
+      /** Sets the options of a source's socket before it connects. */
+      readonly prepare?: (fd: number) => void;
     };
+
+/** Creates a socket and passes on its descriptor. */
+export type DialSource = (take: (socket: number | SocketError) => void) => void;
 
 export interface SpliceWatcher {
   /** The connection to the destination is established. */
@@ -139,8 +141,10 @@ export class Splice {
       if (typeof socket !== "number") {
         // Report it like a failed connect, after the caller has received the splice.
         if (!dialNext(socket)) setImmediate(() => this.reset("connect_failed"));
-      } else if (this.#state === "connecting") connect(socketFromFd(socket, this.#onRead()));
-      else libc().close(socket);
+      } else if (this.#state === "connecting") {
+        end.prepare?.(socket);
+        connect(socketFromFd(socket, this.#onRead()));
+      } else libc().close(socket);
     });
     // It stands in until the source has a socket.
     this.#socket ??= plainSocket(this.#onRead());
@@ -308,7 +312,9 @@ export class Splice {
     if (this.#state === "finished") return;
     this.#writeGathered();
     const isWaiting =
-      this.#state === "connecting" || this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
+      this.#state === "connecting"
+        ? this.#gatheredBytes > 0
+        : this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
     if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
     else if (this.#socket.bytesWritten > 0) setTimeout(() => this.reset("cancelled"), READ_GRACE_MS);
     else this.reset("cancelled");

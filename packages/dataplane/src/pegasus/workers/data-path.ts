@@ -70,6 +70,7 @@ export class DataPath {
     this.#entry = new Entry({
       capturePort: options.capturePort,
       packetLog: options.packetLog,
+      isInside: options.isInside,
       metrics: this.#metrics,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#network?.linksTo(peerId),
@@ -175,6 +176,10 @@ export class DataPath {
     // Wait, so that the resets are still sent.
     await sleep(DRAIN_POLL_MS);
     this.#network?.close("this host is stopping");
+  }
+
+  get flowsTotal(): number {
+    return this.#metrics.services.reduce((sum, { flowsTotal }) => sum + flowsTotal, 0);
   }
 
   get flowCount(): number {

@@ -30,12 +30,14 @@ const V8_FLAGS = [
   "--invocation-count-for-turbofan=500",
   "--minimum-invocations-after-ic-update=100",
 ] as const;
+const TUNE_AFTER_FLOWS = 20;
 
 const IS_INSIDE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
 const USE_EVERY_MS = 100;
 
 let path: DataPath | undefined;
 let wasUsed = false;
+let isTuned = false;
 /** Resolves when the last plan that was received has been applied. It keeps the plans in order. */
 let applied: Promise<void> = Promise.resolve();
 let drainLimitMs = 0;
@@ -43,7 +45,6 @@ let hasFormerWorkers = false;
 let isRetired = false;
 let successors: Successors | undefined;
 
-for (const flag of V8_FLAGS) setFlagsFromString(flag);
 process.on("disconnect", () => (successors === undefined ? process.exit(0) : successors.countGone()));
 // The parent reads standard error. When it has exited, a write must not end this process.
 process.stderr.on("error", () => {});
@@ -53,6 +54,7 @@ process.on("message", (message: ToWorker) => receive(message));
 setInterval(() => {
   reportUse();
   reportFlows();
+  tuneV8();
 }, USE_EVERY_MS).unref();
 // Node's types omit that it can pass a bare handle.
 lendSocketsBy(
@@ -73,6 +75,13 @@ async function sayHello(): Promise<void> {
   } catch (error) {
     send({ type: "unable", reason: messageOf(error) });
   }
+}
+
+/** The optimising compiler takes 6 MB, so an idle worker does without it. */
+function tuneV8(): void {
+  if (isTuned || (path?.flowsTotal ?? 0) < TUNE_AFTER_FLOWS) return;
+  isTuned = true;
+  for (const flag of V8_FLAGS) setFlagsFromString(flag);
 }
 
 /** Reports the use of limits while there is any, and once more afterwards. */

@@ -1,0 +1,44 @@
+import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
+
+/**
+ * Recognises a routing loop by the connections that it causes. Each round brings one to the same destination, with a hop limit
+ * that is lower by the length of the loop, until it does not suffice for another round.
+ */
+
+/** Clients start at 64 or more, so most connections cost nothing here. */
+const HIGHEST_HOP_LIMIT = 48;
+/** Two gateways. */
+const SHORTEST_LOOP = 2;
+const MEMORY_MS = 10_000;
+const MAX_DESTINATIONS = 1000;
+
+export class LoopDetector {
+  readonly #limitsByDestination = new Map<string, Set<number>>();
+  #clearedAt = 0;
+
+  /** Takes a new connection. Returns whether it is the last round of a loop. */
+  isLastRound(destination: Endpoint, hopLimit: number, nowMs: number): boolean {
+    if (hopLimit > HIGHEST_HOP_LIMIT) return false;
+    if (nowMs - this.#clearedAt > MEMORY_MS || this.#limitsByDestination.size >= MAX_DESTINATIONS) {
+      this.#limitsByDestination.clear();
+      this.#clearedAt = nowMs;
+    }
+    const key = formatEndpoint(destination);
+    const seen = this.#limitsByDestination.get(key) ?? new Set();
+    this.#limitsByDestination.set(key, seen.add(hopLimit));
+    // traceroute tries every hop limit.
+    if (seen.has(hopLimit + 1) || seen.has(hopLimit - 1)) return false;
+    return [...seen].some((before) => {
+      const length = before - hopLimit;
+      return length >= Math.max(SHORTEST_LOOP, hopLimit) && seen.has(before + length);
+    });
+  }
+}
+
+/** Whether a packet with the addresses and ports of a waiting one is that connection's own, back from a round. */
+export function hasComeRound(
+  first: { readonly hopLimit: number; readonly sequence: number },
+  next: typeof first,
+): boolean {
+  return next.sequence !== first.sequence && next.hopLimit <= first.hopLimit - SHORTEST_LOOP;
+}
