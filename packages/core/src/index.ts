@@ -65,7 +65,7 @@ export {
 export { type LicenseProgress, type LicenseState, licenseStateAt } from "./license/license-state.ts";
 export type { ClusterNode, NodeOptions, Step } from "./node/contract/cluster-node.ts";
 export type { Effect, NodeFlags, Notice } from "./node/contract/effect.ts";
-export type { Address, CallId, DialId, Input, LinkId } from "./node/contract/input.ts";
+export type { Address, Authored, CallId, DialId, Input, LinkId } from "./node/contract/input.ts";
 export type {
   ClusterView,
   Equivocation,
@@ -74,7 +74,7 @@ export type {
   RegistryHashes,
   RegistryView,
 } from "./node/contract/view.ts";
-export type { DigestGroup, KindDefinition } from "./registry/kind.ts";
+export type { DigestGroup, KindDefinition, UnknownKinds } from "./registry/kind.ts";
 export {
   checkRecordProof,
   checkRecordShape,

@@ -16,9 +16,9 @@ import {
 import type { Voucher } from "../../trust/voucher.ts";
 import type { LinkId } from "../contract/input.ts";
 import { checkAnswering } from "../membership/admission-policy.ts";
+import type { Invitations } from "../membership/invitations.ts";
 import { checkOwnLicense, type Licensing } from "../membership/licensing.ts";
 import type { Vouching } from "../membership/vouching.ts";
-import type { Takeover } from "../replication/takeover.ts";
 import type { Dial } from "../state/dial.ts";
 import type { NodeState } from "../state/state.ts";
 import type { LinkLifecycle } from "./link-lifecycle.ts";
@@ -51,7 +51,7 @@ interface Connection {
 interface Participants {
   readonly licensing: Licensing;
   readonly vouching: Vouching;
-  readonly takeover: Takeover;
+  readonly takeover: Invitations;
 }
 
 interface HandshakeEvents {

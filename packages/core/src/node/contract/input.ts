@@ -72,7 +72,7 @@ export type Input =
 /** Names one attempt to open a connection. */
 export type DialId = string;
 
-interface Authored {
+export interface Authored {
   /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
   readonly by?: string | undefined;
 }

@@ -1,6 +1,5 @@
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import type { JsonObject } from "../../encoding/json.ts";
-import type { MessageOf } from "../../gossip/message.ts";
 import { type ClusterId, isId, type PeerId } from "../../identity/id.ts";
 import {
   checkRecordProof,
@@ -14,17 +13,16 @@ import type { Greeting } from "../../trust/handshake.ts";
 import type { LinkId } from "../contract/input.ts";
 import { checkTakeover } from "../membership/admission-policy.ts";
 import { recordsFor } from "../membership/introduction.ts";
+import type { Invitation, Invitations } from "../membership/invitations.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Apply } from "./apply.ts";
 import type { OwnRecords } from "./own-records.ts";
-
-type Invitation = NonNullable<MessageOf<"proof">["invitation"]>;
 
 /**
  * Invites other peers into this cluster, and moves this peer into another one, by invitation or by its owner's order. A move drops all
  * decisions of the old cluster. It changes nothing unless the records make this peer a member of the new one.
  */
-export class Takeover {
+export class Takeover implements Invitations {
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #own: OwnRecords;

@@ -7,10 +7,13 @@ import {
   encodeDataHeader,
   encodeFin,
   encodeGoaway,
+  encodeHold,
   encodeOpen,
   encodePing,
   encodePong,
+  encodePool,
   encodeReset,
+  encodeReturn,
   type Frame,
   FrameDecoder,
   HEADER_BYTES,
@@ -44,7 +47,13 @@ const encode = (frame: Frame): Buffer => {
     case "pong":
       return encodePong(frame.lostServiceIds);
     case "open":
-      return encodeOpen(frame.flowId, frame.request);
+      return encodeOpen(frame.flowId, frame.request, frame.windows);
+    case "pool":
+      return encodePool(frame);
+    case "return":
+      return encodeReturn(frame.bytes);
+    case "hold":
+      return encodeHold(frame.flowId);
     case "accept":
       return encodeAccept(frame.flowId);
     case "credit":
@@ -143,4 +152,15 @@ describe("the decoder refuses", () => {
   ])("%s", (_, bytes) => {
     expect(() => decode(bytes)).toThrow(ProtocolError);
   });
+});
+
+test("the frames of version 3 survive encoding, in pieces of any size", () => {
+  const windows = { fromOpener: 4096, toOpener: 262_144 };
+  const frames: Frame[] = [
+    { type: "open", flowId: 1, request: { ...request("10.0.0.1", "10.0.0.2"), dscp: 46, hopLimit: 3 }, windows },
+    { type: "pool", bytes: 7, startWindow: 8192 },
+    { type: "return", bytes: 9 },
+    { type: "hold", flowId: 1 },
+  ];
+  for (const pieceBytes of [1, 7, 1000]) expect(decode(Buffer.concat(frames.map(encode)), pieceBytes)).toEqual(frames);
 });
