@@ -92,6 +92,7 @@ function filesUsing(name: string, pattern: RegExp): string[] {
 const TYPES = [
   "AcceptedSecret",
   "Address",
+  "Authored",
   "CallId",
   "Cidr",
   "Client",
@@ -161,5 +162,6 @@ const TYPES = [
   "Standing",
   "Step",
   "Tombstone",
+  "UnknownKinds",
   "Voucher",
 ];

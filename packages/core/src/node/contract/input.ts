@@ -72,6 +72,7 @@ export type Input =
 /** Names one attempt to open a connection. */
 export type DialId = string;
 
+/** What an input that changes a record may say about its author. */
 export interface Authored {
   /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
   readonly by?: string | undefined;

@@ -72,7 +72,7 @@ export class OwnRecords {
     if (!open.ok) return open;
     const held = registry.get(kind, self, id);
     if (held !== undefined && isTombstone(held))
-      return err("write_refused", `${kind} ${id} was deleted, and its id cannot be used again`);
+      return err("write_refused", `${kind} ${id} was deleted, and a deleted id cannot be used again`);
     if (held === undefined && registry.countOf(kind, self, false) >= definition.limitPerOwner)
       return err("record_quota", `${kind}: ${definition.limitPerOwner}`);
     const quota = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : ok(undefined);
