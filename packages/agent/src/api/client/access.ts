@@ -13,7 +13,7 @@ import {
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
 import type { Service } from "../schema/service.ts";
 import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
-import { ApiError } from "./error.ts";
+import { ApiError, ConnectionError } from "./error.ts";
 import { allPages } from "./pages.ts";
 import type { CallHeaders, Parts, Session } from "./session.ts";
 
@@ -67,7 +67,8 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     const reply = await call(name, parts);
     const { serviceId, grant } = (session.canSign && grantOf({ name, ...parts, reply })) || {};
     if (serviceId === undefined || grant === undefined) return reply;
-    if (!(await approve(serviceId, grant).then(() => true, ignoreIfUnsupported))) return reply;
+    const approval = approve(serviceId, grant).then(() => true, ignoreIfUnsupported);
+    if (!(await approval.catch((error: unknown) => Promise.reject(halfDone(serviceId, error))))) return reply;
     const read = () => call("getService", { params: { service_id: serviceId } }, direct).catch(() => undefined);
     const isApproved = name === "updateService" && (await read())?.approval === "approved";
     return withApproval({ name, reply }, isApproved) as ReplyOf<N>;
@@ -112,9 +113,9 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
       const parts = { params: { service_id } };
       if (!isEnded) return call("deleteService", parts);
-      // A source of 0.2 does not delete an ended service by itself.
+      // The service has ended, whatever happens now. But a source of 0.2 does not delete its record by itself.
       await call("deleteService", parts).catch((error: unknown) => {
-        if (!(error instanceof ApiError)) throw error;
+        if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
       });
     },
   };
@@ -156,4 +157,14 @@ function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, e
 function ignoreIfUnsupported(error: unknown): false {
   if (error instanceof ApiError && /^there is no (PUT|DELETE) |^a client from 0\.1 /.test(error.message)) return false;
   throw error;
+}
+
+/** The error of an approval whose service is written already. It must not promise that nothing has changed. */
+function halfDone(serviceId: ServiceId, error: unknown): unknown {
+  if (!(error instanceof ApiError || error instanceof ConnectionError)) return error;
+  const cause = error.message.replace(`${error.endpoint}: `, "");
+  const message = `the service was saved, but not approved (${cause}): check it, and run "arctic services approve ${serviceId}"`;
+  return error instanceof ApiError
+    ? new ApiError(error.endpoint, 500, error.code, message, error.details)
+    : new ConnectionError(error.endpoint, message, true);
 }
