@@ -50,7 +50,9 @@ export class TableWriter {
     try {
       await this.#commit(text, parts, before.generation);
     } catch {
+      // The table has changed since it was verified.
       await this.#replace(partsOf, parts);
+      return true;
     }
     return false;
   }
