@@ -68,7 +68,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     const { serviceId, grant } = (session.canSign && grantOf({ name, ...parts, reply })) || {};
     if (serviceId === undefined || grant === undefined) return reply;
     const approval = approve(serviceId, grant).then(() => true, ignoreIfUnsupported);
-    if (!(await approval.catch((error: unknown) => Promise.reject(halfDone(serviceId, error))))) return reply;
+    const failed = (error: unknown) => {
+      // The disk has filled up after the write was stored. The write stands, and the reply shows that it waits for approval.
+      if (error instanceof ApiError && error.status === 507) return false;
+      throw halfDone(serviceId, error);
+    };
+    if (!(await approval.catch(failed))) return reply;
     const read = () => call("getService", { params: { service_id: serviceId } }, direct).catch(() => undefined);
     const isApproved = name === "updateService" && (await read())?.approval === "approved";
     return withApproval({ name, reply }, isApproved) as ReplyOf<N>;
