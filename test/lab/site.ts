@@ -42,7 +42,8 @@ ip -n lan route add default via "$lan.1"
 `,
   "etc/lab-machine": `socat TCP-LISTEN:7000,fork,reuseaddr EXEC:cat &
 if [ -e ${LEAK_PROBE_FILE} ]; then
-  while sleep 0.01; do echo secret; done | socat -u - "UDP-SENDTO:$(cat ${LEAK_PROBE_FILE}):${LEAK_PROBE_PORT}" &
+  # A process for each pause would use up an emulated host's processor, so "read" waits on a pipe that stays silent.
+  sleep infinity | bash -c 'while ! read -t 0.01; do echo secret; done' | socat -u - "UDP-SENDTO:$(cat ${LEAK_PROBE_FILE}):${LEAK_PROBE_PORT}" &
 fi
 exec socat UDP-RECVFROM:7000,fork EXEC:cat
 `,
@@ -75,7 +76,9 @@ export async function openLongConnection(from: Host, to: Host): Promise<() => Pr
 
 /** Sends a text from the LAN behind one host to the server behind another, until it comes back. */
 export async function echoed(protocol: "TCP" | "UDP", from: Host, to: Host, seconds: number): Promise<void> {
-  const line = `echo hello | ip netns exec lan timeout 4 socat -t 2 - ${protocol}:${serverOf(to)}:7000`;
+  const socat = `timeout ${4 * from.slowness} socat -t ${2 * from.slowness} - ${protocol}:${serverOf(to)}:7000`;
+  // With UDP, socat waits its whole time, whatever has arrived.
+  const line = `bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | ip netns exec lan ${socat})'`;
   await until(`${protocol} from ${from.name}'s LAN to ${to.name}'s is answered`, seconds * from.slowness, async () => {
     const { output } = await from.try(line);
     return output === "hello" || undefined;
