@@ -26,7 +26,15 @@ interface PeerKey {
 }
 
 /** If neither key has a session, they alternate. The interval doubles each time. */
-const TRY_MS = { first: 1_000, most: 60_000 } as const;
+const TRY_MS = { first: 250, most: 60_000 } as const;
+/** Two handshakes that cross both fail. So of two hosts that try at once, the one with the higher key waits longer. */
+const YIELDING_FACTOR = 2;
+
+/** This host's key, and when it began to use it. */
+export interface OwnKey {
+  readonly publicKey: string;
+  readonly at: number;
+}
 
 export class PeerKeys {
   readonly #keysByPeer = new Map<string, PeerKey>();
@@ -66,22 +74,23 @@ export class PeerKeys {
   }
 
   /**
-   * Selects keys by their latest handshakes. Returns true if WireGuard needs a new configuration. Ignores handshakes before
-   * `ownKeyAt`, when this host changed its own key.
+   * Selects keys by their latest handshakes. Ignores those from before this host changed its own key. Returns the ids of the
+   * peers whose keys have changed: `trying` has those whose selected key has no session yet.
    */
-  follow(statusByKey: ReadonlyMap<string, WireguardPeerStatus>, now: number, ownKeyAt: number): boolean {
-    let isChanged = false;
+  follow(statusByKey: ReadonlyMap<string, WireguardPeerStatus>, now: number, own: OwnKey) {
+    const [changed, trying]: [string[], string[]] = [[], []];
     const sessionAt = (key: string): number => {
       const { handshakeAt = 0, precisionMs = 1 } = statusByKey.get(key) ?? {};
-      return handshakeAt + precisionMs <= ownKeyAt ? 0 : handshakeAt;
+      return handshakeAt + precisionMs <= own.at ? 0 : handshakeAt;
     };
     for (const [peerId, key] of this.#keysByPeer) {
-      const next = followed(key, sessionAt, now);
+      const next = followed(key, sessionAt, now, own);
       if (next === key) continue;
       this.#keysByPeer.set(peerId, next);
-      isChanged = true;
+      changed.push(peerId);
+      if (next.tries > 0) trying.push(peerId);
     }
-    return isChanged;
+    return { changed, trying };
   }
 }
 
@@ -94,7 +103,7 @@ function keyOf(announced: string, known: PeerKey | undefined, now: number): Peer
 }
 
 /** Returns the same object if nothing changes. */
-function followed(key: PeerKey, sessionAt: (key: string) => number, now: number): PeerKey {
+function followed(key: PeerKey, sessionAt: (key: string) => number, now: number, own: OwnKey): PeerKey {
   const other = otherOf(key);
   if (other === undefined) return key;
   const ownAt = sessionAt(key.carrying);
@@ -105,7 +114,8 @@ function followed(key: PeerKey, sessionAt: (key: string) => number, now: number)
   if (ownAt > 0 && now - ownAt < HANDSHAKE_FRESH_MS)
     return key.carrying === key.announced ? chosen(key, key.carrying, now, 0) : key;
   const tryMs = Math.min(TRY_MS.first * 2 ** key.tries, TRY_MS.most);
-  return now - key.chosenAt < tryMs ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
+  const dueAt = Math.max(key.chosenAt, own.at) + tryMs * (own.publicKey > key.announced ? YIELDING_FACTOR : 1);
+  return now < dueAt ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
 }
 
 /** Once the announced key is in use, the previous one is forgotten. */

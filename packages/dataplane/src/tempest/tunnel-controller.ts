@@ -6,7 +6,7 @@ import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes } from "./path-probes.ts";
-import { PeerKeys, peerKeysSchema } from "./peer-keys.ts";
+import { type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
 import { directEndpoint, type Wireguard, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
@@ -43,7 +43,7 @@ export class TunnelController {
   readonly #endpoints = new EndpointSearch();
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
-  #ownKey: { readonly publicKey: string; readonly at: number } | undefined;
+  #ownKey: OwnKey | undefined;
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
@@ -120,11 +120,13 @@ export class TunnelController {
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;
     const [status, now] = [await wireguard.status(), Date.now()];
     this.#noteEndpoints(status);
-    const isChanged = peerKeys.follow(status, now, this.#ownKey?.at ?? 0);
+    const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
     const narrow = new Set(this.#probes.advance(tunnel, performance.now()));
     const moved = this.#endpoints.advance((peerId) => status.get(peerKeys.carrying(peerId) ?? ""), narrow, now);
-    if (moved.size > 0) await this.#configure(wireguard, tunnel, moved);
-    if (isChanged || moved.size > 0) await this.#configure(wireguard, tunnel);
+    // WireGuard repeats a failed handshake after five seconds, but starts one at once with a peer that is new to it.
+    const renewed = new Set([...moved, ...trying]);
+    if (renewed.size > 0) await this.#configure(wireguard, tunnel, renewed);
+    if (changed.length + moved.size > 0) await this.#configure(wireguard, tunnel);
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */

@@ -20,6 +20,10 @@ let keys: PeerKeys;
 const has = (announced: string, now = NOW): string[] =>
   keys.wireguardPeers([peer(announced)], now).map(({ type, publicKey }) => `${type} ${publicKey[0]}`);
 
+/** Whether a key changes. This host's own key is the lower one. */
+const follow = (status: Map<string, WireguardPeerStatus>, now: number, at: number): boolean =>
+  keys.follow(status, now, { publicKey: "0", at }).changed.length > 0;
+
 beforeEach(() => {
   keys = new PeerKeys({});
 });
@@ -34,14 +38,14 @@ describe("a peer's keys", () => {
     has(FIRST);
     expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
     expect(keys.isWatching).toBe(true);
-    expect(keys.follow(shaken({ [FIRST]: 100_000 }), NOW, 0)).toBe(false);
+    expect(follow(shaken({ [FIRST]: 100_000 }), NOW, 0)).toBe(false);
     expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
   });
 
   test("the next key is used from its first handshake on, and the old one is removed", () => {
     has(FIRST);
     has(NEXT);
-    expect(keys.follow(shaken({ [FIRST]: 5_000, [NEXT]: 100 }), NOW, 0)).toBe(true);
+    expect(follow(shaken({ [FIRST]: 5_000, [NEXT]: 100 }), NOW, 0)).toBe(true);
     expect(has(NEXT)).toEqual(["carrying B"]);
     expect(keys.carrying(PEER_B)).toBe(NEXT);
     expect(keys.isWatching).toBe(false);
@@ -57,26 +61,34 @@ describe("a peer's keys", () => {
   test("without a session the keys alternate at growing intervals", () => {
     has(FIRST);
     has(NEXT);
-    expect(keys.follow(new Map(), NOW + 999, 0)).toBe(false);
-    expect(keys.follow(new Map(), NOW + 1_000, 0)).toBe(true);
+    expect(follow(new Map(), NOW + 249, 0)).toBe(false);
+    expect(follow(new Map(), NOW + 250, 0)).toBe(true);
     expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
-    expect(keys.follow(new Map(), NOW + 2_999, 0)).toBe(false);
-    expect(keys.follow(new Map(), NOW + 3_000, 0)).toBe(true);
+    expect(follow(new Map(), NOW + 749, 0)).toBe(false);
+    expect(follow(new Map(), NOW + 750, 0)).toBe(true);
     expect(has(NEXT)).toEqual(["carrying A", "standby B"]);
+  });
+
+  test("of two hosts that change their keys together, one tries first", () => {
+    has(FIRST);
+    has(NEXT);
+    const tryingAt = (now: number) => keys.follow(new Map(), now, { publicKey: THIRD, at: NOW + 60_000 }).trying;
+    expect(tryingAt(NOW + 60_250)).toEqual([]);
+    expect(tryingAt(NOW + 60_500)).toEqual([PEER_B]);
   });
 
   test("sessions end when this host changes its own key", () => {
     has(FIRST);
     has(NEXT);
-    expect(keys.follow(shaken({ [FIRST]: 500 }), NOW + 1_500, NOW)).toBe(true);
+    expect(follow(shaken({ [FIRST]: 500 }), NOW + 1_500, NOW)).toBe(true);
     expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
   });
 
   test("the key that gets an answer stays, and the other is removed", () => {
     has(FIRST);
     has(NEXT);
-    keys.follow(new Map(), NOW + 1_000, 0);
-    expect(keys.follow(shaken({ [NEXT]: -1_100 }), NOW + 1_200, 0)).toBe(true);
+    follow(new Map(), NOW + 1_000, 0);
+    expect(follow(shaken({ [NEXT]: -1_100 }), NOW + 1_200, 0)).toBe(true);
     expect(has(NEXT)).toEqual(["carrying B"]);
   });
 
@@ -109,7 +121,7 @@ describe("handshake times in whole seconds, as the kernel's WireGuard gives them
   ])("count in %s", (_, handshakes, ownKeyAt) => {
     has(FIRST);
     has(NEXT);
-    keys.follow(inSecondOf(...handshakes), NOW + 600, ownKeyAt);
+    follow(inSecondOf(...handshakes), NOW + 600, ownKeyAt);
     expect(has(NEXT, NOW + 600)).toEqual(["carrying B"]);
   });
 });
