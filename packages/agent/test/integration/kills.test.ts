@@ -27,6 +27,8 @@ const directory = mkdtempSync(join(tmpdir(), "arctic-kills-"));
 const processes: LaunchedAgent[] = [];
 /** The bandwidth limits that each service may have: the acknowledged one, and that of a write without an answer. */
 const allowedByName = new Map<string, number[]>();
+/** Services that the neighbour has ended. It acknowledges that alone, and the victim learns of it when they meet. */
+const endedAtNeighbour = new Set<string>();
 const signatureByVersion = new Map<string, string>();
 let acknowledged = 0;
 let isLoaded = false;
@@ -54,7 +56,7 @@ it("an agent that is killed under load loses no acknowledged write and uses no v
     isLoaded = true;
     // The neighbour relays its writes to the victim, which owns all services.
     const load = [client, client, client, client, neighbourClient].map(async (writer) => {
-      while (isLoaded) await writeService(writer, source.peer_id, target.peer_id);
+      while (isLoaded) await writeService(writer, source.peer_id, target.peer_id, writer === neighbourClient);
     });
     const before = acknowledged;
     if (round !== "kill during the initial sync") await until("writes succeed", () => acknowledged > before + 20);
@@ -82,6 +84,8 @@ it("an agent that is killed under load loses no acknowledged write and uses no v
 
   const hashesAt = async (agent: Client) => JSON.stringify((await agent.getStatus()).hashes);
   await until("both agents converge", async () => (await hashesAt(client)) === (await hashesAt(neighbourClient)));
+  endedAtNeighbour.clear();
+  await expectAcknowledgedWrites(client, "after they have met");
   await expectAcknowledgedWrites(neighbourClient, "at the neighbour");
   expectNoVersionTwice();
   expect(processes.flatMap((agent) => ALARMS.flatMap(agent.lines))).toEqual([]);
@@ -98,7 +102,12 @@ function launch(name: string, port = 0): LaunchedAgent {
 }
 
 /** Creates a service, changes it twice, and may delete it. Stops at a failed write, since that may still take effect. */
-async function writeService(client: Client, source_peer_id: PeerId, target_peer_id: PeerId): Promise<void> {
+async function writeService(
+  client: Client,
+  source_peer_id: PeerId,
+  target_peer_id: PeerId,
+  isNeighbour: boolean,
+): Promise<void> {
   const name = `service-${allowedByName.size}`;
   const allowed = [ABSENT];
   allowedByName.set(name, allowed);
@@ -115,7 +124,9 @@ async function writeService(client: Client, source_peer_id: PeerId, target_peer_
       client.createService({ name, source_peer_id, target_peer_id, bandwidth_limit_mbps: 1 }),
     );
     for (const limit of [2, 3]) await write(limit, client.updateService(id, { bandwidth_limit_mbps: limit }));
-    if (randomInt(4) > 0) await write(ABSENT, client.deleteService(id));
+    if (randomInt(4) === 0) return;
+    if (isNeighbour) endedAtNeighbour.add(name);
+    await write(ABSENT, client.deleteService(id));
   } catch (error) {
     if (hasChangedNothing(error)) allowed.pop();
     await sleep(5);
@@ -133,8 +144,10 @@ async function expectAcknowledgedWrites(client: Client, context: string): Promis
   const services = await client.allServices();
   const limitByName = new Map(services.map(({ name, bandwidth_limit_mbps }) => [name, bandwidth_limit_mbps]));
   expect(limitByName.size, context).toBe(services.length);
-  for (const name of new Set([...allowedByName.keys(), ...limitByName.keys()]))
-    expect(allowedByName.get(name) ?? [], `${context}: ${name}`).toContain(limitByName.get(name) ?? ABSENT);
+  for (const name of new Set([...allowedByName.keys(), ...limitByName.keys()])) {
+    const allowed = [...(allowedByName.get(name) ?? []), ...(endedAtNeighbour.has(name) ? [3] : [])];
+    expect(allowed, `${context}: ${name}`).toContain(limitByName.get(name) ?? ABSENT);
+  }
 }
 
 /** Fails if a record on either disk has a version that was seen before with another signature. */
