@@ -42,6 +42,18 @@ describe("a restored host", () => {
     expect(site.finish().violations).toEqual([]);
   });
 
+  it("keeps a service that it wrote while all clocks were two months behind", () => {
+    const { site, world, owner, kept } = siteWithServices();
+    for (const host of site.hosts) world.setClock(host, -60 * DAY_MS);
+    site.write(owner, "service", owner.newServiceId(world.now));
+    world.runFor(1000);
+    for (const host of site.hosts) world.setClock(host, 0);
+    site.write(owner, "service", kept);
+    world.runFor(100);
+    site.restore(owner);
+    expect(site.finish().violations).toEqual([]);
+  });
+
   it("wins with a write that its slow clock dated before the ones that it lacks", () => {
     const { site, world, owner, other, third, kept } = siteWithServices();
     world.runFor(5000);

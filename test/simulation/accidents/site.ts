@@ -40,6 +40,7 @@ export class Site {
   readonly violations: Violation[] = [];
   readonly #reportsDuplicate = new Set<SimPeer>();
   readonly #cloned = new Set<SimPeer>();
+  readonly #revokedAdmins = new Set<string>();
   #writes = 0;
 
   constructor(seed: number, hosts: number) {
@@ -75,12 +76,16 @@ export class Site {
   }
 
   revokeHost(at: SimPeer, operator: OperatorKey, host: SimPeer): void {
-    if (this.#decide(at, revoke(this.#decider(at, operator), host.identity.peerId, "gone"))) this.world.ended.add(host);
+    const record = revoke(this.#decider(at, operator), host.identity.peerId, "gone");
+    // A host that has not heard of the admin's end accepts this. The model expects the revoked host to stay a member.
+    if (this.#revokedAdmins.has(operator.clientId)) this.world.feed(at, { type: "decide", records: [record] });
+    else if (this.#decide(at, record)) this.world.ended.add(host);
   }
 
   revokeAdmin(at: SimPeer, { clientId }: OperatorKey): void {
     const after = at.node.cluster.decidedUntil(clientId);
-    this.#decide(at, revoke({ ...this.#decider(at, this.world.founderOf(at)), after }, clientId, "gone"));
+    const record = revoke({ ...this.#decider(at, this.world.founderOf(at)), after }, clientId, "gone");
+    if (this.#decide(at, record)) this.#revokedAdmins.add(clientId);
   }
 
   /** Stops the host and replaces its disk by its last backup, if there is one. */

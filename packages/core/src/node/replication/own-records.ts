@@ -151,9 +151,15 @@ export class OwnRecords {
     const { registry, self, kinds, time } = this.#state;
     if (this.#sync !== "done" || !this.#state.isTakingPart() || !this.#state.isMember(self)) return;
     const now = time.agreed;
-    for (const { record, bucket } of registry.ofOwner(self))
-      if (!isTombstone(record) && !isDurable(kinds.get(record.kind), record) && renewAt(record, bucket / 256) <= now)
-        this.#issue(record.kind, record.id, { body: record.body });
+    for (const { key, record, bucket } of registry.ofOwner(self)) {
+      if (isTombstone(record) || isDurable(kinds.get(record.kind), record) || renewAt(record, bucket / 256) > now)
+        continue;
+      if (!this.#isOutdated(record, now)) this.#issue(record.kind, record.id, { body: record.body });
+      else {
+        registry.drop(key);
+        this.#state.noteErased(record);
+      }
+    }
   }
 
   #awaitQuiet(sync: { readonly since: Millis; readonly heardAt: Millis }): void {
@@ -163,24 +169,19 @@ export class OwnRecords {
     else if (this.#state.skewsMs().length === 0) this.#sync = "awaited";
     else {
       this.#sync = "done";
-      this.#dropOutdated();
       this.renew();
     }
   }
 
   /**
-   * Drops the expired records of a restored disk that this peer has deleted, although their tombstones are gone. It would have renewed
-   * them otherwise, and the members would still hold those renewals.
+   * True for a record that this peer has deleted, although its tombstone is gone. The disk is then an old copy, and the peer has run
+   * since. It would have renewed the record otherwise, and the members would still hold that renewal.
    */
-  #dropOutdated(): void {
-    const { registry, kinds, self, time } = this.#state;
-    const now = time.agreed;
-    if (this.#ranUntil - LIMITS.renewUntilDays * DAY_MS < now - LIMITS.retentionMs) return;
-    for (const { key, record } of registry.ofOwner(self)) {
-      const isOutdated = !this.#written.has(key) && isExpired(record, now);
-      if (isOutdated && record.kind !== "peer" && !isTombstone(record) && !isDurable(kinds.get(record.kind), record))
-        registry.drop(key);
-    }
+  #isOutdated(record: SignedRecord, now: Millis): boolean {
+    const expiredBefore = now - LIMITS.retentionMs;
+    const isOldCopy =
+      this.#state.time.storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
+    return isOldCopy && record.kind !== "peer" && isExpired(record, now) && !this.#written.has(recordKey(record));
   }
 
   #isOfThisRun(record: SignedRecord): boolean {

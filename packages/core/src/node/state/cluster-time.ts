@@ -17,6 +17,8 @@ interface Witnesses {
 }
 
 export class ClusterTime {
+  /** The proven time that the disk held at the start. */
+  readonly storedAt: Millis;
   readonly #witnesses: Witnesses;
   /** Both as of `#tickedAt`. */
   #agreed: ProvenTime;
@@ -32,6 +34,7 @@ export class ClusterTime {
     this.#witnesses = witnesses;
     this.#agreed = stored?.agreed ?? { at: first };
     this.#settled = stored?.settled ?? { at: first };
+    this.storedAt = Math.max(this.#agreed.at, this.#settled.at);
     this.#tickedAt = witnesses.now;
     this.#before = this.#agreed.at;
     this.#lastRun = { wall: this.#agreed.candidate?.at ?? this.#agreed.at, monotonic: witnesses.now.monotonic };
