@@ -4,13 +4,27 @@ import { Config, type Plugin } from "@oclif/core/config";
 import { defineConfig } from "tsup";
 import { writeLauncher } from "../../packaging/bundle/launcher.ts";
 import { noticesPlugin } from "../../packaging/bundle/notices.ts";
+import { onFirstUsePlugin } from "../../packaging/bundle/on-first-use.ts";
 import manifest from "./package.json" with { type: "json" };
+
+/** What oclif needs only for help, plugins, prompts and themes. */
+const RARELY_USED = [
+  "node:child_process",
+  "node:readline",
+  "cli-spinners",
+  "ejs",
+  "lilconfig",
+  "minimatch",
+  "tinyglobby",
+];
 
 export default defineConfig({
   entry: ["src/main.ts", "src/arctic.ts", "src/commands/**/*.ts", "src/hooks/*.ts"],
   format: "esm",
   target: "node22",
   platform: "node",
+  // Otherwise tsup resolves Node's modules before any plugin sees them.
+  removeNodeProtocol: false,
   clean: true,
   // With its libraries inside, the command starts faster and runs without node_modules.
   noExternal: [/^(?!typescript$)/],
@@ -22,7 +36,7 @@ export default defineConfig({
     options.conditions = ["arctic-source"];
     options.alias = { "wsl-utils": resolve("src/oclif/no-wsl.ts") };
   },
-  esbuildPlugins: [noticesPlugin],
+  esbuildPlugins: [noticesPlugin, onFirstUsePlugin(RARELY_USED)],
   onSuccess: async () => {
     writeLauncher("dist/start.js", "arctic", "main.js");
     await writeManifest();

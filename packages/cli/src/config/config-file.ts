@@ -12,10 +12,15 @@ export function configPathOf(flags: { readonly config?: string | undefined }): s
   return flags.config ?? environmentOf().configPath;
 }
 
+/** A command reads the file several times. */
+let parsed: { readonly text: string; readonly config: Config } | undefined;
+
 /** Reads the configuration. An absent file is an empty configuration. Throws a Failure if other users can open the file. */
 export function readConfig(path: string): Config {
   const text = readPrivate(path, "the configuration file");
-  return text === undefined ? EMPTY_CONFIG : parseConfig(text, path);
+  if (text === undefined) return EMPTY_CONFIG;
+  if (parsed?.text !== text) parsed = { text, config: parseConfig(text, path) };
+  return parsed.config;
 }
 
 /** Replaces the whole file in one step, with mode 0600. A path that ends with `.json` gets JSON. */

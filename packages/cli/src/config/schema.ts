@@ -1,6 +1,9 @@
 import { choiceReader, integerReader, type Reader } from "@arctic/core/readers";
 import * as z from "zod";
 
+// A command uses each schema once or twice, so compiling it costs more time than it saves.
+z.config({ jitless: true });
+
 const id = (prefix: string) => z.string().regex(new RegExp(`^${prefix}_[0-9A-Z]{26}$`), `is not a ${prefix}_ id`);
 
 const peer = z.looseObject({
