@@ -1,8 +1,8 @@
+import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { ProtocolError } from "./frame.ts";
 import { Lane, type Receiver, type SessionLink } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
-import { segmentReader } from "./segment.ts";
 
 /**
  * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of

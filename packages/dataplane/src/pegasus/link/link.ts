@@ -1,9 +1,10 @@
 import type { TLSSocket } from "node:tls";
 import { ProtocolError } from "../flows/frame.ts";
 import type { Receiver, SessionLink } from "../flows/lane.ts";
+import { RateLimit } from "../flows/rate-limit.ts";
 import { fingerprintOf } from "./certificate.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import { limitUnsent, measurePath, type PathMeasure, tuneLinkSocket } from "./socket.ts";
+import { limitRate, limitUnsent, measurePath, modelOf, type PathMeasure, tuneLinkSocket } from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -89,6 +90,9 @@ export class PegasusLink implements SessionLink {
   #unsentBytes = 0;
   #writeBytes = MIN_UNSENT_BYTES / 2;
   #adaptedAt = 0;
+  readonly #rateLimit = new RateLimit();
+  /** Runs while the rate is limited. */
+  #limitTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   /** Takes over an authenticated socket that nothing has read from yet. */
@@ -167,12 +171,22 @@ export class PegasusLink implements SessionLink {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
+    this.#limitRate(path);
     const ms = Math.min(MAX_UNSENT_MS, Math.max(MIN_UNSENT_MS, path.roundTripMs));
     const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
     this.#unsentBytes = bytes;
     this.#writeBytes = Math.min(WRITE_BYTES, Math.floor(bytes / 2));
     limitUnsent(this.#socket, bytes);
+  }
+
+  #limitRate({ roundTripMs, isIdle }: PathMeasure): void {
+    const model = isIdle ? undefined : modelOf(this.#socket);
+    const limit = model && this.#rateLimit.next(model, roundTripMs, this.#adaptedAt);
+    if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
+    clearTimeout(this.#limitTimer);
+    // A slow link writes too seldom to notice BBR's next probe.
+    this.#limitTimer = limit === undefined ? undefined : setTimeout(() => this.#adapt(), ADAPT_EVERY_MS).unref();
   }
 
   #receive(chunk: Buffer): void {

@@ -20,6 +20,7 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import type { PathModel } from "../flows/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
 
 /**
@@ -142,6 +143,29 @@ export function limitUnsent(socket: net.Socket, bytes: number): void {
   if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
 }
 
+/** Limits the rate at which the kernel sends, or lifts the limit. */
+export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
+  const fd = fdOf(socket);
+  const perSecond = bytesPerMs === undefined || bytesPerMs * 1000 >= 2 ** 31 ? -1 : Math.ceil(bytesPerMs * 1000);
+  if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, perSecond);
+}
+
+/** Reads struct tcp_bbr_info. Undefined if the connection has ended or does not use BBR. */
+export function modelOf(socket: net.Socket): PathModel | undefined {
+  const fd = fdOf(socket);
+  infoLength.writeUInt32LE(info.length);
+  if (fd === undefined || libc().getsockopt(fd, IPPROTO_TCP, TCP_CC_INFO, info, infoLength) !== 0) return undefined;
+  if (infoLength.readUInt32LE() !== BBR_INFO_BYTES) return undefined;
+  return {
+    bytesPerMs: Number(info.readBigUInt64LE(0)) / 1000,
+    leastRoundTripMs: info.readUInt32LE(8) / 1000,
+    gain: info.readUInt32LE(12) / BBR_UNIT_GAIN,
+  };
+}
+
+const BBR_INFO_BYTES = 20;
+const BBR_UNIT_GAIN = 256;
+
 /** The kernel's measurements of a connection. */
 export interface PathMeasure {
   /** Smoothed round-trip time. */
@@ -184,6 +208,7 @@ const SO_REUSEADDR = 2;
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
 const SO_MARK = 36;
+const SO_MAX_PACING_RATE = 47;
 const IPPROTO_IP = 0;
 const IP_TRANSPARENT = 19;
 const IP_BIND_ADDRESS_NO_PORT = 24;
@@ -194,6 +219,7 @@ const IPPROTO_TCP = 6;
 const TCP_INFO = 11;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;
+const TCP_CC_INFO = 26;
 
 /**
  * Documentation addresses (RFC 5737, RFC 3849). No host has them, so binding one works only with `ip_nonlocal_bind`.

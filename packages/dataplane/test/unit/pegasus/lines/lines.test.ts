@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
 import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
-import { encodeSegmentHeader } from "../../../../src/pegasus/flows/segment.ts";
 import { type Line, randomFrom, simulate } from "./simulated-lines.ts";
 
 const MB = 1024 * 1024;
