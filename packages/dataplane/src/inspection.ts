@@ -4,7 +4,7 @@ import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
-import { loopFindings } from "./diagnose/routing-loops.ts";
+import { circleFindings, loopFindings } from "./diagnose/routing-loops.ts";
 import { traceHere } from "./diagnose/trace.ts";
 import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
@@ -69,6 +69,7 @@ export async function inspectHost(
   const problems = await findingsOf(plan, options);
   const pegasus = await dataplane.pegasusReport();
   const loops = pegasus.type === "running" ? loopFindings(plan, pegasus.counters.services, Date.now()) : [];
+  loops.push(...(await circleFindings(runner)));
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
   const findings = [...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map(
     ({ part, text }) => ({

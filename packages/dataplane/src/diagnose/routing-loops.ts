@@ -1,9 +1,32 @@
+import * as z from "zod";
 import type { NetworkPlan } from "../contract/plan.ts";
+import { nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
+import { circledSet } from "../gateway/host-table.ts";
+import type { Runner } from "../linux/runner.ts";
+import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
+import { NFT_TABLE } from "../planning/names.ts";
 import type { Finding } from "./conflict-findings.ts";
 
 /** After this time without a further connection, a loop counts as repaired. */
 const REPORTED_MS = 10 * 60_000;
+
+const ADVICE =
+  "Narrow the services' routes to the networks that each site has, or give a site's router an unreachable route for the rest";
+
+const circledSchema = z.object({ elem: z.array(z.object({ elem: z.object({ val: z.string() }) })) });
+
+/** Names the destinations for which packets of this host's own LANs have come back from another site. */
+export async function circleFindings(runner: Runner): Promise<Finding[]> {
+  const listings = await Promise.all(
+    FAMILIES.map((family) => runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, circledSet(family)])),
+  );
+  const destinations = listings
+    .flatMap(({ code, stdout }) => (code === 0 ? nftObjects(nftJsonFrom(stdout), "set", circledSchema) : []))
+    .flatMap(({ elem }) => elem.map((one) => one.elem.val));
+  const text = `routing loop: packets of this site to ${destinations.join(", ")} went to another site and came back. ${ADVICE}`;
+  return destinations.length === 0 ? [] : [{ part: "route", text }];
+}
 
 /** Names the routing loops that this host's entries have seen. Pure. */
 export function loopFindings(plan: NetworkPlan, counters: readonly PegasusServiceCounters[], nowMs: number): Finding[] {
@@ -13,8 +36,7 @@ export function loopFindings(plan: NetworkPlan, counters: readonly PegasusServic
     const exit = plan.peers.find(({ peer_id }) => peer_id === service.peer_id)?.name ?? service.peer_id;
     const text =
       `service ${service.name}: routing loop: at ${new Date(lastLoop.at).toISOString()}, a connection to ${lastLoop.text} ` +
-      `went to ${exit} and came back. Narrow the services' routes to the networks that each site has, ` +
-      "or give a site's router an unreachable route for the rest";
+      `went to ${exit} and came back. ${ADVICE}`;
     return [{ part: "route", serviceId, text }];
   });
 }

@@ -29,10 +29,19 @@ export interface HostRuleset {
 const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
 
 /** Pure. */
+/** The set of the destinations whose packets have lately run in a circle. */
+export const circledSet = (family: 4 | 6): string => `circled${family}`;
+
 export function hostTable(ruleset: HostRuleset): TableParts {
   const lookups = lookupsFrom(ruleset.captures.routes);
   return {
-    sets: [...lookups.map(({ set }) => set), ...(ruleset.hasExits ? [requestMap("host_clients", "ipv4_addr")] : [])],
+    sets: [
+      ...lookups.map(({ set }) => set),
+      ...(ruleset.hasExits ? [requestMap("host_clients", "ipv4_addr")] : []),
+      ...FAMILIES.map((family) =>
+        setOf(circledSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
+      ),
+    ],
     chains: [
       ...WAY_BACK,
       ...leakChains(lookups, ruleset),
@@ -223,12 +232,17 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
   });
   return [
     {
+      name: "circled",
+      rules: [
+        ...FAMILIES.map((family) => `update @${circledSet(family)} { ${FAMILY[family].ip} daddr }`),
+        "meta l4proto tcp reject with tcp reset",
+        "reject with icmpx type host-unreachable",
+      ],
+    },
+    {
       // A packet of the host's own LAN that returns from a service and would enter one again runs in a circle.
       name: "circle",
-      rules: addressInAny("saddr", lans).flatMap((match) => [
-        `${match} meta l4proto tcp reject with tcp reset`,
-        `${match} reject with icmpx type host-unreachable`,
-      ]),
+      rules: addressInAny("saddr", lans).map((match) => `${match} goto circled`),
     },
     {
       name: "to_exit_networks",

@@ -85,6 +85,8 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
       expect(attempts(thereAfter) - attempts(there)).toBeLessThanOrEqual(2);
       expect(attempts(backAfter) - attempts(back)).toBeLessThanOrEqual(2);
       expect([thereAfter.pegasus.flows_open, backAfter.pegasus.flows_open]).toEqual([0, 0]);
+      const { findings } = await pair.client("a").inspect(false);
+      expect(findings.find(({ text }) => text.startsWith("routing loop"))?.text).toContain(nobody);
     },
   );
 });
