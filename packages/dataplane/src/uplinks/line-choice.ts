@@ -21,11 +21,19 @@ const SUDDEN_LOSS = 0.03;
 const MARGIN = { share: 0.8, ms: 5 } as const;
 const PATIENCE_MS = { first: 5_000, longest: 160_000 } as const;
 const FORGET_MS = 600_000;
+/** A line that was left for its loss may only have been lucky since. For this long it counts with up to this loss. */
+const SUSPICION = { ms: 120_000, loss: 0.025 } as const;
+
+interface Departure {
+  readonly at: number;
+  readonly patienceMs: number;
+  readonly recentLoss: number;
+}
 
 export class LineChoice {
   #best: string | undefined;
   #betterSinceByName = new Map<string, number>();
-  readonly #leftByName = new Map<string, { readonly at: number; readonly patienceMs: number }>();
+  readonly #leftByName = new Map<string, Departure>();
 
   /**
    * @param lines in the order of the setting.
@@ -43,12 +51,18 @@ export class LineChoice {
 
   #successor(present: MeasuredLine, ranked: readonly MeasuredLine[], now: number): MeasuredLine | undefined {
     if (isDead(present)) return ranked.find((line) => tierOf(line) < tierOf(present));
-    const better = ranked.filter((line) => isBetter(line, present));
+    const better = ranked.filter((line) => isBetter(this.#suspected(line, now), present));
     this.#betterSinceByName = new Map(better.map(({ name }) => [name, this.#betterSinceByName.get(name) ?? now]));
     return (
-      ranked.find((line) => escapesLoss(line, present)) ??
+      ranked.find((line) => escapesLoss(this.#suspected(line, now), present)) ??
       better.find(({ name }) => now - (this.#betterSinceByName.get(name) ?? now) >= this.#patienceMs(name, now))
     );
+  }
+
+  #suspected(line: MeasuredLine, now: number): MeasuredLine {
+    const left = this.#leftByName.get(line.name);
+    if (left === undefined || now - left.at > SUSPICION.ms) return line;
+    return { ...line, recentLoss: Math.max(line.recentLoss, Math.min(left.recentLoss, SUSPICION.loss)) };
   }
 
   #patienceMs(name: string, now: number): number {
@@ -56,11 +70,11 @@ export class LineChoice {
     return left === undefined || now - left.at > FORGET_MS ? PATIENCE_MS.first : left.patienceMs;
   }
 
-  #leave({ name }: MeasuredLine, now: number): void {
+  #leave({ name, recentLoss }: MeasuredLine, now: number): void {
     const left = this.#leftByName.get(name);
     const isRepeated = left !== undefined && now - left.at <= FORGET_MS;
     const patienceMs = isRepeated ? Math.min(2 * left.patienceMs, PATIENCE_MS.longest) : PATIENCE_MS.first;
-    this.#leftByName.set(name, { at: now, patienceMs });
+    this.#leftByName.set(name, { at: now, patienceMs, recentLoss });
     this.#betterSinceByName.clear();
   }
 }
