@@ -11,6 +11,7 @@ import {
   type Sites,
   STRANGER,
   shell,
+  UNREACHABLE,
   UPLINK,
   watchWire,
 } from "./sites.ts";
@@ -176,7 +177,12 @@ function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>
         ...basic(address),
         ...[`tcp ${address} 9002`, `udp ${address} 9002`, `whole ${address} 9000`, `fragmented ${address} 9000`],
         `traceroute ${address}`,
+        ...[9002, 9003].map((port) => `connect ${address} ${port}`),
+        ...[2, 20, 64].map((hopLimit) => `header ${address} ${hopLimit}`),
       ]),
+      ...UNREACHABLE.map((address) => `connect ${address} 9000`),
+      ...["cut-download", "paused-download"].map((kind) => `${kind} ${SERVER[4]}`),
+      ...["close", "reset"].map((end) => `upload ${SERVER[4]} ${end}`),
       ...["http", "dns"].map((client) => `${client} ${SERVER[4]}`),
       // docs/firewalls.md lists these two differences at a hub.
       ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),

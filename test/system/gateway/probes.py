@@ -2,10 +2,12 @@
 probes.py PROBE...: runs the probes at once, and prints what each saw, as JSON. A probe is "KIND ADDRESS [PORT]".
 probes.py hold ADDRESS: keeps a connection busy and sends datagrams until its input ends. Prints whether the connection lasted.
 """
+import errno
 import json
 import os
 import re
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -31,6 +33,63 @@ def tcp(address, port):
         connection.sendall(sent)
         connection.shutdown(socket.SHUT_WR)
         return f"answered, seen as {seen}" if reader.read() == sent else "damaged"
+
+
+def connect(address, port):
+    try:
+        socket.create_connection((address, int(port)), WAIT_S).close()
+        return "connected"
+    except ConnectionRefusedError:
+        return "refused"
+    except OSError as error:
+        return "unreachable" if error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EACCES) else "no answer"
+
+
+def order(address, line, *options):
+    connection = socket.socket(family_of(address))
+    connection.settimeout(WAIT_S)
+    for option in options:
+        connection.setsockopt(*option)
+    connection.connect((address, 9001))
+    connection.sendall(f"{line}\n".encode())
+    return connection
+
+
+def header(address, hops):
+    level, tos, ttl = (
+        (socket.IPPROTO_IPV6, socket.IPV6_TCLASS, socket.IPV6_UNICAST_HOPS)
+        if ":" in address
+        else (socket.IPPROTO_IP, socket.IP_TOS, socket.IP_TTL)
+    )
+    with order(address, "header -", (level, tos, 46 << 2), (level, ttl, int(hops))) as connection:
+        seen = connection.recv(99).decode().split()
+        if not seen:
+            return "closed"
+        whose = "the client's" if int(seen[2]) == connection.getsockname()[1] else "another"
+        return f"DSCP {seen[0]}, hop limit {seen[1]}, {whose} port"
+
+
+def download(address, line, pause_s=0):
+    with order(address, line) as connection:
+        time.sleep(pause_s)
+        received = 0
+        try:
+            while data := connection.recv(1 << 20):
+                received += len(data)
+        except ConnectionResetError:
+            return f"{received} bytes, then a reset"
+        return f"{received} bytes, then the end"
+
+
+def upload(address, end):
+    """Sends after the server has ended its direction, and returns what the server saw."""
+    token = os.urandom(8).hex()
+    with order(address, f"receive {token}") as connection:
+        connection.recv(1)
+        connection.sendall(bytes(1000))
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", end == "reset", 0))
+    with order(address, f"tell {token}") as connection:
+        return connection.recv(99).decode()
 
 
 def datagram(address, port, size, whole=False):
@@ -67,6 +126,11 @@ def traceroute(address):
 
 KINDS = {
     "tcp": tcp,
+    "connect": connect,
+    "header": header,
+    "cut-download": lambda address: download(address, "reset -"),
+    "paused-download": lambda address: download(address, "send 2000", 1),
+    "upload": upload,
     "udp": lambda address, port: datagram(address, port, 64),
     "whole": lambda address, port: datagram(address, port, 1350 - (48 if ":" in address else 28), True),
     "fragmented": lambda address, port: datagram(address, port, 4000),

@@ -18,6 +18,8 @@ export type Sites = World<Place>;
 export const UPLINK = { entry: "10.70.0.11", hub: "10.70.0.12", exit: "10.70.0.13" } as const;
 export const STRANGER = "10.70.0.66";
 export const FAR_NETWORKS = ["10.71.3.0/24", "fd71:3::/64"] as const;
+/** Addresses of the far LAN for which the exit answers with an ICMP error. */
+export const UNREACHABLE = ["10.71.3.99", "fd71:3::99"] as const;
 const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
 
 export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
@@ -79,7 +81,8 @@ async function wireUp(sites: Sites, isOneArmed: boolean): Promise<void> {
     [
       "exit",
       `${cable(sites, "lan0", "server", "eth0")}; ip link add guest0 up type veth peer name guest1
-      ${gateway("exit")}; ${address("lan0", 3, 1)}; ${address("guest0", 8, 1)}`,
+      ${gateway("exit")}; ${address("lan0", 3, 1)}; ${address("guest0", 8, 1)}
+      ${UNREACHABLE.map((to) => `ip route add unreachable ${to}`).join("; ")}`,
     ],
     ["hub", gateway("hub")],
     ["client", machine(1)],
