@@ -1,0 +1,36 @@
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** A control group with a limit of memory (cgroups(7)), of version 1 or 2. */
+export interface MemoryGroup {
+  /** A process joins by writing its id to this file. The path also works in another mount namespace. */
+  readonly processesFile: string;
+  /** The most that its processes, their sockets and the kernel's objects for them have used. */
+  peakMb(): number;
+  /** Its processes must have ended. */
+  remove(): void;
+}
+
+const ROOT = "/sys/fs/cgroup";
+const MB = 2 ** 20;
+
+export function makeMemoryGroup(name: string, limitMb: number): MemoryGroup {
+  const [, own] = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8")) ?? [];
+  const folder = own === undefined ? join(ROOT, name) : join(ROOT, "memory", own, name);
+  // Version 1 counts sockets apart, and only if they have a limit.
+  const [limits, peaks] =
+    own === undefined
+      ? [["memory.max"], ["memory.peak"]]
+      : [
+          ["memory.limit_in_bytes", "memory.kmem.tcp.limit_in_bytes"],
+          ["memory.max_usage_in_bytes", "memory.kmem.tcp.max_usage_in_bytes"],
+        ];
+  mkdirSync(folder);
+  for (const file of limits) writeFileSync(join(folder, file), String(limitMb * MB));
+  if (existsSync(join(folder, "memory.swap.max"))) writeFileSync(join(folder, "memory.swap.max"), "0");
+  return {
+    processesFile: `/proc/${process.pid}/root${folder}/cgroup.procs`,
+    peakMb: () => peaks.reduce((sum, file) => sum + Number(readFileSync(join(folder, file), "utf8")) / MB, 0),
+    remove: () => rmdirSync(folder),
+  };
+}

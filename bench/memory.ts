@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
+import { routed } from "../packages/dataplane/test/system/support/plans.ts";
+import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
+import { makeMemoryGroup } from "./dataplane/memory-group.ts";
+import { BUILT } from "./dataplane/testbeds.ts";
+import { limited, type Row, report } from "./support/report.ts";
+
+/** Measures two hosts of 512 MB under many connections and stalled downloads, and their workers before and after. */
+
+const { values } = parseArgs({
+  options: {
+    connections: { type: "string", default: "10000" },
+    downloads: { type: "string", default: "200" },
+    json: { type: "boolean" },
+  },
+});
+const CROWD = fileURLToPath(new URL("./dataplane/programs/crowd.py", import.meta.url));
+const AGENT = fileURLToPath(new URL("../packages/agent/dist/main.js", import.meta.url));
+const SERVER = "10.71.3.2";
+const HOST_MB = 512;
+const IDLE_MB = 60;
+const SETTLE_MS = 10_000;
+const STALL_MS = 15_000;
+const AFTER_MS = 60_000;
+const LOAD_LIMIT_MS = 600_000;
+
+const hosts = (["a", "b"] as const).map((host) => ({
+  host,
+  role: host === "a" ? "entry" : "exit",
+  group: makeMemoryGroup(`arctic-bench-${process.pid}-${host}`, HOST_MB),
+}));
+const joins = hosts.map(({ host, group }) => `*-${host}) echo $$ >${group.processesFile};;`);
+/** Starts a program in the group of the host in whose namespace it runs. */
+const IN_GROUP = ["sh", "-ec", `case $(ip netns identify) in ${joins.join(" ")} esac; exec "$@"`, "sh"];
+
+try {
+  const pair = await startPair(["--workers", "1"], BUILT, IN_GROUP);
+  report(await measure(pair).finally(() => pair.destroy()));
+} finally {
+  for (const { group } of hosts) group.remove();
+}
+
+async function measure(pair: Pair): Promise<Row[]> {
+  const { world } = pair;
+  const workersMb = () =>
+    hosts.map(({ host }) => residentMb(pidsOf(namespaceNamed(world.name(host)), /pegasus-worker/)));
+  for (const { host } of hosts) {
+    // The agent only takes its memory. The plans come from this program.
+    const settings = [`ARCTIC_STATE_DIR=${world.folder}/${host}-agent`, `ARCTIC_DATAPLANE_SOCKET=${world.folder}/none`];
+    world.start(host, ...IN_GROUP, "env", ...settings, process.execPath, AGENT);
+  }
+  await pair.apply([routed("entry")], [routed("exit")]);
+  await Promise.all([pair.active("a"), world.start("server", "python3", CROWD, "serve").waitFor(/listening/)]);
+  await pair.ask("tcp", SERVER, 100);
+  await sleep(SETTLE_MS);
+  const idle = workersMb();
+
+  const crowd = world.start("client", "python3", CROWD, SERVER, values.connections, values.downloads);
+  await crowd.waitFor(/holding/, LOAD_LIMIT_MS);
+  await sleep(STALL_MS);
+  crowd.process.stdin?.end();
+  const failed = Number(/failed: (\d+)/.exec(await crowd.waitFor(/failed: \d+\n/, LOAD_LIMIT_MS))?.[1]);
+  await sleep(AFTER_MS);
+  const after = workersMb();
+
+  const load = `${values.connections} connections and ${values.downloads} stalled downloads`;
+  return [
+    limited(`${load}: failed`, "", failed, 0.5),
+    ...hosts.flatMap(({ role, group }, at) => [
+      limited(`the ${role}'s host: peak`, "MB", group.peakMb(), HOST_MB),
+      limited(`the ${role}'s worker: idle`, "MB", idle[at] ?? Number.NaN, IDLE_MB),
+      limited(`the ${role}'s worker: a minute after the load`, "MB", after[at] ?? Number.NaN, 2 * (idle[at] ?? 0)),
+    ]),
+  ];
+}
