@@ -83,6 +83,13 @@ export async function readHistory(
   }
 }
 
+/** The record of a peer that left or was revoked is gone. The recent history may still have its name. */
+export async function withFormerNames(client: Client, peers: readonly Peer[]): Promise<Peer[]> {
+  const { changes = [] } = (await unlessUnavailable(client.getHistory({ limit: 1000 }))) ?? {};
+  const nameOf = (id: string) => changes.find(({ subject_id }) => subject_id === id)?.before?.name;
+  return peers.map((peer) => (peer.name === "" ? { ...peer, name: String(nameOf(peer.id) ?? "") } : peer));
+}
+
 function explainOldAgent(error: unknown): never {
   if (!(error instanceof ApiError && error.code === "NOT_FOUND" && error.message.includes("/v1/history"))) throw error;
   throw new Failure(EXIT.general, "NO_HISTORY", "the answering peer is older than 0.3, and keeps no history.", {

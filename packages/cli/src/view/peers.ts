@@ -26,6 +26,7 @@ function trafficText(
   { state, is_down, has_dataplane, path, relay_id, udp_over_tcp }: Peer,
   peers: readonly Peer[],
 ): string {
+  if (state === "left" || state === "revoked") return "no";
   if (!has_dataplane) return "no data plane";
   if (is_down === true || (state !== "connected" && state !== "idle"))
     return state === "unreachable" && is_down !== true ? "unknown" : "no";

@@ -13,6 +13,7 @@ import { isDown } from "../../peer/state-report.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
+import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import type { Peer } from "../schema/peer.ts";
@@ -150,6 +151,7 @@ async function waitForRecord(call: Call<"addPeer">, peer: LocalPeer, id: PeerId)
 function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
   const current = peer.ownBody();
   if (current === undefined) throw new Problem("PEER_LEFT", "this peer has left its cluster");
+  checkConditions(call.conditions, peerEtag(current), `the peer ${current.name}`);
   const { entry, addresses, ...plain } = call.body;
   const announced = addresses ?? peer.announcedAddresses();
   const claimedAt = rfc3339FromMs(call.context.clock.now());
@@ -223,5 +225,11 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
     dashboard: servesDashboard(body),
     is_relay: body?.is_relay === true,
     has_dataplane: body?.pegasus !== undefined || body?.tunnel !== undefined,
+    ...(body === undefined ? {} : { etag: peerEtag(body) }),
   };
+}
+
+function peerEtag(body: PeerBody): string {
+  const { name, description, api_access, entry, is_relay } = body;
+  return etagOf(JSON.stringify([name, description, api_access, entry?.role, servesDashboard(body), is_relay === true]));
 }

@@ -61,6 +61,8 @@ const peerSchema = z.object({
   dashboard: z.boolean().optional(),
   /** Whether its data plane has announced the keys that traffic needs. */
   has_dataplane: z.boolean(),
+  /** For `If-Match`. It changes with the peer's settings, but not with its addresses, which change by themselves. */
+  etag: z.string().optional(),
   ...OLD_FIELDS.peer,
 });
 export type Peer = z.infer<typeof peerSchema>;
@@ -151,6 +153,7 @@ export const peerOperations = {
     access: "peers.write",
     effect: "write",
     summary: "Changes a peer's own record; relayed to that peer",
+    condition: "IfMatch",
     params: onePeer,
     body: updatePeerSchema,
     reply: peerSchema,

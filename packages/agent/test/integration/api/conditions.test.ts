@@ -36,6 +36,15 @@ describe("conditional writes through a peer that relays them to the owner", () =
     expect(await client.viaPeer(ends.source_peer_id).allServices()).toHaveLength(1);
   });
 
+  it("change a peer only if it is as its caller read it", async () => {
+    const { id, etag } = await client.getPeer(ends.source_peer_id);
+    const changed = await client.ifMatch(etag).updatePeer(id, { description: "first" });
+    await expect(client.ifMatch(etag).updatePeer(id, { description: "second" })).rejects.toMatchObject(refused);
+    expect(await client.ifMatch(changed.etag).updatePeer(id, { dashboard: false })).toMatchObject({
+      description: "first",
+    });
+  });
+
   it("change a service only if it is as its caller read it", async () => {
     const { id, etag } = await client.createService({ ...ends, name: "web" });
     const seen = await until("it has spread", async () => (await client.allServices()).find((one) => one.id === id));

@@ -1,5 +1,6 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
+import { withFormerNames } from "../../history/configuration.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { cacheNames } from "../../session/name-cache.ts";
 import { isEnded } from "../../session/pick.ts";
@@ -27,7 +28,8 @@ export default class PeersList extends ClusterCommand {
       const peers = all.filter(
         (peer) => (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
       );
-      this.print(flags, { peers }, (paint) => peersTable(peers, Date.now(), paint));
+      const named = peers.some(isEnded) ? await withFormerNames(session.client, peers) : peers;
+      this.print(flags, { peers }, (paint) => peersTable(named, Date.now(), paint));
     });
   }
 }
