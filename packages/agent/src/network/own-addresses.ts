@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { hostPortText, isLoopback, parseHostPort } from "../transport/address.ts";
@@ -23,12 +24,24 @@ export function withObservedHosts(addresses: readonly string[], reported: readon
 /** Interfaces that the data plane created. Other hosts cannot reach this one by their addresses. */
 const OWN_LINKS = /^(arx-|svc-|tempest|arctic)/;
 
-/** Lists `host:port` for each address of this host that another host could reach. */
+/** Lists `host:port` for each address of this host that another host could reach. Those of the uplinks come first. */
 export function interfaceAddresses(port: number): string[] {
-  return reachableAddresses()
-    .map(({ address }) => hostPortText({ host: address, port }))
-    .sort()
-    .slice(0, 16);
+  const uplinks = linksWithDefaultRoute();
+  const on = (isUplink: boolean) =>
+    reachableAddresses()
+      .filter(({ link }) => uplinks.includes(link) === isUplink)
+      .map(({ address }) => hostPortText({ host: address, port }))
+      .sort();
+  return [...on(true), ...on(false)].slice(0, 16);
+}
+
+function linksWithDefaultRoute(): string[] {
+  try {
+    // The columns are link, destination, five others, and mask.
+    return readFileSync("/proc/self/net/route", "utf8").match(/^\S+(?=\s+0{8}(\s+\S+){5}\s+0{8}\s)/gm) ?? [];
+  } catch {
+    return [];
+  }
 }
 
 /** This host's own address in each network that it is connected to, with the prefix length. */
