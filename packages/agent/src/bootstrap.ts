@@ -7,6 +7,7 @@ import {
   checkLicense,
   createClusterNode,
   createIdentity,
+  foundCluster,
   type Identity,
   type JsonObject,
   LIMITS,
@@ -69,12 +70,18 @@ export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], d
 /**
  * Makes this host a peer and the founder of its own cluster, completely or not at all. Throws Problem and StoreError.
  */
-export function bootstrapPeer(parts: BootstrapParts, license: License, request: Bootstrap, now: Millis): NewPeer {
+export function bootstrapPeer(
+  parts: BootstrapParts,
+  license: License,
+  request: Bootstrap & { readonly isOldClient: boolean },
+  now: Millis,
+): NewPeer {
   const { crypto } = parts;
   const identity = createIdentity(crypto, now);
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
-  const founding = foundClosedCluster({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
+  const found = request.isOldClient ? foundCluster : foundClosedCluster;
+  const founding = found({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
   const metadata = {
     ...metadataOf(identity, license, founding.clusterId, now),
     ...(request.license_root === undefined ? {} : { license_root: request.license_root }),

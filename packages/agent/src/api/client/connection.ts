@@ -111,7 +111,12 @@ export class Connection {
       agent,
       method: wire.method,
       path: wire.path,
-      headers: { host: this.endpoint.text.replace(/^https?:\/\//, ""), ...bodyHeaders(wire.body), ...wire.headers },
+      headers: {
+        host: this.endpoint.text.replace(/^https?:\/\//, ""),
+        "user-agent": "arctic",
+        ...bodyHeaders(wire.body),
+        ...wire.headers,
+      },
       ...(signal === undefined ? {} : { signal }),
     });
   }

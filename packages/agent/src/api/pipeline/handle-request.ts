@@ -247,6 +247,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     caller,
     origin,
     conditions: conditionsFrom(headers),
+    isOldClient: origin.type === "http" && headers.get("user-agent") === null,
     baseUrl,
     peer,
     attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),

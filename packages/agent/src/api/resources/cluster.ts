@@ -13,11 +13,11 @@ export const clusterHandlers: Pick<
   Handlers,
   "getIdentity" | "getStatus" | "sync" | "getJwks" | "getDiscovery" | "bootstrap" | "join"
 > = {
-  bootstrap: ({ context, body, origin, caller }) => {
+  bootstrap: ({ context, body, origin, caller, isOldClient }) => {
     if (body.license_root !== undefined && caller?.type !== "recovery")
       throw new Problem("FORBIDDEN", "body.license_root: only this host's recovery token lets a caller add a root");
     const isTrusted = caller?.type === "recovery" || (origin.type === "http" && origin.isLoopback);
-    return reply(context.bootstrap(body, isTrusted));
+    return reply(context.bootstrap(body, isTrusted, isOldClient));
   },
   join: async ({ peer, context, body }) => {
     context.join(body);

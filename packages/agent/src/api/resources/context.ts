@@ -29,7 +29,7 @@ export interface ApiContext {
   /** The peer, once this host is bootstrapped. */
   readonly peer: () => LocalPeer | undefined;
   /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Problem. */
-  readonly bootstrap: (request: Bootstrap, isTrusted: boolean) => Bootstrapped;
+  readonly bootstrap: (request: Bootstrap, isTrusted: boolean, isOldClient: boolean) => Bootstrapped;
   /** Makes this host a member of the cluster that invited it. Throws Problem. */
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
@@ -74,6 +74,8 @@ export interface Call<N extends OperationName> {
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
   readonly conditions: Conditions;
+  /** The command and the typed client of 0.2 send no `User-Agent`. Their services get no approval. */
+  readonly isOldClient: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
   /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */

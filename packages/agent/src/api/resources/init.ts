@@ -1,4 +1,12 @@
-import { founderOf, LIMITS, operatorKeyFrom, recordKey, rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import {
+  foundCluster,
+  founderOf,
+  LIMITS,
+  operatorKeyFrom,
+  recordKey,
+  rfc3339FromMs,
+  type SignedRecord,
+} from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
@@ -72,13 +80,13 @@ function requireAlone(peer: LocalPeer): void {
 }
 
 /** Founds a new cluster with this peer. The operators of the old cluster have no rights in it. */
-function foundNewCluster({ context }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
+function foundNewCluster({ context, isOldClient }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
   const { crypto, clock } = context;
   const now = clock.now();
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
   const by = { crypto, operator, customerId: peer.metadata.customer_id, now };
-  const { clusterId, records } = foundClosedCluster(by, peer.identity.peerId);
+  const { clusterId, records } = (isOldClient ? foundCluster : foundClosedCluster)(by, peer.identity.peerId);
   throwIfRejected(peer.feed({ type: "move", cluster: clusterId, records }));
   return { cluster_id: clusterId, client_id: operator.clientId, client_secret: secret };
 }

@@ -1,9 +1,17 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Client, type ClientAuth, createClient, type Service } from "../../../src/api/client/index.ts";
-import { clientOf, until } from "../../helpers/agents.ts";
+import {
+  type Bootstrapped,
+  type Client,
+  type ClientAuth,
+  createClient,
+  type Service,
+} from "../../../src/api/client/index.ts";
+import { clientOf, startTestAgent, until } from "../../helpers/agents.ts";
+import { createAuthority } from "../../helpers/authority.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
+import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;
 let operator: Client;
@@ -129,4 +137,22 @@ describe("a service", () => {
       ),
     );
   });
+});
+
+it.each([
+  ["the client of 0.2, which cannot approve", {}, false],
+  ["curl", { "user-agent": "curl/8.5.0" }, true],
+])("whether a new cluster requires approvals depends on its founder: %s", async (_, headers, isRequired) => {
+  const authority = createAuthority();
+  const agent = await startTestAgent(authority.rootsPath);
+  try {
+    const body = JSON.stringify({ license: authority.issue(), name: "first" });
+    const made = await sendRaw(agent, { method: "POST", path: "/v1/bootstrap", body, headers });
+    const client = clientOf(agent, made.body as Bootstrapped);
+    opened.push(client);
+    expect((await client.getAccess()).requires_approval).toBe(isRequired);
+  } finally {
+    await agent.remove();
+    authority.remove();
+  }
 });
