@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerId } from "@arctic/core";
 import { Access, type Network, type Rule } from "@arctic/core/access";
 import type { DataplaneClient, PlanPeer } from "@arctic/dataplane";
@@ -21,7 +22,9 @@ export interface Size {
   readonly seconds: number;
 }
 
-const ROUNDS = 3;
+const ROUNDS = 5;
+/** The data plane looks for its peers for 25 s, and then returns its memory. */
+const SETTLE_MS = 40_000;
 const SERVER = "10.71.3.2";
 const lan = { groups: [], masquerade: false };
 const REAL: readonly Network[] = [
@@ -31,61 +34,55 @@ const REAL: readonly Network[] = [
 const MEASURED: Rule = { name: "measured", from: ["here"], to: ["there"] };
 
 export async function largePlanRows(role: "branch" | "hub", size: Size): Promise<Row[]> {
-  const pair = await startPair(["--workers", "1"], BUILT);
+  const { networks, rules, peers } = company(role, size);
+  const hosts: Host[] = [];
   try {
-    const { world } = pair;
-    await serveDownloads(world, "server");
-    const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
-    const { networks, rules, peers } = company(role, size);
-    const all = [planPeer(PEER_B, "b", ["10.71.2.2"], b), ...peers];
-    await apply(pair.client("b"), PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], a)], REAL, [MEASURED]);
-    const measure = async (someNetworks: readonly Network[], someRules: readonly Rule[]) => {
-      const ms = await apply(pair.client("a"), PEER_A, all, someNetworks, someRules);
-      const mbit = mbitOf(await download(world, "client", SERVER, size.seconds));
-      return { ms, mbit, mb: residentMb(pidsOf(namespaceNamed(world.name("a")), /dataplane\/dist|wireguard-go/)) };
-    };
-    await apply(pair.client("a"), PEER_A, all, REAL, [MEASURED]);
-    await pair.active("a");
-    type Measured = Awaited<ReturnType<typeof measure>>;
-    const rounds: { small: Measured; large: Measured; changeMs: number }[] = [];
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const [small, large] = [await measure(REAL, [MEASURED]), await measure(networks, rules)];
-      const changed = [...rules, { ...MEASURED, name: "added", from: ["there"], to: ["here"], ports: ["tcp/22"] }];
-      rounds.push({ small, large, changeMs: await apply(pair.client("a"), PEER_A, all, networks, changed) });
+    for (let count = 0; count < 2; count += 1) hosts.push(await startHost(peers));
+    const [small, large] = hosts as [Host, Host];
+    const appliedMs = await large.apply(networks, rules);
+    const changedMs: number[] = [];
+    for (let port = 1; port <= ROUNDS; port += 1) {
+      const added = { name: "added", from: ["there"], to: ["here"], ports: [`tcp/${port}`] };
+      changedMs.push(await large.apply(networks, [...rules, added]));
     }
-    const of = (pick: (round: (typeof rounds)[number]) => number) => median(rounds.map(pick));
+    await sleep(SETTLE_MS);
+    const moreMb = large.residentMb() - small.residentMb();
+    const rates = { small: [] as number[], large: [] as number[] };
+    for (let round = 0; round < ROUNDS; round += 1) {
+      rates.small.push(await small.mbit(size.seconds));
+      rates.large.push(await large.mbit(size.seconds));
+    }
     const what = `a ${role} among ${size.sites} sites and ${size.rules} rules`;
     return [
-      limited(
-        `${what}: plan computed and applied`,
-        "ms",
-        of(({ large }) => large.ms),
-        1000,
-      ),
-      limited(
-        `${what}: one rule added`,
-        "ms",
-        of(({ changeMs }) => changeMs),
-        1000,
-      ),
-      limited(
-        `${what}: more memory of the data plane`,
-        "MB",
-        of(({ large }) => large.mb) - (rounds[0]?.small.mb ?? 0),
-        30,
-      ),
-      row(
-        `${what}: one stream`,
-        "Mbit/s",
-        of(({ large }) => large.mbit),
-        "two sites",
-        of(({ small }) => small.mbit),
-        { atLeast: 0.95 },
-      ),
+      limited(`${what}: plan computed and applied`, "ms", appliedMs, 1000),
+      limited("the same: one rule changed", "ms", median(changedMs), 1000),
+      limited("the same: more memory of the data plane", "MB", moreMb, 30),
+      row("the same: one stream", "Mbit/s", median(rates.large), "two sites", median(rates.small), { atLeast: 0.95 }),
     ];
   } finally {
-    await pair.destroy();
+    for (const { pair } of hosts) await pair.destroy();
   }
+}
+
+type Host = Awaited<ReturnType<typeof startHost>>;
+
+/** A host that carries traffic to its one real peer, by one rule. */
+async function startHost(others: readonly PlanPeer[]) {
+  const pair = await startPair(["--workers", "1"], BUILT);
+  const { world } = pair;
+  await serveDownloads(world, "server");
+  const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
+  const peers = [planPeer(PEER_B, "b", ["10.71.2.2"], b), ...others];
+  await apply(pair.client("b"), PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], a)], REAL, [MEASURED]);
+  await apply(pair.client("a"), PEER_A, peers, REAL, [MEASURED]);
+  await pair.active("a");
+  return {
+    pair,
+    apply: (networks: readonly Network[], rules: readonly Rule[]) =>
+      apply(pair.client("a"), PEER_A, peers, networks, rules),
+    mbit: async (seconds: number) => mbitOf(await download(world, "client", SERVER, seconds)),
+    residentMb: () => residentMb(pidsOf(namespaceNamed(world.name("a")), /dataplane\/dist|wireguard-go/)),
+  };
 }
 
 /** Returns the milliseconds from networks and rules to the data plane's answer. */

@@ -10,6 +10,7 @@ import { type Dataplane, type DataplaneOptions, startDataplane } from "./datapla
 import { checkHost, inspectHost, traceHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
+import { returnMemoryWhenQuiet } from "./linux/memory-return.ts";
 import { HERE, type InnerNamespace, openInnerNamespace } from "./linux/namespace.ts";
 import { openPacketLog, receivePackets } from "./linux/netlink/packet-log.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
@@ -106,6 +107,7 @@ async function run(config: Config): Promise<void> {
     },
     "dataplane_started",
   );
+  returnMemoryWhenQuiet();
   const signal = await nextSignal();
   log.info({ signal, removes: config.removeOnStop }, "dataplane_stopping");
   await control.close();

@@ -31,7 +31,7 @@ export interface JournalStore {
 /** Kernel state that is missing, with the error of the program, if any. */
 export type Pending = Change & { readonly error?: string };
 
-/** wireguard-go listens to the events of all links, and exits if a burst of them overflows its netlink socket. */
+/** wireguard-go listens to the events of all the host's links, and exits if a burst of them overflows its netlink socket. */
 const LINK_CHANGES_AT_ONCE = 16;
 
 /** Makes one network namespace match its desired state. Call one method at a time. */
@@ -41,22 +41,29 @@ export class NamespaceWriter {
   sysctlFailures: readonly SysctlFailure[] = [];
   readonly #log: Log;
   readonly #store: JournalStore;
+  /** Whether no other program has links here, or listens to their events. */
+  readonly #isInner: boolean;
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
   #isChangedSinceApply = false;
 
-  constructor(access: KernelAccess, log: Log, store: JournalStore = { journal: {}, save: async () => {} }) {
+  /** @param store only for the host's namespace */
+  constructor(access: KernelAccess, log: Log, store?: JournalStore) {
     this.access = access;
     this.table = new TableWriter({ ...access, log });
     this.#log = log;
-    this.#store = store;
+    this.#store = store ?? { journal: {}, save: async () => {} };
+    this.#isInner = store === undefined;
   }
 
   /** @returns the lines that were missing, and whether another program had removed or changed the table. */
   async apply(desired: DesiredNamespace): Promise<{ readonly added: string[]; readonly lostTables: string[] }> {
     this.#errorsByLine.clear();
     const changes = changesBetween(desired, await this.observe());
-    await this.#runIp([...changes.linkRemovals, ...changes.creations]);
+    await this.#runIp([
+      ...(this.#isInner ? inOneGroup(changes.linkRemovals) : changes.linkRemovals),
+      ...changes.creations,
+    ]);
     // Foreign settings are restored while the old table still protects them, and written when the new table does.
     await this.#setSysctls(desired.sysctls.filter(({ path, isForeign }) => !isForeign || path in this.#store.journal));
     await this.#runIp(changes.foundations);
@@ -118,7 +125,8 @@ export class NamespaceWriter {
     const byFamily = Map.groupBy(changes.map(lineOf), (line) => FAMILY_FLAG.exec(line)?.[0].trim());
     // Links and addresses have no family. Routes need them, but the families are independent.
     const linkLines = byFamily.get(undefined) ?? [];
-    while (linkLines.length > 0) await this.#runLines(["ip"], linkLines.splice(0, LINK_CHANGES_AT_ONCE));
+    while (linkLines.length > 0)
+      await this.#runLines(["ip"], linkLines.splice(0, this.#isInner ? linkLines.length : LINK_CHANGES_AT_ONCE));
     await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
   }
 
@@ -137,6 +145,15 @@ export class NamespaceWriter {
     store.journal = journal;
     this.sysctlFailures = failures;
   }
+}
+
+/** The kernel pauses for tens of milliseconds after each deletion, but only once for a group of links. */
+function inOneGroup(deletions: readonly Change[]): readonly Change[] {
+  if (deletions.length < 2) return deletions;
+  return [
+    ...deletions.map(({ line, owner }) => ({ line: `${line.replace("link delete", "link set")} group 1`, owner })),
+    { line: "link delete group 1", owner: "host" },
+  ];
 }
 
 const lineOf = ({ line }: Change): string => line;

@@ -4,13 +4,14 @@ import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { startPool } from "../../linux/inner-sockets.ts";
 import { libc } from "../../linux/libc.ts";
+import { returnMemoryWhenQuiet } from "../../linux/memory-return.ts";
 import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
 import { openRawSockets } from "../ends/syn-packet.ts";
+import { buffers } from "../flows/buffer-pool.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
-import { returnMemoryWhenQuiet } from "./memory-return.ts";
 import { Successors, type ToFormerWorker } from "./successor.ts";
 import { HOST_NAMESPACE_FD, PACKET_LOG_FD, SUCCESSOR_FD } from "./worker-command.ts";
 import type { FromWorker, ToWorker } from "./worker-message.ts";
@@ -146,7 +147,10 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       onAbandoned: () => void stop(0),
       counts: () => started.counts,
     });
-    returnMemoryWhenQuiet(() => started.flowCount);
+    returnMemoryWhenQuiet(
+      () => started.flowCount,
+      () => buffers.clear(),
+    );
     send({ type: "ready" });
   } catch (error) {
     send({ type: "failed", reason: messageOf(error) });
