@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Each project is named for the question that its tests answer. */
 const project = (name: string, include: string[], options: Record<string, unknown> = {}) => ({
@@ -22,8 +23,19 @@ const computing = { maxWorkers: 2, isolate: false, sequence: { groupOrder: 0 } }
 /** These tests mostly wait for processes, timers and sockets, so more of them run at once than there are cores. */
 const waiting = { maxWorkers: 6, isolate: false, sequence: { groupOrder: 1 } };
 
+/** These files take a minute or more each. If one of them started last, the other workers would have nothing to do. */
+const LONG = /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard)\.test/;
+
+class LongFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (LONG.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
 export default defineConfig({
   test: {
+    sequence: { sequencer: LongFirst },
     projects: [
       project("unit", ["packages/*/test/unit/**/*.test.ts"], computing),
       project("property", ["packages/*/test/property/**/*.test.ts"], computing),
