@@ -84,11 +84,12 @@ function isUp(host: string): boolean {
 }
 
 function runOn(host: string, line: string, options?: RunOptions) {
-  // A busy host answers late. Commands with a time limit only ask whether it is up.
-  const connectSeconds = options?.timeoutMs === undefined ? 120 : 5;
   const ssh = [
-    ...["ssh", "-i", KEY, "-F", "none", "-o", "LogLevel=ERROR", "-o", `ConnectTimeout=${connectSeconds}`],
+    ...["ssh", "-i", KEY, "-F", "none", "-o", "LogLevel=ERROR", "-o", "ConnectTimeout=120"],
     ...["-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null"],
+    // A login takes an emulated host four seconds, so commands share one.
+    ...["-o", "ControlMaster=auto", "-o", `ControlPath=${join(FOLDER, host, "ssh")}`, "-o", "ControlPersist=10m"],
+    ...["-o", "ServerAliveInterval=15", "-o", "KexAlgorithms=curve25519-sha256"],
   ];
   return run("nsenter", inNetwork([...ssh, `root@${addressOf(host)}`, line]), options);
 }

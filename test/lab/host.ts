@@ -33,7 +33,7 @@ export const addressOf = (host: string): string => `10.77.0.${numberOf(host)}`;
 
 const BOOT_SECONDS = 120;
 /** A command that starts while its host goes down may never end. */
-const PROBE = { timeoutMs: 10_000 };
+const PROBE = { timeoutMs: 20_000 };
 
 /** A Debian host under systemd. */
 export class Host {
