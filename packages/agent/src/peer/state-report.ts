@@ -64,12 +64,13 @@ export function stateOfEnds(entry: End, exit: End): EndState {
   const states = [seenFromOutside(entry, exit, "source"), seenFromOutside(exit, entry, "target")];
   // A host that is down explains the faults at the other end.
   if (exit.isDown && !entry.isDown) states.reverse();
-  for (const state of WORST_FIRST) {
-    const found = states.filter((one) => one?.state === state);
-    const reason = found.find((one) => one?.reason !== undefined)?.reason;
-    if (found.length > 0) return reason === undefined ? { state } : { state, reason };
-  }
-  return { state: "unknown", reason: `neither ${entry.name} nor ${exit.name} has reported on it` };
+  const ranked = WORST_FIRST.flatMap((state) => states.filter((one): one is EndState => one?.state === state));
+  const [worst] = ranked;
+  if (worst === undefined)
+    return { state: "unknown", reason: `neither ${entry.name} nor ${exit.name} has reported on it` };
+  // Else either end may have the cause, and the other one only its effect.
+  const reasons = ranked.flatMap(({ reason }) => reason ?? []).slice(0, entry.isDown || exit.isDown ? 1 : 2);
+  return reasons.length === 0 ? { state: worst.state } : { state: worst.state, reason: reasons.join("; ") };
 }
 
 function seenFromOutside({ id, name, isDown, state }: End, other: End, role: string): EndState | undefined {

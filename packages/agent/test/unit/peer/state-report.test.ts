@@ -29,6 +29,14 @@ describe("the state of a service", () => {
     expect(stateOfEnds(end("b", broken), end("a", active))).toEqual(expected);
   });
 
+  it("has the reasons of both ends, because either may be the cause", () => {
+    const [effect, cause] = ["no handshake", "the port is taken"].map((reason) => ({
+      state: "degraded" as const,
+      reason,
+    }));
+    expect(stateOfEnds(end("a", effect), end("b", cause)).reason).toBe("at a: no handshake; at b: the port is taken");
+  });
+
   it("is inactive if a host is down, whatever that host reported last", () => {
     const down = end("b", active, { isDown: true });
     const other = end("a", { state: "inactive", reason: "no link" });
