@@ -54,6 +54,19 @@ describe("a restored host", () => {
     expect(site.finish().violations).toEqual([]);
   });
 
+  it("gets its services back if all clocks were six weeks ahead at the restore", () => {
+    const { site, world, owner } = siteWithServices();
+    site.write(owner, "service", owner.newServiceId(world.now));
+    world.runFor(1000);
+    for (const host of site.hosts) world.setClock(host, 42 * DAY_MS);
+    site.write(owner, "service", owner.newServiceId(world.now));
+    world.runFor(100);
+    site.restore(owner);
+    world.start(owner);
+    site.settle();
+    expect(site.finish().violations).toEqual([]);
+  });
+
   it("wins with a write that its slow clock dated before the ones that it lacks", () => {
     const { site, world, owner, other, third, kept } = siteWithServices();
     world.runFor(5000);

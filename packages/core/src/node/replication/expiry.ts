@@ -31,7 +31,8 @@ export function reviewExpired(state: NodeState, apply: Apply): boolean {
     const { key, record } = entry;
     if (!isExpired(record, forExpiry)) back.push(entry);
     else if (!isExpired(record, forErasure)) continue;
-    else if (record.owner === self) state.noteErased(record);
+    else if (record.owner === self && record.version > (state.flags.erasedUntil ?? 0))
+      state.setFlags({ erasedUntil: record.version });
     registry.forgetExpired(key);
     outbox.erase(key);
   }

@@ -156,8 +156,9 @@ export class OwnRecords {
         continue;
       if (!this.#isOutdated(record, now)) this.#issue(record.kind, record.id, { body: record.body });
       else {
-        registry.drop(key);
-        this.#state.noteErased(record);
+        // In memory it keeps older copies out, and returns if the clocks were wrong. On disk, the next start would renew it.
+        registry.expire(key);
+        this.#state.outbox.drop(key);
       }
     }
   }

@@ -217,11 +217,6 @@ export class NodeState {
     this.outbox.note(entry);
   }
 
-  /** Notes that an own record is gone for good, so that no older one is taken back. */
-  noteErased({ version }: SignedRecord): void {
-    if (version > (this.flags.erasedUntil ?? 0)) this.setFlags({ erasedUntil: version });
-  }
-
   setFlags(flags: NodeFlags): void {
     this.flags = { ...this.flags, ...flags };
     this.outbox.keepFlags(this.flags);
