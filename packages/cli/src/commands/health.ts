@@ -1,6 +1,6 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { type Config, currentCluster, endpointsOf } from "../config/config.ts";
+import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
@@ -8,12 +8,15 @@ import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
 import { acceptTimeoutMsOf, checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { savePeers } from "../session/update-config.ts";
 import { table } from "../view/table.ts";
 
 /** An agent to check. */
 interface Target {
   readonly context: string;
   readonly endpoint: string;
+  /** The same for all endpoints of one agent. */
+  readonly peerId?: string | undefined;
   /** `undefined` accepts any certificate, because no secret is sent. */
   readonly trust: Trust | undefined;
 }
@@ -29,7 +32,7 @@ interface Answer {
 export default class Health extends ClusterCommand {
   static override summary = "Check whether agents are running, or with --readyz whether they are ready.";
   static override description =
-    "Asks all endpoints of the current cluster, or the agent at --url. It needs no credentials. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
+    "Asks all agents of the current cluster, or the one at --url. An agent needs to answer at one of its endpoints only. It needs no credentials. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
   static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
@@ -41,12 +44,32 @@ export default class Health extends ClusterCommand {
     const { flags } = await this.parse(Health);
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
-    const agents = agentsToAsk(config, flags, flags["all-contexts"]);
-    const answers = await Promise.all(
-      agents.map((agent) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config))),
-    );
+    const askOne = (agent: Target) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config));
+    const askAll = async (agents: readonly Target[]) => {
+      const byPeer = [...Map.groupBy(agents, ({ peerId }) => peerId).values()];
+      const all = await Promise.all(byPeer.map((endpoints) => Promise.all(endpoints.map(askOne))));
+      return all.flatMap(withoutUnusedEndpoints);
+    };
+    const answers = await askAll(agentsToAsk(config, flags, flags["all-contexts"]));
+    const isOnlyFounderKnown = flags.url === undefined && currentCluster(config)?.peers.length === 1;
+    if (isOnlyFounderKnown && answers.every(({ status }) => status !== "no_answer"))
+      answers.push(...(await askAll(await this.#joinedSince(flags, config))));
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
+  }
+
+  /** Adds the hosts that have joined by ticket to the configuration. Returns none if the agent does not list them. */
+  async #joinedSince(flags: GlobalFlags, before: Config): Promise<Target[]> {
+    const known = new Set(currentCluster(before)?.peers.map(({ peer_id }) => peer_id));
+    try {
+      const session = await this.connect(flags);
+      savePeers(session, await session.client.allPeers());
+    } catch (error) {
+      if (!(failureFromClient(error) instanceof Failure)) throw error;
+    }
+    const cluster = currentCluster(readConfig(configPathOf(flags)));
+    const peers = cluster?.peers.filter(({ peer_id }) => !known.has(peer_id)) ?? [];
+    return cluster === undefined ? [] : targetsOf({ ...cluster, peers }, flags);
   }
 }
 
@@ -61,13 +84,22 @@ function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean
       "Add --url to check one agent, or create a cluster with arctic init.",
     );
   }
-  return clusters.flatMap((cluster) =>
-    endpointsOf(cluster).map((endpoint) => ({
-      context: cluster.name ?? cluster.cluster_id,
-      endpoint: checkedEndpoint(endpoint).text,
-      trust: givenTrust(flags) ?? trustOfCluster(cluster),
-    })),
-  );
+  return clusters.flatMap((cluster) => targetsOf(cluster, flags));
+}
+
+function targetsOf(cluster: KnownCluster, flags: GlobalFlags): Target[] {
+  return endpointsOf(cluster).map((endpoint) => ({
+    context: cluster.name ?? cluster.cluster_id,
+    endpoint: checkedEndpoint(endpoint).text,
+    peerId: cluster.peers.find(({ endpoints }) => endpoints.includes(endpoint))?.peer_id,
+    trust: givenTrust(flags) ?? trustOfCluster(cluster),
+  }));
+}
+
+/** A gateway also announces its LAN's address, which other sites do not reach. */
+function withoutUnusedEndpoints(answersOfPeer: readonly Answer[]): readonly Answer[] {
+  const answered = answersOfPeer.filter(({ status }) => status !== "no_answer");
+  return answered.length === 0 ? answersOfPeer : answered;
 }
 
 async function ask(agent: Target, isReadiness: boolean, timeoutMs: number, acceptTimeoutMs: number): Promise<Answer> {

@@ -77,7 +77,8 @@ function overviewText(
     section<Overview["networks"][number]>(
       [
         { head: "network", cell: ({ name }) => name },
-        state,
+        // No rule leads from this host into such a network.
+        { ...state, cell: (network) => (network.state === "unknown" ? "-" : network.state) },
         { head: "addresses", cell: ({ cidr }) => cidr },
         { head: "gateway", cell: ({ gateways }) => gateways.join(", ") },
       ],

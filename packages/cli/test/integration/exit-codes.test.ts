@@ -116,12 +116,12 @@ test("a broken configuration exits with 3 and its line", async () => {
   expect(JSON.parse(stderr)).toMatchObject({ code: "CONFIGURATION", error: expect.stringContaining(`${path}:`) });
 });
 
-test("health exits with 6 if some agents do not answer", async () => {
+test("health exits with 6 if some agents answer at none of their endpoints", async () => {
   const path = join(directory, "two.yaml");
-  const peer = (letter: string, endpoint: string) => ({
+  const peer = (letter: string, ...endpoints: string[]) => ({
     peer_id: `peer_01JD${letter.repeat(22)}`,
     name: letter,
-    endpoints: [endpoint],
+    endpoints,
     tls_fingerprint: "0".repeat(64),
   });
   const cluster = {
@@ -129,7 +129,7 @@ test("health exits with 6 if some agents do not answer", async () => {
     customer_id: `cust_01JD${"0".repeat(22)}`,
     client_id: `cli_01JD${"0".repeat(22)}`,
     client_secret: `sec_${"A".repeat(43)}`,
-    peers: [peer("A", url), peer("B", "http://127.0.0.1:1")],
+    peers: [peer("A", url, "http://127.0.0.1:2"), peer("B", "http://127.0.0.1:1")],
   };
   const config = { current_cluster: cluster.cluster_id, clusters: { [cluster.cluster_id]: cluster } };
   writeFileSync(path, JSON.stringify(config), { mode: 0o600 });

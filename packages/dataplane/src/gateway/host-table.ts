@@ -28,10 +28,10 @@ export interface HostRuleset {
 
 const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
 
-/** Pure. */
 /** The set of the destinations whose packets have lately run in a circle. */
 export const circledSet = (family: 4 | 6): string => `circled${family}`;
 
+/** Pure. */
 export function hostTable(ruleset: HostRuleset): TableParts {
   const lookups = lookupsFrom(ruleset.captures.routes);
   return {

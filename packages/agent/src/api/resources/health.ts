@@ -107,7 +107,8 @@ function license({ licenseState, node }: LocalPeer): Check {
   }
 }
 
-function members({ node }: LocalPeer): Check {
+function members(peer: LocalPeer): Check {
+  const { node } = peer;
   const others = node.peers.list().filter((view) => view.standing === "member");
   const { max_nodes } = node.cluster.license;
   if (others.length + 1 > max_nodes) {
@@ -120,7 +121,9 @@ function members({ node }: LocalPeer): Check {
   if (others.length > 0 && others.every((view) => view.link === undefined)) {
     return { name: "peers", status: "warning", reason: "there is no link to any other member at the moment" };
   }
-  const away = others.filter((view) => view.reachability === "unreachable").map((view) => view.peerId);
+  const away = others
+    .filter((view) => view.reachability === "unreachable")
+    .map(({ peerId }) => peer.nameOf(peerId) || peerId);
   if (away.length === 0) return { name: "peers", status: "ok" };
   return { name: "peers", status: "warning", reason: `not reachable from here: ${away.join(", ")}` };
 }
