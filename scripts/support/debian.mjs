@@ -30,6 +30,8 @@ export const benchPackages = {
   tempest: [...trafficPackages, "iperf3"],
   release: [...trafficPackages, "iperf3"],
   kernel: trafficPackages,
+  access: trafficPackages,
+  memory: trafficPackages,
   limits: trafficPackages,
   steady: [...trafficPackages, "iperf3"],
 };
