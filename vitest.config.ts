@@ -24,7 +24,8 @@ const computing = { maxWorkers: 2, isolate: false, sequence: { groupOrder: 0 } }
 const waiting = { maxWorkers: 6, isolate: false, sequence: { groupOrder: 1 } };
 
 /** These files take a minute or more each. If one of them started last, the other workers would have nothing to do. */
-const LONG = /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard)\.test/;
+const LONG =
+  /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard)\.test/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
