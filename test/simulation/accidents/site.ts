@@ -76,10 +76,9 @@ export class Site {
   }
 
   revokeHost(at: SimPeer, operator: OperatorKey, host: SimPeer): void {
-    const record = revoke(this.#decider(at, operator), host.identity.peerId, "gone");
-    // A host that has not heard of the admin's end accepts this. The model expects the revoked host to stay a member.
-    if (this.#revokedAdmins.has(operator.clientId)) this.world.feed(at, { type: "decide", records: [record] });
-    else if (this.#decide(at, record)) this.world.ended.add(host);
+    // Agents refuse the requests of a revoked admin. The simulation of membership has those who get around that.
+    if (this.#revokedAdmins.has(operator.clientId)) return;
+    if (this.#decide(at, revoke(this.#decider(at, operator), host.identity.peerId, "gone"))) this.world.ended.add(host);
   }
 
   revokeAdmin(at: SimPeer, { clientId }: OperatorKey): void {
