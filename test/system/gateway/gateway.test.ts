@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
-import { compare, scenarioText } from "./compare.ts";
+import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
@@ -9,9 +9,15 @@ const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { ne
   needs === undefined ? [name as ConfigurationName] : [],
 );
 
+/** The exit loses its address while a server still sends to it, and a wide route leads to the uplink. */
+const LOST_ADDRESS: Scenario = {
+  ...{ entry: "blank", exit: "static-routes", layout: "gateways" },
+  ...{ routes: "everything", configured: "after", event: "exit-address-gone" },
+};
+
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.
-  test.each(sampleOf(1, 4, names).map((scenario) => [scenarioText(scenario), scenario] as const))(
+  test.each([...sampleOf(1, 4, names), LOST_ADDRESS].map((scenario) => [scenarioText(scenario), scenario] as const))(
     "clients and servers see no difference with %s",
     async (_, scenario) => expect(await compare(scenario)).toEqual([]),
     240_000,

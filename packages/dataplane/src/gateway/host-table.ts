@@ -1,3 +1,4 @@
+import { contains } from "@arctic/core/match";
 import { type Cidr, formatAddress, formatCidr, outermost, Prefixes } from "../addresses/cidr.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
@@ -223,7 +224,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
   const refusals = [...byLength.values()].map((networks) => ({
     rank: networks[0]?.prefix ?? 0,
-    rule: `${addressIn("daddr", networks)} reject with icmpx type host-unreachable`,
+    rule: `${addressIn("daddr", networks)} goto lost_network`,
   }));
   const closed = FAMILIES.flatMap((family) => {
     const isAll = family === 6 && openedLinks.areAll6;
@@ -244,6 +245,8 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
       name: "circle",
       rules: addressInAny("saddr", lans).map((match) => `${match} goto circled`),
     },
+    // An error to a server in that network would follow the default route, too, and quotes the packet.
+    { name: "lost_network", rules: [`iifname ${OUR_LINKS} reject with icmpx type host-unreachable`, "drop"] },
     {
       name: "to_exit_networks",
       rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
@@ -256,10 +259,22 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
         `oifname ${OUR_LINKS} return`,
         `iifname ${OUR_LINKS} goto to_exit_networks`,
         ...(serviceLinks.length === 0 ? [] : [`iifname ${names(serviceLinks)} drop`]),
+        // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
+        ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),
         ...closed,
       ],
     },
   ];
+}
+
+/** Matches packets whose source and destination lie in the same network. A network around one of the LANs does not count. */
+function withinOne(networks: readonly Cidr[], lans: readonly Cidr[]): string[] {
+  const innermost = networks.filter((one) => !lans.some((lan) => one.prefix < lan.prefix && contains(one, lan)));
+  return [...Map.groupBy(innermost, ({ family, prefix }) => `${family} ${prefix}`).values()].flatMap((alike) => {
+    const [{ family, prefix } = { family: 4, prefix: 0 } as const] = alike;
+    const pairs = alike.map(({ network }) => formatAddress({ family, value: network })).map((one) => `${one} . ${one}`);
+    return `${keyExpression({ family, sourceLength: prefix, destinationLength: prefix })} { ${pairs.join(", ")} }`;
+  });
 }
 
 /** Sends a server's answer from another port into the veth, to the client that asked. nftables/udp-answers.ts explains why. */
