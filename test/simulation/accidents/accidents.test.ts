@@ -67,6 +67,18 @@ describe("a restored host", () => {
     expect(site.finish().violations).toEqual([]);
   });
 
+  it("from an old backup keeps a service that it wrote while all clocks were a year behind", () => {
+    const { site, world, owner } = siteWithServices();
+    site.passWeeks(6);
+    for (const host of site.hosts) world.setClock(host, -YEAR_MS);
+    site.write(owner, "service", owner.newServiceId(world.now));
+    world.runFor(1000);
+    site.restore(owner);
+    world.start(owner);
+    site.settle();
+    expect(site.finish().violations).toEqual([]);
+  });
+
   it("wins with a write that its slow clock dated before the ones that it lacks", () => {
     const { site, world, owner, other, third, kept } = siteWithServices();
     world.runFor(5000);

@@ -180,9 +180,11 @@ export class OwnRecords {
    */
   #isOutdated(record: SignedRecord, now: Millis): boolean {
     const expiredBefore = now - LIMITS.retentionMs;
-    const isOldCopy =
-      this.#state.time.storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
-    return isOldCopy && record.kind !== "peer" && isExpired(record, now) && !this.#written.has(recordKey(record));
+    const [key, { storedAt }] = [recordKey(record), this.#state.time];
+    const isOldCopy = storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
+    // A slow clock has dated a record that seems older than the copy, but is not in it.
+    const isBackdated = !this.#storedByKey.has(key) && versionAt(record.version) < storedAt;
+    return isOldCopy && !isBackdated && record.kind !== "peer" && isExpired(record, now) && !this.#written.has(key);
   }
 
   #isOfThisRun(record: SignedRecord): boolean {
