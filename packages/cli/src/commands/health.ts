@@ -88,12 +88,16 @@ function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean
 }
 
 function targetsOf(cluster: KnownCluster, flags: GlobalFlags): Target[] {
-  return endpointsOf(cluster).map((endpoint) => ({
-    context: cluster.name ?? cluster.cluster_id,
-    endpoint: checkedEndpoint(endpoint).text,
-    peerId: cluster.peers.find(({ endpoints }) => endpoints.includes(endpoint))?.peer_id,
-    trust: givenTrust(flags) ?? trustOfCluster(cluster),
-  }));
+  return endpointsOf(cluster).flatMap((endpoint) => {
+    // Two sites may have the same LAN address. Only the certificate then tells which of them has answered.
+    const peers = cluster.peers.filter(({ endpoints }) => endpoints.includes(endpoint));
+    return peers.map(({ peer_id, tls_fingerprint }) => ({
+      context: cluster.name ?? cluster.cluster_id,
+      endpoint: checkedEndpoint(endpoint).text,
+      peerId: peer_id,
+      trust: givenTrust(flags) ?? (peers.length > 1 ? pinned(tls_fingerprint) : trustOfCluster(cluster)),
+    }));
+  });
 }
 
 /** A gateway also announces its LAN's address, which other sites do not reach. */
