@@ -1,4 +1,5 @@
 import { etc } from "@noble/ed25519";
+import { base64urlFromBytes } from "../encoding/base64url.ts";
 import { equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
 import { FIELD, GROUP_ORDER, isTorsionFree, littleEndian } from "./noble-crypto.ts";
@@ -17,6 +18,7 @@ export interface NodeCryptoModule {
 /** The last byte of each algorithm's object identifier (RFC 8410 section 3). */
 const X25519 = 0x6e;
 const ED25519 = 0x70;
+const MOST_PARSED_KEYS = 2048;
 
 /**
  * A provider over Node's own `node:crypto` (OpenSSL), some ten times as fast as noble: `cryptoFromNode(await
@@ -24,11 +26,13 @@ const ED25519 = 0x70;
  * both accept the same signatures. Needs Node 22.
  */
 export function cryptoFromNode(node: NodeCryptoModule): Crypto {
+  const privateKeyFrom = parsedOnce((key) => node.createPrivateKey(pkcs8(ED25519, key)));
+  const publicKeyFrom = parsedOnce((key) => node.createPublicKey(spki(ED25519, key)));
   return {
-    sign: (key, message) => new Uint8Array(node.sign(null, message, pkcs8(ED25519, key))),
+    sign: (key, message) => new Uint8Array(node.sign(null, message, privateKeyFrom(key))),
     verify: (key, message, signature) => {
       try {
-        return node.verify(null, message, spki(ED25519, key), signature);
+        return node.verify(null, message, publicKeyFrom(key), signature);
       } catch {
         return false;
       }
@@ -36,14 +40,26 @@ export function cryptoFromNode(node: NodeCryptoModule): Crypto {
     isTorsionFree: (key) => isTorsionFreeByX25519(node, key),
     publicKeyOf: (key) => {
       // Deno derives a public key only from a key object.
-      const privateKey = node.createPrivateKey(pkcs8(ED25519, key));
-      const publicKey = node.createPublicKey(privateKey as never) as {
+      const publicKey = node.createPublicKey(privateKeyFrom(key)) as {
         export(as: { format: "der"; type: "spki" }): Uint8Array;
       };
       return new Uint8Array(publicKey.export({ format: "der", type: "spki" }).subarray(-32));
     },
     sha256: (bytes) => new Uint8Array(node.hash("sha256", bytes, "buffer")),
     randomBytes: (length) => new Uint8Array(node.randomBytes(length)),
+  };
+}
+
+/** Keeps the key objects that `parse` makes. Node needs longer to parse a key than to use it, and few keys sign most records. */
+function parsedOnce(parse: (key: Uint8Array) => unknown): (key: Uint8Array) => never {
+  const parsed = new Map<string, unknown>();
+  return (key) => {
+    const name = base64urlFromBytes(key);
+    if (!parsed.has(name)) {
+      if (parsed.size === MOST_PARSED_KEYS) parsed.clear();
+      parsed.set(name, parse(key));
+    }
+    return parsed.get(name) as never;
   };
 }
 
