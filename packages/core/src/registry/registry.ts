@@ -171,7 +171,8 @@ export class Registry {
       .flatMap(({ record }) => (isTombstone(record) ? [] : [record]));
   }
 
-  #count({ kind, owner, ...record }: SignedRecord, change: 1 | -1): void {
+  #count(record: SignedRecord, change: 1 | -1): void {
+    const { kind, owner } = record;
     const isDead = "deleted" in record;
     this.#countByQuota.set(`${owner}|${this.quotaOf(kind)}|${isDead}`, this.countOf(kind, owner, isDead) + change);
   }
