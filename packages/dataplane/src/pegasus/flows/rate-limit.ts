@@ -11,6 +11,14 @@ export interface PathModel {
   readonly gain: number;
 }
 
+/** The kernel's latest measurements of a path. */
+export interface PathSample {
+  readonly roundTripMs: number;
+  readonly deliveredPerMs: number;
+  /** The share of the unacknowledged packets that count as lost. */
+  readonly lostShare: number;
+}
+
 /** A delay up to this one is noise. On a slow line, the packets of one burst also wait for each other. */
 const NOISE_MS = 8;
 const BURST_BYTES = 3000;
@@ -19,17 +27,35 @@ const DRAINING_SHARE = 0.92;
 const PROBING_SHARE = 1.25;
 /** A rate that changes by less than this factor has stopped growing. */
 const GROWTH = 1.03;
+/** A queue that loses more than this share overflows. Random loss is lower. */
+const OVERFLOW_SHARE = 0.1;
+/** BBR remembers its highest rate for this many round trips. */
+const MEMORY_ROUND_TRIPS = 10;
 
 export class RateLimit {
   #grown = { bytesPerMs: 0, atMs: 0 };
+  /** The highest rate since the queue has overflowed. The line may have become slower than BBR remembers. */
+  #overflow: { bytesPerMs: number; readonly untilMs: number } | undefined;
 
   /** The most bytes to send in a millisecond. Undefined if BBR may choose. */
-  next({ bytesPerMs, leastRoundTripMs, gain }: PathModel, roundTripMs: number, nowMs: number): number | undefined {
-    const isQueued = roundTripMs - leastRoundTripMs > NOISE_MS + BURST_BYTES / bytesPerMs;
+  next(model: PathModel, sample: PathSample, nowMs: number): number | undefined {
+    const { leastRoundTripMs, gain } = model;
+    const { roundTripMs } = sample;
+    const isQueued = roundTripMs - leastRoundTripMs > NOISE_MS + BURST_BYTES / model.bytesPerMs;
+    const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));
     if (!isQueued || bytesPerMs > GROWTH * this.#grown.bytesPerMs) this.#grown = { bytesPerMs, atMs: nowMs };
-    if (!isQueued) return undefined;
+    if (!isQueued && bytesPerMs === model.bytesPerMs) return undefined;
     // BBR's start ends three round trips after the line is full. Meanwhile it would overflow most queues.
     const isFull = gain > PROBING_SHARE && nowMs - this.#grown.atMs > roundTripMs / 2;
     return (gain > 1 && !isFull ? PROBING_SHARE : DRAINING_SHARE) * bytesPerMs;
+  }
+
+  #rateSinceOverflow({ roundTripMs, deliveredPerMs, lostShare }: PathSample, isQueued: boolean, nowMs: number): number {
+    if (nowMs > (this.#overflow?.untilMs ?? nowMs)) this.#overflow = undefined;
+    if (isQueued && lostShare > OVERFLOW_SHARE)
+      this.#overflow ??= { bytesPerMs: 0, untilMs: nowMs + MEMORY_ROUND_TRIPS * roundTripMs };
+    if (this.#overflow === undefined) return Number.POSITIVE_INFINITY;
+    this.#overflow.bytesPerMs = Math.max(this.#overflow.bytesPerMs, deliveredPerMs);
+    return this.#overflow.bytesPerMs;
   }
 }

@@ -180,9 +180,9 @@ export class PegasusLink implements SessionLink {
     limitUnsent(this.#socket, bytes);
   }
 
-  #limitRate({ roundTripMs, isIdle }: PathMeasure): void {
-    const model = isIdle ? undefined : modelOf(this.#socket);
-    const limit = model && this.#rateLimit.next(model, roundTripMs, this.#adaptedAt);
+  #limitRate(path: PathMeasure): void {
+    const model = path.isIdle ? undefined : modelOf(this.#socket);
+    const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);
     if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
     clearTimeout(this.#limitTimer);
     // A slow link writes too seldom to notice BBR's next probe.

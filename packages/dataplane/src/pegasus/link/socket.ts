@@ -20,7 +20,7 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import type { PathModel } from "../flows/rate-limit.ts";
+import type { PathModel, PathSample } from "../flows/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
 
 /**
@@ -167,9 +167,7 @@ const BBR_INFO_BYTES = 20;
 const BBR_UNIT_GAIN = 256;
 
 /** The kernel's measurements of a connection. */
-export interface PathMeasure {
-  /** Smoothed round-trip time. */
-  readonly roundTripMs: number;
+export interface PathMeasure extends PathSample {
   /** The rate at which the kernel sends now. */
   readonly bytesPerMs: number;
   /** Whether the other side has acknowledged everything. */
@@ -187,20 +185,27 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   return {
     roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
+    deliveredPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
+    lostShare: info.readUInt32LE(LOST_AT) / Math.max(FEWEST_PACKETS, info.readUInt32LE(UNACKED_AT)),
     isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
 }
 
+/** One or two lost packets among a few are no share to go by. */
+const FEWEST_PACKETS = 30;
+
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
 const info = Buffer.alloc(168);
 const infoLength = Buffer.alloc(4);
 const UNACKED_AT = 24;
+const LOST_AT = 32;
 const RTT_AT = 68;
 const RESENT_AT = 100;
 const PACING_AT = 104;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
+const DELIVERY_AT = 160;
 
 const AF_INET = 2;
 const AF_INET6 = 10;

@@ -4,27 +4,45 @@ import { RateLimit } from "../../../../src/pegasus/flows/rate-limit.ts";
 const STARTING = 2.89;
 /** A line of 10 Mbit/s and 100 ms. */
 const path = (gain: number, bytesPerMs = 1250) => ({ bytesPerMs, leastRoundTripMs: 100, gain });
+const sample = (roundTripMs: number, lostShare = 0, deliveredPerMs = 1250) => ({
+  roundTripMs,
+  lostShare,
+  deliveredPerMs,
+});
 
 test.each([0.75, 1, 1.25, STARTING])("without a queue, BBR chooses the rate at a gain of %f", (gain) => {
-  expect(new RateLimit().next(path(gain), 108, 0)).toBeUndefined();
+  expect(new RateLimit().next(path(gain), sample(108), 0)).toBeUndefined();
 });
 
 test("with a queue, a link sends less than the line's rate, except in BBR's probes", () => {
   const limit = new RateLimit();
-  expect(limit.next(path(1), 130, 0)).toBeLessThan(1250);
-  expect(limit.next(path(1.25), 130, 1000)).toBe(1.25 * 1250);
+  expect(limit.next(path(1), sample(130), 0)).toBeLessThan(1250);
+  expect(limit.next(path(1.25), sample(130), 1000)).toBe(1.25 * 1250);
 });
 
 test("the time that a slow line takes for two packets is no queue", () => {
-  expect(new RateLimit().next(path(1, 125), 130, 0)).toBeUndefined();
+  expect(new RateLimit().next(path(1, 125), sample(130), 0)).toBeUndefined();
 });
 
 test("a start beside a neighbour's queue goes on while the rate grows, and ends when it stays", () => {
   const limit = new RateLimit();
   for (let round = 0; round < 10; round += 1) {
     const rate = 500 * 1.1 ** round;
-    expect(limit.next(path(STARTING, rate), 200, 200 * round)).toBeGreaterThan(rate);
+    expect(limit.next(path(STARTING, rate), sample(200), 200 * round)).toBeGreaterThan(rate);
   }
   const last = 500 * 1.1 ** 9;
-  expect(limit.next(path(STARTING, last), 200, 2000)).toBeLessThan(last);
+  expect(limit.next(path(STARTING, last), sample(200), 2000)).toBeLessThan(last);
+});
+
+test("after a queue has overflowed, the rate since then counts until BBR has forgotten the old one", () => {
+  const limit = new RateLimit();
+  expect(limit.next(path(1), sample(200, 0.3, 600), 0)).toBeLessThan(600);
+  expect(limit.next(path(1), sample(100, 0, 300), 500)).toBeCloseTo(0.92 * 600);
+  expect(limit.next(path(1.25), sample(100, 0, 700), 1000)).toBe(1.25 * 700);
+  expect(limit.next(path(1), sample(100, 0, 700), 2001)).toBeUndefined();
+});
+
+test("loss without a queue, or little of it, does not lower the rate", () => {
+  expect(new RateLimit().next(path(1), sample(100, 0.3, 600), 0)).toBeUndefined();
+  expect(new RateLimit().next(path(1), sample(200, 0.05, 600), 0)).toBeCloseTo(0.92 * 1250);
 });
