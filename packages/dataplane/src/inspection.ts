@@ -45,11 +45,16 @@ export async function traceHost(
   const { links, routes, allocations } = host.hostInfo;
   // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
   const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
-  const findings = [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...conflicts];
+  const findingsFor = (serviceId: string): HostFinding[] => {
+    const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
+    // Probes show whether a closed port stops anything.
+    const stopping = conflicts.filter(({ isClosedPort, part }) => !isClosedPort || (part === "tunnel" && !isProbed));
+    return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
+  };
   const trace = await traceHere(request, {
     ...{ plan, links, routes, chains, observation, hasVeth: !options.host.isInPlace },
     pegasusPlan: pegasusPlanFrom(plan, allocations, dataplane.exits, options),
-    faults: ({ service_id }, part) => faultsOf(findings, service_id, part),
+    faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
     probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
     host: createHostAddresses(() => performance.now()),
     runner,

@@ -17,6 +17,8 @@ export interface Finding {
   readonly part: "all" | "tcp" | "tunnel" | "route" | "speed" | "nothing";
   /** Absent if it concerns all services. */
   readonly serviceId?: string;
+  /** Whether it is about one of the data plane's own ports. Traffic may pass all the same, because this host dials, too. */
+  readonly isClosedPort?: true;
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
 }
@@ -170,7 +172,7 @@ function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp",
     if (first?.type !== "dropped" || passages.some(({ type }) => type !== "dropped")) return [];
     return [dropText(first.chain, chains, what, [{ family, protocol, port }])];
   });
-  return [...new Set(texts)].map((text) => ({ part: protocol === "tcp" ? "tcp" : "tunnel", text }));
+  return [...new Set(texts)].map((text) => ({ part: protocol === "tcp" ? "tcp" : "tunnel", isClosedPort: true, text }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {

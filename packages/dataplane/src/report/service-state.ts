@@ -26,7 +26,10 @@ interface Observed {
 /** Returns a function for the state of each service. It evaluates shared parts once. */
 export function serviceStates(observed: Observed): (service: PlanService) => ServiceState {
   const { kernel, conflicts } = observed;
-  const conflictsByService = Map.groupBy(conflicts, ({ serviceId }) => serviceId);
+  const conflictsByService = Map.groupBy(
+    conflicts.filter(({ isClosedPort }) => !isClosedPort),
+    ({ serviceId }) => serviceId,
+  );
   const stops = (serviceId: string, ...parts: Finding["part"][]): string[] =>
     [...(conflictsByService.get(undefined) ?? []), ...(conflictsByService.get(serviceId) ?? [])]
       .filter(({ part }) => parts.includes(part))
@@ -39,7 +42,10 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
     entry: perPeer((peerId) => linkFaults(observed, peerId, true)),
     exit: perPeer((peerId) => linkFaults(observed, peerId, false)),
   };
-  const tunnelFaults = perPeer((peerId) => faultsOfTunnel(observed, peerId, pendingFaults));
+  const tunnelFaults = perPeer((peerId) => {
+    const faults = faultsOfTunnel(observed, peerId, pendingFaults);
+    return faults.length === 0 ? [] : [...faults, ...closedPorts(observed, "tunnel")];
+  });
   const probedAt = perPeer((peerId) => {
     const ageMs = tunnelStatusOf(kernel, peerId)?.probeAgeMs;
     return ageMs === undefined ? {} : { probed_at: new Date(observed.now - ageMs).toISOString() };
@@ -97,12 +103,19 @@ function sysctlFaults({ sysctlFailures }: KernelReport): string[] {
   return [`a setting could not be written: ${sysctlFailures.map(({ command }) => command).join(", ")}`];
 }
 
+/** A closed port is a fault only while nothing crosses to the peer. */
+const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): string[] =>
+  conflicts.filter((one) => one.isClosedPort && one.part === part).map(({ text }) => text);
+
 /** An entry needs an open link. An exit knows only of those that it dials itself. */
-function linkFaults({ plan, pegasus }: Observed, peerId: string, isEntry: boolean): string[] {
+function linkFaults(observed: Observed, peerId: string, isEntry: boolean): string[] {
+  const { plan, pegasus } = observed;
   if (pegasus.type === "failed") return [pegasus.reason];
   const link = pegasus.counters.links.find((one) => one.peerId === peerId);
-  if (link === undefined || link.open > 0 || (link.lastError === undefined && !isEntry)) return [];
-  return [`no link to ${nameOfPeer(plan, peerId)}: ${link.lastError ?? "no answer yet"}`];
+  if (link !== undefined && link.open > 0) return [];
+  const closed = closedPorts(observed, "tcp");
+  if (link === undefined || (link.lastError === undefined && !isEntry)) return isEntry ? [] : closed;
+  return [`no link to ${nameOfPeer(plan, peerId)}: ${link.lastError ?? "no answer yet"}`, ...closed];
 }
 
 function tunnelStatusOf({ desired, tunnelPeers }: KernelReport, peerId: string): TunnelPeerStatus | undefined {

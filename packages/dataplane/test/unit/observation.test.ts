@@ -133,3 +133,19 @@ test("a setting that could not be written is reported with its command", () => {
     "inactive: a setting could not be written: sysctl -w a=1",
   );
 });
+
+test("a closed port of this host is a reason only while nothing crosses to the peer", () => {
+  const closed = (["tcp", "tunnel"] as const).map(
+    (part) => ({ part, isClosedPort: true, text: `${part} is closed` }) as const,
+  );
+  const observed = (report, pegasus, own = PLAN) => observationFrom(own, report, pegasus, NOW, closed).services[0];
+  const exit = plan([{ ...routed("exit"), peer_id: PEER_B }]);
+  const undialled = { type: "running", counters: { services: [], links: [] } };
+  const silent = kernel({ tunnelPeers: new Map([[KEY, { ...SILENT, handshakeAt: undefined }]]) });
+  expect(observed(kernel(), running())).toMatchObject({ state: "active" });
+  expect(observed(kernel(), undialled)).toMatchObject({ state: "active" });
+  expect(observed(kernel(), running(), exit)).toMatchObject({ state: "active" });
+  expect(observed(kernel(), undialled, exit)?.reason).toBe("TCP is not carried: tcp is closed");
+  expect(observed(kernel(), running("refused"))?.reason).toMatch(/refused; TCP is not carried: tcp is closed$/);
+  expect(observed(silent, running())?.reason).toMatch(/tunnel is closed$/);
+});
