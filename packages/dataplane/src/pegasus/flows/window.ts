@@ -99,14 +99,17 @@ export class ReceiveWindow {
 
   /**
    * Returns the credit to send now, which is 0 until it reaches a quarter of the window. The window first doubles if a
-   * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up.
+   * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up. It shrinks by a quarter if
+   * more than half of it waits for the reader, because such a queue only costs memory.
    * @param outOfOrderBytes the buffered bytes that wait for a lost packet, not for the reader.
    * @param mostBytes the largest window that there is memory for. A larger one shrinks as its credit is used.
    */
   credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number, mostBytes = MAX_WINDOW_BYTES): number {
     const quarter = Math.min(this.#size, mostBytes) / 4;
-    if (this.#arrived >= quarter && this.#buffered - outOfOrderBytes < quarter) {
-      if (nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs) this.#size *= 2;
+    const unread = this.#buffered - outOfOrderBytes;
+    if (this.#arrived >= quarter && (unread < quarter || unread > 2 * quarter)) {
+      if (unread > quarter) this.#size = Math.min(this.#size, Math.max(INITIAL_WINDOW_BYTES, Math.floor(3 * quarter)));
+      else if (nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs) this.#size *= 2;
       this.#arrived = 0;
       this.#quarterAt = nowMs;
     }

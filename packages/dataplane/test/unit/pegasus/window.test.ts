@@ -69,6 +69,19 @@ describe("a receiver", () => {
     expect(window.credit(INITIAL_WINDOW_BYTES, 0, 100)).toBe(INITIAL_WINDOW_BYTES);
   });
 
+  test("shrinks a large window whose data waits for a slower reader, and never leaves that reader without data", () => {
+    const [receiver, sender] = [new ReceiveWindow(16 << 20), new SendWindow(16 << 20)];
+    const read = 32 * 1024;
+    for (let now = 0; now < 10_000; now += 1) {
+      const bytes = Math.min(sender.available, 2 * read);
+      sender.spend(bytes);
+      receiver.receive(bytes);
+      expect(receiver.buffered).toBeGreaterThanOrEqual(read);
+      sender.grant(passOn(receiver, read, now, 2));
+    }
+    expect(receiver.size).toBeLessThanOrEqual(2 * INITIAL_WINDOW_BYTES);
+  });
+
   test("allows a megabyte after the first round trip", () => {
     const window = new ReceiveWindow();
     let allowed = INITIAL_WINDOW_BYTES;
