@@ -15,6 +15,8 @@ export interface ProcessSize {
 const CHECK_EVERY_MS = 5000;
 /** The process is quiet if it uses less of a processor than this. */
 const QUIET_SHARE = 0.1;
+/** A collection also discards optimised code, so the next load starts slowly. Shorter pauses belong to a load. */
+const QUIET_CHECKS = 4;
 const WORTH_BYTES = 16 * 1024 * 1024;
 
 /** @param release lets go of the memory that the program keeps for reuse. */
@@ -23,11 +25,12 @@ export function returnMemoryWhenQuiet(flowCount = (): number => 0, release = ():
   const startBytes = size().residentBytes;
   // The first collection takes what the start has left.
   let last = { residentBytes: 0, flows: 0 };
+  let quietChecks = QUIET_CHECKS;
   let usedBefore = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(usedBefore);
-    const isQuiet = (user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS;
-    if (isQuiet && isWorthCollecting(size(), last, startBytes)) {
+    quietChecks = (user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS ? quietChecks + 1 : 0;
+    if (quietChecks >= QUIET_CHECKS && isWorthCollecting(size(), last, startBytes)) {
       release();
       returnMemory();
       last = size();
