@@ -1,3 +1,4 @@
+import koffi from "koffi";
 import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SocketError } from "./libc.ts";
 
 /**
@@ -16,14 +17,19 @@ interface Stock {
 
 /** Sockets are ordered this many at a time, so that the pool's thread wakes up rarely. */
 const BATCH = 16;
-/** koffi throws if too many calls wait for the pool. */
-const MAX_ORDERED = 4 * BATCH;
+/** The most calls for which koffi can keep memory. It maps and unmaps that of each further one, which costs more than the call. */
+const MAX_ORDERED = 2 * BATCH;
 const DOMAIN = { 4: 2, 6: 10 } as const;
 const TYPE = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
 const stocks: Readonly<Record<4 | 6, Stock>> = {
   4: { spare: [], waiting: [], ordered: 0 },
   6: { spare: [], waiting: [], ordered: 0 },
 };
+
+/** Call it before the first use of the C library. */
+export function reserveCallMemory(): void {
+  koffi.config({ resident_async_pools: MAX_ORDERED });
+}
 
 /** Starts the pool's threads in this thread's namespace. It keeps no socket, because one of root's could not share a port. */
 export function startPool(): Promise<void> {
@@ -53,7 +59,7 @@ export function innerSocket(family: 4 | 6): Promise<number> {
 
 function orderIfDue(family: 4 | 6): void {
   const stock = stocks[family];
-  if (stock.ordered >= MAX_ORDERED || stock.spare.length + stock.ordered - stock.waiting.length >= BATCH) return;
+  if (stock.ordered + BATCH > MAX_ORDERED || stock.spare.length + stock.ordered - stock.waiting.length >= BATCH) return;
   stock.ordered += BATCH;
   const deliver = (_error: unknown, fd: number): void => {
     stock.ordered -= 1;

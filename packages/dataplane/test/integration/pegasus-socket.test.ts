@@ -106,17 +106,16 @@ describe("an accepted connection", () => {
     expect(bye.toString()).toBe("bye");
   });
 
-  test("no longer keeps its server open after adoption", async () => {
+  test("stays open after its server has stopped listening", async () => {
     const server = net.createServer({ pauseOnConnect: true });
     const accepted = once(server, "connection") as Promise<[net.Socket]>;
     const client = net.connect(await listen(server), "127.0.0.1");
     cleanUps.push(() => client.destroy());
     const adopted = adoptAccepted((await accepted)[0], collector(() => true).onread);
     cleanUps.push(() => adopted.destroy());
-    const closed = once(server, "close");
     server.close();
-    await closed;
-    expect(adopted.destroyed).toBe(false);
+    adopted.write("still here");
+    expect(String(await once(client, "data"))).toBe("still here");
   });
 });
 

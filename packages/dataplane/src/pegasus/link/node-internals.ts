@@ -22,7 +22,6 @@ export interface OnRead {
 interface SocketOptions extends net.SocketConstructorOpts {
   readonly destroy?: (this: net.Socket, error: Error | null, callback: (error?: Error | null) => void) => void;
   readonly pauseOnCreate?: boolean;
-  readonly manualStart?: boolean;
 }
 
 /** A socket on a bound, unconnected descriptor. It reads nothing until it is connected and resumed. */
@@ -36,39 +35,47 @@ export function plainSocket(onread: OnRead): net.Socket {
   return new net.Socket(spliceOptions(onread));
 }
 
-/**
- * Moves an accepted, paused connection to a new socket that reads through `onread`. The new socket stays paused until
- * it is resumed. Do not use the old one afterwards.
- */
+/** Makes an accepted, paused connection read through `onread` when it is resumed. */
 export function adoptAccepted(accepted: net.Socket, onread: OnRead): net.Socket {
-  // Node's types declare `handle` only for users' own handles. Node's server passes its TCP handle in the same way.
-  const owner = accepted as unknown as { _handle: NonNullable<net.SocketConstructorOpts["handle"]> | null };
-  const handle = owner._handle ?? undefined;
-  owner._handle = null;
-  // Without its handle, the old socket closes nothing, but the server stops counting it.
-  accepted.destroy();
-  const options: SocketOptions = { handle, manualStart: true, ...spliceOptions(onread) };
-  return new net.Socket(options);
+  const options = spliceOptions(onread);
+  if (!setOnRead(accepted, options.onread)) throw new Error("this Node cannot read into one buffer: use Node 22 or 24");
+  accepted.allowHalfOpen = true;
+  accepted._destroy = options.destroy;
+  return accepted;
 }
 
-/**
- * Makes an open socket read into one buffer, which saves an allocation for each read. Node offers `onread` only for
- * sockets that it connects itself, so this sets the same private properties. If Node lacks them, the socket keeps
- * emitting `data` events.
- */
-export function readInto(socket: net.Socket, { buffer, callback }: OnRead): void {
-  const symbols = Object.getOwnPropertySymbols(socket);
-  const [kBuffer, kCallback] = ["kBuffer", "kBufferCb"].map((name) => symbols.find((one) => one.description === name));
+/** Makes an open socket read into one buffer, which saves an allocation for each read. If Node cannot, it keeps emitting `data`. */
+export function readInto(socket: net.Socket, onread: OnRead): void {
+  setOnRead(socket, onread);
+}
+
+/** Node's own option. It calls a function for the buffer of each read. */
+interface NodeOnRead {
+  readonly buffer: Uint8Array | (() => Uint8Array);
+  readonly callback: OnRead["callback"];
+}
+
+const [kBuffer, kBufferGen, kBufferCb] = ["kBuffer", "kBufferGen", "kBufferCb"].map((name) =>
+  Object.getOwnPropertySymbols(new net.Socket()).find(({ description }) => description === name),
+);
+
+/** Node offers `onread` only for sockets that it connects itself, so this sets the same private properties. */
+function setOnRead(socket: net.Socket, { buffer, callback }: NodeOnRead): boolean {
   const inner = socket as unknown as Record<symbol, unknown> & {
     readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
   };
-  if (kBuffer === undefined || kCallback === undefined || inner._handle?.useUserBuffer === undefined) return;
-  inner[kBuffer] = buffer;
-  inner[kCallback] = callback;
-  inner._handle.useUserBuffer(buffer);
+  if (kBuffer === undefined || kBufferGen === undefined || kBufferCb === undefined) return false;
+  const first = typeof buffer === "function" ? buffer() : buffer;
+  inner[kBuffer] = first;
+  inner[kBufferGen] = first === buffer ? null : buffer;
+  inner[kBufferCb] = callback;
+  inner._handle?.useUserBuffer?.(first);
+  return true;
 }
 
-function spliceOptions(onread: OnRead): SocketOptions {
+function spliceOptions(
+  onread: OnRead,
+): Required<Pick<SocketOptions, "allowHalfOpen" | "destroy">> & { onread: NodeOnRead } {
   const nextBuffer = (): Uint8Array => onread.buffer.subarray(0, onread.nextBytes?.());
   return {
     allowHalfOpen: true,

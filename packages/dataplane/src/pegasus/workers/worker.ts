@@ -2,7 +2,7 @@ import { fstatSync, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import type { ExitReport } from "../../contract/exit-report.ts";
-import { startPool } from "../../linux/inner-sockets.ts";
+import { reserveCallMemory, startPool } from "../../linux/inner-sockets.ts";
 import { libc } from "../../linux/libc.ts";
 import { returnMemoryWhenQuiet } from "../../linux/memory-return.ts";
 import { enterNamespace } from "../../linux/namespace.ts";
@@ -66,6 +66,7 @@ void sayHello();
 /** Leaves libuv's pool in the inner namespace, moves the main thread to the host's, and gives up root. */
 async function sayHello(): Promise<void> {
   try {
+    reserveCallMemory();
     openRawSockets();
     await startPool();
     if (IS_INSIDE) enterNamespace(HOST_NAMESPACE_FD);
