@@ -17,7 +17,7 @@ export const trafficPackages = [
 export const testPackages = [
   ...trafficPackages,
   ...["python3", "python3-cryptography", "chromium", "zsh", "fish", "keepalived"],
-  ...["iptables", "ufw", "dnsmasq-base", "traceroute"],
+  ...["iptables", "ufw", "dnsmasq-base", "traceroute", "python3-pyftpdlib"],
 ];
 
 /** The rivals that benchmarks run beside Arctic, and the programs that load both. */

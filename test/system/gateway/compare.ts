@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
+import { withCleanup } from "../../support/cleanup.ts";
 import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
 import {
@@ -29,6 +30,7 @@ export interface Scenario {
   /** Whether the hosts are configured before the service exists, or after. */
   readonly configured: "before" | "after";
   readonly event: keyof typeof EVENTS;
+  readonly mode: "masquerading" | "transparent";
 }
 
 interface Build {
@@ -40,6 +42,8 @@ interface Build {
 const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const SERVER = { 4: "10.71.3.10", 6: "fd71:3::10" } as const;
 const SOURCES = { client: ["10.71.1.10", "fd71:1::10"], guest: ["10.71.9.10", "fd71:9::10"], stranger: [STRANGER] };
+/** These keep their port or id, and begin before the sites are joined. Gateways then remember their old way. */
+const STEADY_PROBES = Object.values(SERVER).flatMap((address) => [`steady-udp ${address}`, `steady-icmp ${address}`]);
 const AWAY_MS = 1_000;
 const SETTLE_LIMIT_MS = 40_000;
 
@@ -82,14 +86,17 @@ const MAY_END_CONNECTIONS: readonly Scenario["event"][] = ["exit-lan-down", "exi
 export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: readonly ConfigurationName[]): Scenario {
   const keysOf = <T extends object>(object: T) => Object.keys(object) as (keyof T)[];
   const layout = choose(["gateways", "gateways", "one-armed", "hub"] as const);
+  const routes = choose(keysOf(ROUTES));
+  // A bridge would take the only link's uplink away. A static route rightly beats a service for all addresses.
+  const unfit = [layout === "one-armed" ? "bridge" : "", routes === "everything" ? "wide-route" : ""];
   return {
-    // A bridge would take the only link's uplink away.
-    entry: choose(names.filter((name) => layout !== "one-armed" || name !== "bridge")),
+    entry: choose(names.filter((name) => !unfit.includes(name))),
     exit: choose(names),
     layout,
-    routes: choose(keysOf(ROUTES)),
+    routes,
     configured: choose(["before", "after"] as const),
     event: choose(keysOf(EVENTS)),
+    mode: choose(["masquerading", "transparent"] as const),
   };
 }
 
@@ -103,12 +110,17 @@ export async function compare(scenario: Scenario): Promise<string[]> {
   const path: Gateway[] = scenario.layout === "hub" ? ["entry", "hub", "exit"] : ["entry", "exit"];
   const made: Sites[] = [];
   let join: ArcticJoin | undefined;
-  try {
+  const cleanUp = async () => {
+    join?.close();
+    await Promise.all(made.map((sites) => sites.destroy()));
+  };
+  return withCleanup(cleanUp, async () => {
     for (let count = 0; count < 2; count += 1) made.push(await makeSites(scenario.layout === "one-armed"));
     const [plainSites, sites] = made as [Sites, Sites];
-    join = await arcticJoin(sites, path, ROUTES[scenario.routes]);
+    const isTransparent = scenario.mode === "transparent";
+    join = await arcticJoin(sites, path, ROUTES[scenario.routes], isTransparent);
     const builds = [
-      { sites: plainSites, join: plainJoin(plainSites, path), scenario },
+      { sites: plainSites, join: plainJoin(plainSites, path, ROUTES[scenario.routes], isTransparent), scenario },
       { sites, join, scenario },
     ] as const;
     await Promise.all(builds.map(setUp));
@@ -123,16 +135,17 @@ export async function compare(scenario: Scenario): Promise<string[]> {
       ...after,
       ...(clear === 0 ? [] : [`${clear} packets crossed the wire in the clear`]),
     ];
-  } finally {
-    join?.close();
-    await Promise.all(made.map((sites) => sites.destroy()));
-  }
+  });
 }
 
 async function setUp({ sites, join, scenario }: Build): Promise<void> {
-  if (scenario.configured === "after") await join.connect();
+  const connect = async () => {
+    await sites.inside("client", "python3", PROBES, ...STEADY_PROBES);
+    await join.connect();
+  };
+  if (scenario.configured === "after") await connect();
   await Promise.all([configure(sites, "entry", scenario.entry), configure(sites, "exit", scenario.exit)]);
-  if (scenario.configured === "before") await join.connect();
+  if (scenario.configured === "before") await connect();
 }
 
 async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<string[]> {
@@ -180,13 +193,14 @@ function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>
         ...[9002, 9003].map((port) => `connect ${address} ${port}`),
         ...[2, 20, 64].map((hopLimit) => `header ${address} ${hopLimit}`),
       ]),
+      ...STEADY_PROBES,
       ...UNREACHABLE.map((address) => `connect ${address} 9000`),
       ...["cut-download", "paused-download"].map((kind) => `${kind} ${SERVER[4]}`),
       ...["close", "reset"].map((end) => `upload ${SERVER[4]} ${end}`),
-      ...["http", "dns"].map((client) => `${client} ${SERVER[4]}`),
+      ...["http", "dns", "ftp"].map((client) => `${client} ${SERVER[4]}`),
       // docs/firewalls.md lists these two differences at a hub.
       ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),
-      ...(layout === "hub" && routes !== "destination" ? [] : [`gre ${SERVER[4]}`]),
+      ...(layout === "hub" && routes !== "destination" ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
       ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
     ],
     guest: servers.flatMap(basic),

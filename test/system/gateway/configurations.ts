@@ -141,9 +141,8 @@ ip route add default via 10.70.0.1 table 101`,
   bridge: {
     setup: `${bridge("lan0")}\nsysctl -qew net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1`,
   },
-  "static-routes": {
-    setup: "ip route add 10.71.3.192/26 via $GUEST.10; ip route add 10.0.0.0/8 via 10.70.0.1",
-  },
+  "static-routes": { setup: "ip route add 10.71.3.192/26 via $GUEST.10" },
+  "wide-route": { setup: "ip route add 10.0.0.0/8 via 10.70.0.1" },
 } as const satisfies Record<string, Configuration>;
 
 export type ConfigurationName = keyof typeof CONFIGURATIONS;

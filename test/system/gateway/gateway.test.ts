@@ -11,8 +11,8 @@ const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { ne
 
 /** The exit loses its address while a server still sends to it, and a wide route leads to the uplink. */
 const LOST_ADDRESS: Scenario = {
-  ...{ entry: "blank", exit: "static-routes", layout: "gateways" },
-  ...{ routes: "everything", configured: "after", event: "exit-address-gone" },
+  ...{ entry: "blank", exit: "wide-route", layout: "gateways" },
+  ...{ routes: "everything", configured: "after", event: "exit-address-gone", mode: "masquerading" },
 };
 
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {

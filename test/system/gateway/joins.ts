@@ -23,7 +23,7 @@ import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell, UPLINK 
 export interface Join {
   /** Lets the traffic flow. */
   connect(): Promise<void>;
-  /** Lays again what a flush of the exit's ruleset has removed, unless that comes back by itself. */
+  /** Lays again what a flush of the rulesets has removed, unless that comes back by itself. */
   afterFlush(): Promise<void>;
   /** Kills the data plane of a gateway, and starts it again. */
   crash(gateway: Gateway): Promise<void>;
@@ -42,8 +42,16 @@ export const ROUTES = {
   ]),
 } satisfies Record<string, Partial<PlanRoute>[]>;
 
-/** Joins the gateways by cables and routes. Like an exit, the last one masquerades, and lets TFTP pass. */
-export function plainJoin(sites: Sites, path: readonly Gateway[]): Join {
+/**
+ * Joins the gateways by cables and routes. Like an exit, the last one lets TFTP pass, and masquerades unless it is transparent.
+ * Like an entry, the first one keeps the sources that routes name.
+ */
+export function plainJoin(
+  sites: Sites,
+  path: readonly Gateway[],
+  routes: readonly Partial<PlanRoute>[],
+  isTransparent: boolean,
+): Join {
   const back = [
     "10.71.1.0/24",
     "10.71.9.0/24",
@@ -58,10 +66,18 @@ export function plainJoin(sites: Sites, path: readonly Gateway[]): Join {
       sites,
       "exit",
       `nft 'add table inet plain; add chain inet plain leaving { type nat hook postrouting priority 110; }
-      add rule inet plain leaving iifname "arx-0" masquerade
+      ${isTransparent ? "" : 'add rule inet plain leaving iifname "arx-0" masquerade'}
       add ct helper inet plain tftp { type "tftp" protocol udp; }; add chain inet plain arriving { type filter hook prerouting priority 0; }
       add rule inet plain arriving udp dport 69 ct helper set "tftp"'`,
     );
+  const keepSources = () =>
+    shell(
+      sites,
+      "entry",
+      `nft 'add table ip plain; add chain ip plain leaving { type nat hook postrouting priority 90; }
+      ${routes.some(({ source_cidr }) => source_cidr) ? 'add rule ip plain leaving oifname "arx-0" snat to ip saddr' : ""}'`,
+    );
+  const translate = async () => void (await Promise.all([masquerade(), keepSources()]));
   const end = (link: string, leg: number, own: 1 | 2, networks: readonly string[]): string =>
     [
       `ip link set ${link} up; ip address add 10.72.${leg}.${own}/24 dev ${link}; ip address add fd72:${leg}::${own}/64 dev ${link}`,
@@ -77,9 +93,9 @@ export function plainJoin(sites: Sites, path: readonly Gateway[]): Join {
         await shell(sites, near, `${cable(sites, link, far, "arx-0")}\n${end(link, at + 1, 1, FAR_NETWORKS)}`);
         await shell(sites, far, end("arx-0", at + 1, 2, back));
       }
-      await masquerade();
+      await translate();
     },
-    afterFlush: async () => void (await masquerade()),
+    afterFlush: translate,
     crash: async () => {},
   };
 }
@@ -98,6 +114,7 @@ export async function arcticJoin(
   sites: Sites,
   path: readonly Gateway[],
   routes: readonly Partial<PlanRoute>[],
+  isTransparent: boolean,
 ): Promise<ArcticJoin> {
   const running = new Map<Gateway, { child: Child; client: DataplaneClient }>();
   const start = async (gateway: Gateway): Promise<void> => {
@@ -113,7 +130,10 @@ export async function arcticJoin(
     return found.client;
   };
   await Promise.all(path.map(start));
-  const more = { routes: routes.map((route, at) => ({ ...route, route_id: at + 1, priority: 0 })) };
+  const more = {
+    fully_transparent: isTransparent,
+    routes: routes.map((route, at) => ({ ...route, route_id: at + 1, priority: 0 })),
+  };
   return {
     connect: async () => {
       for (const [at, gateway] of [...path.entries()].reverse()) {
@@ -151,7 +171,10 @@ async function untilActive(client: DataplaneClient): Promise<void> {
   const endsAt = performance.now() + 60_000;
   for (;;) {
     const { services } = await client.observe();
-    if (services.every(({ state }) => state === "active")) return;
+    // The firewalls bar the guests, and a service whose route names them says so.
+    const isOnlyGuests = (reason = "") => reason.split("; the firewall's").every((one) => one.includes("from guest0"));
+    if (services.every(({ state, reason }) => state === "active" || (state === "degraded" && isOnlyGuests(reason))))
+      return;
     if (performance.now() > endsAt) throw new Error(`not active: ${services.map(({ reason }) => reason).join("; ")}`);
     await sleep(200);
   }

@@ -92,20 +92,21 @@ def upload(address, end):
         return connection.recv(99).decode()
 
 
-def datagram(address, port, size, whole=False):
+def datagram(address, port, size, whole=False, own_port=0):
     with socket.socket(family_of(address), socket.SOCK_DGRAM) as sock:
         if whole and ":" in address:
             sock.setsockopt(socket.IPPROTO_IPV6, IPV6_MTU_DISCOVER, DO_NOT_FRAGMENT)
         elif whole:
             sock.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, DO_NOT_FRAGMENT)
+        sock.bind(("", own_port))
         sock.settimeout(WAIT_S)
         sock.sendto(bytes(size), (address, int(port)))
         answer = sock.recv(65535)
         return f"answered, seen as {first_line(answer)}" if len(answer) == size else "damaged"
 
 
-def gre(address):
-    with socket.socket(socket.AF_INET, socket.SOCK_RAW, 47) as sock:
+def portless(address, protocol):
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, protocol) as sock:
         sock.settimeout(WAIT_S)
         sock.sendto(b"\0\0\x88\xb5ask", (address, 0))
         return f"answered, seen as {first_line(sock.recv(99)[24:])}"
@@ -117,6 +118,10 @@ def output_of(*argv):
 
 def finds(text, *argv):
     return "answered" if text in output_of(*argv) else "no answer"
+
+
+def ping(address, *flags):
+    return finds(" 1 received", "ping", "-n", "-c", "1", "-W", str(WAIT_S), *flags, address)
 
 
 def traceroute(address):
@@ -134,11 +139,15 @@ KINDS = {
     "udp": lambda address, port: datagram(address, port, 64),
     "whole": lambda address, port: datagram(address, port, 1350 - (48 if ":" in address else 28), True),
     "fragmented": lambda address, port: datagram(address, port, 4000),
-    "icmp": lambda address: finds(" 1 received", "ping", "-n", "-c", "1", "-W", str(WAIT_S), address),
-    "gre": gre,
+    "steady-udp": lambda address: datagram(address, 9000, 64, own_port=20006 if ":" in address else 20004),
+    "icmp": ping,
+    "steady-icmp": lambda address: ping(address, "-e", "7"),
+    "gre": lambda address: portless(address, socket.IPPROTO_GRE),
+    "esp": lambda address: portless(address, socket.IPPROTO_ESP),
     "traceroute": traceroute,
     "http": lambda address: finds("a page", "busybox", "wget", "-qO-", f"http://{address}/page"),
     "dns": lambda address: finds("192.0.2.7", "busybox", "nslookup", "-type=a", "files.test", address),
+    "ftp": lambda address: finds("a page", "busybox", "ftpget", address, "-", "page"),
     "tftp": lambda address: finds("a page", "busybox", "tftp", "-g", "-r", "page", "-l", "-", address),
 }
 

@@ -1,4 +1,4 @@
-"""The server of the comparison. TCP and UDP 9000 and 9002 and GRE answer with the address that they see, then echo.
+"""The server of the comparison. TCP and UDP 9000 and 9002, GRE and ESP answer with the address that they see, then echo.
 TCP 9001 does what the client's first line says."""
 import queue
 import socket
@@ -70,7 +70,7 @@ def datagrams(sock):
             pass
 
 
-def gre(sock):
+def portless(sock):
     while True:
         packet, caller = sock.recvfrom(65535)
         if packet.endswith(b"ask"):
@@ -88,5 +88,6 @@ for family, anywhere in ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::")):
             udp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         udp.bind((anywhere, port))
         background(datagrams, udp)
-background(gre, socket.socket(socket.AF_INET, socket.SOCK_RAW, 47))
+for protocol in (socket.IPPROTO_GRE, socket.IPPROTO_ESP):
+    background(portless, socket.socket(socket.AF_INET, socket.SOCK_RAW, protocol))
 print("listening", flush=True)

@@ -101,6 +101,9 @@ async function startServers(sites: Sites): Promise<void> {
   const dnsmasq = ["-d", "-C", "/dev/null", "-R", "-h", "--address=/files.test/192.0.2.7", "--enable-tftp"];
   sites.start("server", "busybox", "httpd", "-f", "-h", sites.folder);
   await Promise.all([
+    sites
+      .start("server", "/usr/bin/python3", "-m", "pyftpdlib", "-p", "21", "-d", sites.folder)
+      .waitFor(/starting FTP/),
     sites.start("server", "dnsmasq", ...dnsmasq, `--tftp-root=${sites.folder}`).waitFor(/TFTP root/),
     ...(["server", "guest", "client"] as const).map((place) =>
       sites.start(place, "python3", SERVER).waitFor(/listening/),
