@@ -107,8 +107,9 @@ export class ReceiveWindow {
   credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number, mostBytes = MAX_WINDOW_BYTES): number {
     const quarter = Math.min(this.#size, mostBytes) / 4;
     const unread = this.#buffered - outOfOrderBytes;
-    if (this.#arrived >= quarter && (unread < quarter || unread > 2 * quarter)) {
-      if (unread > quarter) this.#size = Math.min(this.#size, Math.max(INITIAL_WINDOW_BYTES, Math.floor(3 * quarter)));
+    const isTooLarge = unread > 2 * quarter && 3 * quarter >= INITIAL_WINDOW_BYTES;
+    if (this.#arrived >= quarter && (unread < quarter || isTooLarge)) {
+      if (isTooLarge) this.#size = Math.floor(3 * quarter);
       else if (nowMs - (this.#quarterAt ?? nowMs) < GROWTH_ROUND_TRIPS * roundTripMs) this.#size *= 2;
       this.#arrived = 0;
       this.#quarterAt = nowMs;
