@@ -7,6 +7,7 @@ import type { DesiredTunnel } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes } from "./path-probes.ts";
 import { type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
+import { SteadyClock } from "./steady-clock.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
 import { directEndpoint, type Wireguard, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
@@ -40,6 +41,7 @@ export class TunnelController {
   #tunnel: DesiredTunnel | undefined;
   #error: string | undefined;
   #peerKeys: PeerKeys | undefined;
+  readonly #clock = new SteadyClock();
   readonly #endpoints = new EndpointSearch();
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
@@ -59,7 +61,7 @@ export class TunnelController {
   get pollDelayMs(): number | undefined {
     if (this.#tunnel === undefined || this.#state !== "up" || this.#peerKeys === undefined) return undefined;
     if (this.#peerKeys?.isWatching === true) return WATCH_EVERY_MS;
-    return Math.min(this.#endpoints.delayMs(Date.now()), this.#probes.delayMs(performance.now()));
+    return Math.min(this.#endpoints.delayMs(this.#clock.now()), this.#probes.delayMs(performance.now()));
   }
 
   /** The largest packets that pass whole, by peer id. */
@@ -86,7 +88,7 @@ export class TunnelController {
     try {
       if (this.#state !== "up") await requirePort(wireguard, tunnel.listenPort);
       const delayMs = await wireguard.up();
-      this.#endpoints.setPeers(tunnel.peers, Date.now() + delayMs);
+      this.#endpoints.setPeers(tunnel.peers, this.#clock.now() + delayMs);
       this.#state = "up";
       await this.#configure(wireguard, tunnel);
       this.#error = undefined;
@@ -118,7 +120,7 @@ export class TunnelController {
     const { wireguard } = this.#options;
     const [tunnel, peerKeys] = [this.#tunnel, this.#peerKeys];
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;
-    const [status, now] = [await wireguard.status(), Date.now()];
+    const [status, now] = [this.#clock.date(await wireguard.status()), this.#clock.now()];
     this.#noteEndpoints(status);
     const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
     const narrow = new Set(this.#probes.advance(tunnel, performance.now()));
@@ -157,7 +159,7 @@ export class TunnelController {
   async #configure(wireguard: Wireguard, tunnel: DesiredTunnel, without: ReadonlySet<string> = NONE): Promise<void> {
     const { state, tunnelKey } = this.#options;
     const { privateKey, publicKey } = tunnelKey();
-    const now = Date.now();
+    const now = this.#clock.now();
     this.#peerKeys ??= new PeerKeys((await state.recall(PEER_KEYS_FILE, peerKeysSchema)) ?? {});
     const located = tunnel.peers.map((peer) => ({ ...peer, endpoint: this.#endpoints.endpointOf(peer) }));
     const all = this.#peerKeys.wireguardPeers(located, now);

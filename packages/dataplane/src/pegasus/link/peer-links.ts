@@ -379,12 +379,12 @@ export class PeerLinks {
 
   #sleepFor(at: number, delayMs: number): void {
     const timer = setTimeout(() => this.#dial(at), delayMs);
-    this.#slots[at] = { state: "sleeping", timer, wakesAt: Date.now() + delayMs };
+    this.#slots[at] = { state: "sleeping", timer, wakesAt: performance.now() + delayMs };
   }
 
   #wake(at: number, delayMs: number): void {
     const slot = this.#slots[at];
-    if (slot?.state !== "sleeping" || slot.wakesAt - Date.now() <= delayMs) return;
+    if (slot?.state !== "sleeping" || slot.wakesAt - performance.now() <= delayMs) return;
     clearTimeout(slot.timer);
     this.#sleepFor(at, delayMs);
   }
