@@ -181,9 +181,11 @@ async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arcti
   }
 }
 
-function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>> {
+function probesOf({ routes, layout, mode }: Scenario): Partial<Record<Place, string[]>> {
   const basic = (address: string) => [`tcp ${address} 9000`, `udp ${address} 9000`, `icmp ${address}`];
   const servers = Object.values(SERVER);
+  // A transparent exit refuses sources in its own networks, and the wire is one of them.
+  const takesAnySource = routes === "destination" && mode === "masquerading";
   return {
     client: [
       ...servers.flatMap((address) => [
@@ -200,12 +202,12 @@ function probesOf({ routes, layout }: Scenario): Partial<Record<Place, string[]>
       ...["http", "dns", "ftp"].map((client) => `${client} ${SERVER[4]}`),
       // docs/firewalls.md lists these two differences at a hub.
       ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),
-      ...(layout === "hub" && routes !== "destination" ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
+      ...(layout === "hub" && !takesAnySource ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
       ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
     ],
     guest: servers.flatMap(basic),
-    stranger: [`tcp ${UPLINK.entry} 9000`, ...(routes === "destination" ? basic(SERVER[4]) : [])],
-    ...(routes === "destination" ? { entry: servers.flatMap(basic) } : {}),
+    stranger: [`tcp ${UPLINK.entry} 9000`, ...(takesAnySource ? basic(SERVER[4]) : [])],
+    ...(takesAnySource ? { entry: servers.flatMap(basic) } : {}),
   };
 }
 
