@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { readFile } from "node:fs/promises";
 import { release } from "node:os";
+import { join } from "node:path";
 import { removeEverything } from "./cleanup.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
 import type { Observation } from "./contract/plan.ts";
@@ -17,7 +18,9 @@ import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/p
 import { runOrThrow } from "./linux/runner.ts";
 import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
+import { holdFormerWorkers } from "./pegasus/workers/former-workers.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
+import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { wayBackKeeper } from "./reconcile/way-back-keeper.ts";
 import { denialFields, readDenials } from "./report/denials.ts";
 import { Uplinks } from "./uplinks/uplinks.ts";
@@ -78,6 +81,7 @@ async function run(config: Config): Promise<void> {
   };
   const log = createLog({ format: config.logFormat, level: config.logLevel, write });
   await requireNotRunning(config.controlSocket);
+  await holdFormerWorkers(join(config.stateDir, PEGASUS_FOLDER));
   for (const { name, without } of await missingCapabilities())
     log.warn(
       { capability: name, reason: `${without}: allow it in the unit's CapabilityBoundingSet` },

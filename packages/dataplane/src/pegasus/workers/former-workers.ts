@@ -29,6 +29,18 @@ export async function hasWorkersInPlace(folder: string): Promise<boolean> {
   return names.some((name) => SOCKET_NAME.exec(name)?.[1] === "worker");
 }
 
+/**
+ * Tells the workers that a data plane is starting, so that they wait for it. Programming the kernel may take a slow host
+ * longer than they would. The connections stay until either side exits.
+ */
+export async function holdFormerWorkers(folder: string): Promise<void> {
+  const names = await readdir(folder).catch(() => []);
+  for (const name of names.filter((one) => SOCKET_NAME.test(one)))
+    connect(join(folder, name))
+      .on("error", () => {})
+      .resume();
+}
+
 export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();

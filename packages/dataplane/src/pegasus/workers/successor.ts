@@ -17,7 +17,7 @@ export type ToFormerWorker =
 
 export interface SuccessorOptions {
   readonly onMessage: (message: ToFormerWorker) => void;
-  /** Called when the worker has had no data plane for half a minute. */
+  /** Called when the worker has had no data plane for half a minute in all, since its last plan. */
   readonly onAbandoned: () => void;
   readonly counts: () => WorkerCounts;
 }
@@ -31,6 +31,9 @@ export class Successors {
   /** The parent, and the successors that are connected. On a slow host, their first message follows much later. */
   #dataplanes = 1;
   #timer: NodeJS.Timeout | undefined;
+  /** It adds up, so that a data plane that fails at each start does not keep an outdated plan in force. */
+  #aloneMs = 0;
+  #aloneSince = 0;
 
   /** @param server listens on the worker's socket. */
   constructor(server: Server, options: SuccessorOptions) {
@@ -41,14 +44,20 @@ export class Successors {
   /** Call it when the parent has left. */
   countGone(): void {
     this.#dataplanes -= 1;
-    if (this.#dataplanes === 0) this.#timer = setTimeout(this.#options.onAbandoned, WAIT_MS);
+    if (this.#dataplanes > 0) return;
+    this.#aloneSince = performance.now();
+    this.#timer = setTimeout(this.#options.onAbandoned, Math.max(0, WAIT_MS - this.#aloneMs));
   }
 
   #serve(socket: Socket): void {
     const { onMessage, counts } = this.#options;
+    if (this.#dataplanes === 0) this.#aloneMs += performance.now() - this.#aloneSince;
     this.#dataplanes += 1;
     clearTimeout(this.#timer);
-    const read = createLineReader((line) => onMessage(JSON.parse(line) as ToFormerWorker));
+    const read = createLineReader((line) => {
+      this.#aloneMs = 0;
+      onMessage(JSON.parse(line) as ToFormerWorker);
+    });
     const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
     const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();
     sendCounts();

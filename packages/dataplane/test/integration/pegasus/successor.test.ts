@@ -1,7 +1,11 @@
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import net from "node:net";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { NO_COUNTS } from "../../../src/pegasus/metrics/worker-totals.ts";
+import { holdFormerWorkers, newSocketPath } from "../../../src/pegasus/workers/former-workers.ts";
 import { Successors } from "../../../src/pegasus/workers/successor.ts";
 import { listen } from "./splice-world.ts";
 
@@ -12,7 +16,7 @@ let port: number;
 const onAbandoned = vi.fn();
 
 beforeEach(async () => {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   onAbandoned.mockClear();
   server = net.createServer();
   successors = new Successors(server, { onAbandoned, onMessage: () => {}, counts: () => NO_COUNTS });
@@ -59,4 +63,28 @@ test("a worker stays if it learns only after a successor's arrival that earlier 
   vi.advanceTimersByTime(HOUR_MS);
   expect(onAbandoned).not.toHaveBeenCalled();
   await leaveSecond();
+});
+
+test("successors that fail before their first plan do not keep a worker for ever", async () => {
+  successors.countGone();
+  for (let start = 0; start < 29; start += 1) {
+    vi.advanceTimersByTime(1000);
+    await (await connectSuccessor())();
+  }
+  expect(onAbandoned).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1000);
+  expect(onAbandoned).toHaveBeenCalledOnce();
+});
+
+test("a data plane that is still starting holds a worker", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "workers-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const own = net.createServer().listen(newSocketPath(folder, true));
+  const worker = new Successors(own, { onAbandoned, onMessage: () => {}, counts: () => NO_COUNTS });
+  worker.countGone();
+  const [[served]] = await Promise.all([once(own, "connection"), holdFormerWorkers(folder)]);
+  vi.advanceTimersByTime(HOUR_MS);
+  expect(onAbandoned).not.toHaveBeenCalled();
+  await once(served.destroy(), "close");
+  own.close();
 });
