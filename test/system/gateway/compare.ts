@@ -108,15 +108,14 @@ export const scenarioText = (scenario: Scenario): string =>
 /** Returns the differences, for a person. */
 export async function compare(scenario: Scenario): Promise<string[]> {
   const path: Gateway[] = scenario.layout === "hub" ? ["entry", "hub", "exit"] : ["entry", "exit"];
-  const made: Sites[] = [];
+  const making = [makeSites(scenario.layout === "one-armed"), makeSites(scenario.layout === "one-armed")] as const;
   let join: ArcticJoin | undefined;
   const cleanUp = async () => {
     join?.close();
-    await Promise.all(made.map((sites) => sites.destroy()));
+    await Promise.all(making.map(async (one) => (await one.catch(() => undefined))?.destroy()));
   };
   return withCleanup(cleanUp, async () => {
-    for (let count = 0; count < 2; count += 1) made.push(await makeSites(scenario.layout === "one-armed"));
-    const [plainSites, sites] = made as [Sites, Sites];
+    const [plainSites, sites] = await Promise.all(making);
     const isTransparent = scenario.mode === "transparent";
     join = await arcticJoin(sites, path, ROUTES[scenario.routes], isTransparent);
     const builds = [
