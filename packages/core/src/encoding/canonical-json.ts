@@ -41,13 +41,7 @@ function writeString(value: string, path: (string | number)[]): string {
 }
 
 function writeArray(values: readonly unknown[], path: (string | number)[]): string {
-  let text = "[";
-  for (let index = 0; index < values.length; index += 1) {
-    path.push(index);
-    text += index === 0 ? write(values[index], path) : `,${write(values[index], path)}`;
-    path.pop();
-  }
-  return `${text}]`;
+  return `[${Array.from(values, (value, index) => write(value, [...path, index])).join()}]`;
 }
 
 function writeObject(value: object, path: (string | number)[]): string {
@@ -55,15 +49,15 @@ function writeObject(value: object, path: (string | number)[]): string {
   if (prototype !== Object.prototype && prototype !== null) throw complaint(path, "is not a plain object");
   if (Object.getOwnPropertySymbols(value).length > 0) throw complaint(path, "has a symbol key");
   const members = value as Record<string, unknown>;
-  let text = "{";
   // Default sort compares UTF-16 code units, the order of RFC 8785 section 3.2.3.
-  for (const key of Object.keys(value).sort()) {
-    if (key === "__proto__") throw complaint(path, "has a __proto__ key");
-    path.push(key);
-    text += `${text.length === 1 ? "" : ","}${writeString(key, path)}:${write(members[key], path)}`;
-    path.pop();
-  }
-  return `${text}}`;
+  const texts = Object.keys(value)
+    .sort()
+    .map((key) => {
+      if (key === "__proto__") throw complaint(path, "has a __proto__ key");
+      const inner = [...path, key];
+      return `${writeString(key, inner)}:${write(members[key], inner)}`;
+    });
+  return `{${texts.join()}}`;
 }
 
 function complaint(path: readonly (string | number)[], text: string): TypeError {

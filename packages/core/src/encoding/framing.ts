@@ -3,16 +3,10 @@ import { utf8FromText } from "./utf8.ts";
 /** `u32be(len) || x`, the framing of every signed field of fixed shape. Text is UTF-8. */
 export function lengthPrefixed(...fields: readonly (Uint8Array | string)[]): Uint8Array {
   const parts = fields.map((field) => (typeof field === "string" ? utf8FromText(field) : field));
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + 4 + part.length, 0));
-  const view = new DataView(bytes.buffer);
-  let offset = 0;
-  for (const part of parts) {
-    view.setUint32(offset, part.length);
-    bytes.set(part, offset + 4);
-    offset += 4 + part.length;
-  }
-  return bytes;
+  return concatBytes(...parts.flatMap((part) => [u32be(part.length), part]));
 }
+
+const u32be = (value: number): Uint8Array => Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
 
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));

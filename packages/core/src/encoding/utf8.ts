@@ -8,12 +8,10 @@ declare const TextDecoder: new (
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const LONE_SURROGATE = /\p{Surrogate}/u;
-/** ES2024. Several times faster, if the runtime has it. */
-const native = (String.prototype as { isWellFormed?: (this: string) => boolean }).isWellFormed;
 
 /** True if every surrogate is one of a pair, so that the text has a UTF-8 form. */
 export function isWellFormed(text: string): boolean {
-  return native === undefined ? !LONE_SURROGATE.test(text) : native.call(text);
+  return !LONE_SURROGATE.test(text);
 }
 
 /** UTF-8 of a well-formed text. Throws a TypeError on a lone surrogate, which has no UTF-8 form. */

@@ -1,10 +1,15 @@
 import type { Crypto } from "../crypto/crypto.ts";
-import { concatBytes, lengthPrefixed } from "../encoding/framing.ts";
+import { concatBytes } from "../encoding/framing.ts";
 import type { RecordKey } from "./record.ts";
 
 export const BUCKETS = 256;
 /** The bytes of a bucket's hash that a peer sends when it compares registries. */
 export const SHORT_HASH_BYTES = 8;
+
+interface Member {
+  readonly version: string;
+  readonly contentHash: Uint8Array;
+}
 
 /**
  * SHA-256 over 256 bucket hashes. A record's bucket is the first byte of SHA-256 of its registry key. A bucket hashes
@@ -12,7 +17,7 @@ export const SHORT_HASH_BYTES = 8;
  */
 export class Digest {
   readonly #crypto: Pick<Crypto, "sha256">;
-  readonly #buckets: Map<RecordKey, Uint8Array>[] = Array.from({ length: BUCKETS }, () => new Map());
+  readonly #buckets: Map<RecordKey, Member>[] = Array.from({ length: BUCKETS }, () => new Map());
   readonly #hashes: (Uint8Array | undefined)[];
   #root: Uint8Array | undefined;
 
@@ -22,7 +27,7 @@ export class Digest {
   }
 
   put(bucket: number, key: RecordKey, version: number, contentHash: Uint8Array): void {
-    this.#buckets[bucket]?.set(key, concatBytes(lengthPrefixed(key, String(version)), contentHash));
+    this.#buckets[bucket]?.set(key, { version: String(version), contentHash });
     this.#forget(bucket);
   }
 
@@ -48,9 +53,7 @@ export class Digest {
   #hashOf(bucket: number): Uint8Array {
     const known = this.#hashes[bucket];
     if (known !== undefined) return known;
-    // Keys are ASCII, so their order as text is that of their bytes.
-    const sorted = [...(this.#buckets[bucket] ?? [])].sort(([a], [b]) => (a < b ? -1 : 1));
-    const hash = this.#crypto.sha256(concatBytes(...sorted.map(([, entry]) => entry)));
+    const hash = this.#crypto.sha256(bytesOf([...(this.#buckets[bucket] ?? [])]));
     this.#hashes[bucket] = hash;
     return hash;
   }
@@ -59,4 +62,25 @@ export class Digest {
     this.#hashes[bucket] = undefined;
     this.#root = undefined;
   }
+}
+
+/** What a bucket hashes. Keys and versions are ASCII, so each character is one byte, and their order is that of their bytes. */
+function bytesOf(members: [RecordKey, Member][]): Uint8Array {
+  let length = 0;
+  for (const [key, { version, contentHash }] of members) length += 8 + key.length + version.length + contentHash.length;
+  const bytes = new Uint8Array(length);
+  const view = new DataView(bytes.buffer);
+  let at = 0;
+  const append = (text: string): void => {
+    view.setUint32(at, text.length);
+    at += 4;
+    for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
+  };
+  for (const [key, { version, contentHash }] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
+    append(key);
+    append(version);
+    bytes.set(contentHash, at);
+    at += contentHash.length;
+  }
+  return bytes;
 }

@@ -173,8 +173,8 @@ export class Registry {
 
   #count(record: SignedRecord, change: 1 | -1): void {
     const { kind, owner } = record;
-    const isDead = "deleted" in record;
-    this.#countByQuota.set(`${owner}|${this.quotaOf(kind)}|${isDead}`, this.countOf(kind, owner, isDead) + change);
+    const quota = `${owner}|${this.quotaOf(kind)}|${isTombstone(record)}`;
+    this.#countByQuota.set(quota, (this.#countByQuota.get(quota) ?? 0) + change);
   }
 }
 
