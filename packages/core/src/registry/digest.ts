@@ -64,15 +64,14 @@ export class Digest {
   }
 }
 
-/** What a bucket hashes. Keys and versions are ASCII, so each character is one byte, and their order is that of their bytes. */
+/** What a bucket hashes. Keys and versions are ASCII, of fewer than 256 characters. So their order is that of their bytes. */
 function bytesOf(members: [RecordKey, Member][]): Uint8Array {
   let length = 0;
   for (const [key, { version, contentHash }] of members) length += 8 + key.length + version.length + contentHash.length;
   const bytes = new Uint8Array(length);
-  const view = new DataView(bytes.buffer);
   let at = 0;
   const append = (text: string): void => {
-    view.setUint32(at, text.length);
+    bytes[at + 3] = text.length;
     at += 4;
     for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
   };

@@ -138,9 +138,10 @@ test("a closed port of this host is a reason only while nothing crosses to the p
   const closed = (["tcp", "tunnel"] as const).map(
     (part) => ({ part, isClosedPort: true, text: `${part} is closed` }) as const,
   );
-  const observed = (report, pegasus, own = PLAN) => observationFrom(own, report, pegasus, NOW, closed).services[0];
+  const observed = (report: KernelReport, pegasus: PegasusReport, own = PLAN) =>
+    observationFrom(own, report, pegasus, NOW, closed).services[0];
   const exit = plan([{ ...routed("exit"), peer_id: PEER_B }]);
-  const undialled = { type: "running", counters: { services: [], links: [] } };
+  const undialled: PegasusReport = { type: "running", counters: { services: [], links: [] } };
   const silent = kernel({ tunnelPeers: new Map([[KEY, { ...SILENT, handshakeAt: undefined }]]) });
   expect(observed(kernel(), running())).toMatchObject({ state: "active" });
   expect(observed(kernel(), undialled)).toMatchObject({ state: "active" });

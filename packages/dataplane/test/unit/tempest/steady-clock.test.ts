@@ -8,9 +8,9 @@ const JUMPS_MS = [-3 * 3_600_000, 3 * 3_600_000, -50 * 365 * 86_400_000];
 function host() {
   const time = { wallMs: START, elapsedMs: 0 };
   const clock = new SteadyClock(() => time);
-  const pass = (ms, jumpMs = 0) =>
+  const pass = (ms: number, jumpMs = 0) =>
     Object.assign(time, { wallMs: time.wallMs + ms + jumpMs, elapsedMs: time.elapsedMs + ms });
-  const dated = (handshakeAt) =>
+  const dated = (handshakeAt: number) =>
     clock.date(new Map([["key", { handshakeAt, bytesIn: 0, bytesOut: 0 }]])).get("key")?.handshakeAt;
   return { time, clock, pass, dated };
 }
@@ -30,11 +30,14 @@ test("a handshake from before the clock was set back does not lie in the future"
 
 test.each(JUMPS_MS)("the search leaves a silent endpoint in time across a jump of %i ms", (jumpMs) => {
   const { clock, pass } = host();
-  const [endpoint, other] = ["192.0.2.1", "192.0.2.2"].map((address) => ({ address, port: 51_840 }));
-  const peer = { peerId: "peer", endpoint, alternatives: [other] };
+  const [endpoint, other] = [
+    { address: "192.0.2.1", port: 1 },
+    { address: "192.0.2.2", port: 1 },
+  ] as const;
+  const peer = { peerId: "peer", endpoint, alternatives: [other], publicKey: "key", overlayAddress: "fd00::1" };
   const search = new EndpointSearch();
   search.setPeers([peer], clock.now());
-  const endpointAfter = (ms, jump = 0) => {
+  const endpointAfter = (ms: number, jump = 0) => {
     pass(ms, jump);
     search.advance(() => undefined, new Set(), clock.now());
     return search.endpointOf(peer);
