@@ -54,9 +54,9 @@ describe("restricted APIs", () => {
     expect(filesUsing("core", impure)).toEqual([]);
   });
 
-  it("Pegasus' sessions read no clock, set no timer and do no IO", () => {
+  it("Pegasus' sessions and its choice of paths read no clock, set no timer and do no IO", () => {
     const impure = /\bDate\.now\b|performance\.now|Math\.random|set(Timeout|Interval|Immediate)|from "node:/;
-    expect(filesUsing("dataplane", impure).filter((path) => path.includes("/pegasus/flows/"))).toEqual([]);
+    expect(filesUsing("dataplane", impure).filter((path) => /\/pegasus\/(flows|peers)\//.test(path))).toEqual([]);
   });
 
   it("the agent's clock and timers are in host/clock.ts", () => {

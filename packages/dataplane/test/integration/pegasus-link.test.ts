@@ -8,10 +8,11 @@ import { encodeSegmentHeader } from "../../src/pegasus/flows/channel.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import { PROTOCOLS } from "../../src/pegasus/link/link.ts";
-import { LinkServer } from "../../src/pegasus/link/link-server.ts";
-import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
-import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/link/preface.ts";
+import { PROTOCOLS } from "../../src/pegasus/link/connection.ts";
+import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
+import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
+import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/peers/preface.ts";
+import { serveLinks } from "./pegasus/served.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const PEER_ID = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
@@ -30,21 +31,14 @@ async function serve(
   peerAddresses: readonly string[] = [],
   { port, worker, workers } = { port: 0, worker: 0, workers: 1 },
 ) {
-  const options = { port: port === 0 ? await freePort() : port, worker, workers, memory: new MemoryBudget() };
-  const server = await LinkServer.listen({
+  const options = { port: port === 0 ? await freePort() : port, worker, workers };
+  const { server, stop } = await serveLinks({
     ...options,
     identity: identities.dialled,
-    hasFormerWorkers: () => false,
     isKnown: (fingerprint) => known().includes(fingerprint),
     isPeerAddress: (address) => peerAddresses.includes(formatAddress(address)),
-    onOpen: (flow) => flow.reset("not_admitted"),
-    onReverse: (socket) => socket.destroy(),
-    onLost: () => {},
   });
-  cleanUps.push(() => {
-    server.close("the test is over");
-    server.stopListening();
-  });
+  cleanUps.push(stop);
   return { port: options.port, server };
 }
 
@@ -57,7 +51,7 @@ function dial(
 ): PeerLinks {
   const links = new PeerLinks(
     { peerId: PEER_ID, addresses, port, tlsFingerprint },
-    { identity, worker, memory: new MemoryBudget() },
+    { network: systemNetwork(identity), worker, memory: new MemoryBudget() },
   );
   cleanUps.push(() => links.close("the test is over"));
   return links;

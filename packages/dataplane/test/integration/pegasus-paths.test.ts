@@ -1,6 +1,5 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
@@ -10,10 +9,10 @@ import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { Session } from "../../src/pegasus/flows/session.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import { dialPeer } from "../../src/pegasus/link/dial.ts";
-import { IDLE_MS, KEPT_PEERS } from "../../src/pegasus/link/links-by-peer.ts";
+import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
 import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
 import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
+import { dialPeer } from "../../src/pegasus/peers/dial.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const cleanUps: (() => void)[] = [];
@@ -259,7 +258,8 @@ test("a dial fails normally if the links to its relay are gone, as in a retired 
     accept: () => {},
   });
   const viaRelays = [client.attemptTo(peer.tlsFingerprint)];
-  const result = await new Promise((resolve) => dialPeer(hidden(peer), { identity, viaRelays }, resolve));
+  const network = systemNetwork(identity);
+  const result = await new Promise((resolve) => dialPeer(hidden(peer), { network, viaRelays }, resolve));
   expect(result).toEqual({ error: "the relay peer_a: no link to it" });
 });
 
@@ -287,33 +287,4 @@ describe("several lines", () => {
     await expect.poll(() => linksTo(entry, exit)?.openCount, { timeout: 60_000 }).toBe(3);
     expect(flow.resets).toEqual([]);
   });
-});
-
-test("with many peers, links open on first use, close when idle, and are not dialled back", async () => {
-  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
-  cleanUps.push(() => void vi.useRealTimers());
-  const [entry, exit] = [await startHost("A"), await startHost("B")];
-  const others = Array.from({ length: KEPT_PEERS }, (_, at) => ({
-    ...hidden(exit.peer),
-    ...{ peerId: `peer_${at}`, tlsFingerprint: String(at) },
-  }));
-  const peers = [exit.peer, ...others];
-  entry.apply(planOf({ peers, services: peers.map((peer) => service("entry", peer)) }));
-  const dialled = () => entry.workers[0]?.counts.map(({ peerId }) => peerId);
-  expect(dialled()).toEqual([]);
-  exit.apply(planOf({ peers: [entry.peer], services: [service("exit", entry.peer)] }));
-  const mux = await muxTo(entry, exit);
-  const flow = mux?.open(REQUEST);
-  flow?.attach({ accepted: () => {}, data: () => {}, ended: () => {}, reset: () => {}, writable: () => {} });
-  vi.advanceTimersByTime(3 * IDLE_MS);
-  expect(dialled()).toEqual([exit.peer.peerId]);
-  flow?.end();
-  while (mux?.flowCount !== 0) await sleep(10);
-  vi.advanceTimersByTime(IDLE_MS);
-  await sleep(200);
-  vi.advanceTimersByTime(IDLE_MS);
-  // An exit dials back within this time if it finds no link.
-  await sleep(1000);
-  expect(dialled()).toEqual([]);
-  expect(String(await openFlow(await muxTo(entry, exit)).ask(Buffer.from("again")))).toBe("again");
 });

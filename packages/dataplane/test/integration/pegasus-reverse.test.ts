@@ -1,11 +1,12 @@
-import type { TLSSocket } from "node:tls";
 import { afterEach, expect, test } from "vitest";
 import type { PegasusPeer } from "../../src/pegasus/contract.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import { LinkServer } from "../../src/pegasus/link/link-server.ts";
-import { PeerLinks } from "../../src/pegasus/link/peer-links.ts";
-import { ReverseDialer } from "../../src/pegasus/link/reverse-dialer.ts";
+import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
+import type { Connection } from "../../src/pegasus/peers/network.ts";
+import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
+import { ReverseDialer } from "../../src/pegasus/peers/reverse-dialer.ts";
+import { serveLinks } from "./pegasus/served.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const cleanUps: (() => void)[] = [];
@@ -20,40 +21,33 @@ function peerOf({ tlsFingerprint }: TlsIdentity, port: number, addresses: readon
 }
 
 interface Events {
-  readonly onReverse?: (socket: TLSSocket) => void;
+  readonly onReverse?: (connection: Connection) => void;
   readonly onLost?: () => void;
 }
 
-async function serve(identity: TlsIdentity, { onReverse = (socket) => socket.destroy(), onLost = () => {} }: Events) {
+async function serve(identity: TlsIdentity, events: Events) {
   const port = await freePort();
-  const server = await LinkServer.listen({
-    ...{ identity, port, worker: 0, workers: 1, memory: new MemoryBudget() },
-    ...{ isKnown: () => true, isPeerAddress: () => true, hasFormerWorkers: () => false, onReverse, onLost },
-    onOpen: (flow) => flow.reset("not_admitted"),
-  });
-  cleanUps.push(() => {
-    server.close("the test is over");
-    server.stopListening();
-  });
+  const { server, stop } = await serveLinks({ identity, port, ...events });
+  cleanUps.push(stop);
   return { port, server };
 }
 
 test("an exit that cannot be dialled opens the links itself, and again after it has lost them", async () => {
   const common = { memory: new MemoryBudget(), worker: 0 };
   // The entry knows no address of the exit.
-  const links = new PeerLinks(peerOf(exit, 1, []), { ...common, identity: entry });
+  const links = new PeerLinks(peerOf(exit, 1, []), { ...common, network: systemNetwork(entry) });
   cleanUps.push(() => links.close("the test is over"));
   let offered = 0;
-  const onReverse = (socket: TLSSocket) => {
+  const onReverse = (connection: Connection) => {
     offered++;
-    links.offer({ socket, where: "a reverse link" });
+    links.offer(connection);
   };
   const atEntry = await serve(entry, { onReverse });
   const atExit = await serve(exit, { onLost: () => dialer.lost() });
   const dialer = new ReverseDialer(peerOf(entry, atEntry.port, ["127.0.0.1"]), {
-    ...{ ...common, identity: exit },
+    network: systemNetwork(exit),
     isDialledBy: ({ tlsFingerprint }) => atExit.server.isDialledBy(tlsFingerprint),
-    serve: (socket, fingerprint, used) => void atExit.server.serve(socket, fingerprint, used),
+    serve: (connection, used) => void atExit.server.serve(connection, used),
   });
   cleanUps.push(() => dialer.close());
   await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(2);

@@ -1,6 +1,6 @@
 import type { ProbeOutcome } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
-import type { PeerLinks } from "../link/peer-links.ts";
+import type { PeerLinks } from "../peers/peer-links.ts";
 
 /** Opens a flow to a service's peer, as if a client had connected, and ends it as soon as its outcome is known. */
 export function probeFlow(links: PeerLinks | undefined, request: OpenRequest, limitMs: number): Promise<ProbeOutcome> {

@@ -1,42 +1,14 @@
 import type { TLSSocket } from "node:tls";
 import { ProtocolError } from "../flows/frame.ts";
-import type { Receiver, SessionLink } from "../flows/lane.ts";
+import type { Receiver } from "../flows/lane.ts";
 import { RateLimit } from "../flows/rate-limit.ts";
-import { fingerprintOf } from "./certificate.ts";
+import type { LinkHandlers, PeerLink } from "../peers/network.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { limitRate, limitUnsent, measurePath, modelOf, type PathMeasure, tuneLinkSocket } from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
-/**
- * What a link is for. The handshake names it (ALPN), with the protocol's version.
- * - `link`: the side that dials opens flows.
- * - `reverse`: the side that was dialled uses it as if it had dialled. So a host behind NAT can be reached.
- * - `line`: the same, from one of several uplinks. It adds to the other links.
- */
-export type LinkKind = "link" | "reverse" | "line";
-
-/** The newest version first. */
-export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
-  link: ["arctic-pegasus/3", "arctic-pegasus/2"],
-  reverse: ["arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
-  line: ["arctic-pegasus-line/3"],
-};
-
-/** Undefined if the other side speaks none of our protocols. */
-export function linkKindOf({ alpnProtocol }: TLSSocket): LinkKind | undefined {
-  return (["link", "reverse", "line"] as const).find((kind) => PROTOCOLS[kind].includes(String(alpnProtocol)));
-}
-
-/** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */
-export const LINK_TLS = {
-  minVersion: "TLSv1.3",
-  maxVersion: "TLSv1.3",
-  ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
-  rejectUnauthorized: false,
-} as const;
-
-const KEEP_ALIVE_MS = 5_000;
+export const KEEP_ALIVE_MS = 5_000;
 /** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
 const USER_TIMEOUT_MS = 8_000;
 /** The kernel accepts no more if it holds what the link sends in a round trip, within these bounds. */
@@ -54,31 +26,15 @@ const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 /** A guess that lets receive windows grow enough for two long paths. */
 const INDIRECT_ROUND_TRIP_MS = 100;
 
-export interface LinkOptions {
+export interface LinkOptions extends LinkHandlers {
   readonly socket: TLSSocket;
-  /** Fingerprint of the certificate that the other side proved. */
+  /** Of the certificate that the other side proved. */
   readonly fingerprint: string;
-  /** Length of the other side's first message: the preface, or the reply to it. */
-  readonly prefaceBytes: number;
-  /** Returns the function that receives the bytes after the preface. @throws ProtocolError */
-  readonly onPreface: (preface: Buffer, link: PegasusLink) => Receiver;
-  readonly onClosed: (link: PegasusLink, reason: string) => void;
 }
 
-/**
- * The SHA-256 of the certificate that the other side proved in this handshake. Undefined if it proved none, speaks
- * another protocol or resumed an earlier TLS session.
- */
-export function provenFingerprint(socket: TLSSocket): string | undefined {
-  if (linkKindOf(socket) === undefined || socket.isSessionReused()) return undefined;
-  const certificate = socket.getPeerX509Certificate();
-  return certificate === undefined ? undefined : fingerprintOf(certificate.raw);
-}
-
-export class PegasusLink implements SessionLink {
+export class PegasusLink implements PeerLink {
   readonly fingerprint: string;
   readonly version: 2 | 3;
-  /** The addresses of both ends. Undefined if the link runs over a relay. */
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
@@ -115,7 +71,6 @@ export class PegasusLink implements SessionLink {
     return isIndirect ? INDIRECT_ROUND_TRIP_MS : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
 
-  /** The segments that it has sent, and how many of them again. */
   get segments(): PathMeasure["segments"] {
     return measurePath(this.#socket)?.segments ?? { sent: 0, resent: 0 };
   }
@@ -137,10 +92,9 @@ export class PegasusLink implements SessionLink {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#socket.destroy();
-    this.#options.onClosed(this, reason);
+    this.#options.onClosed(reason);
   }
 
-  /** Ends this side's direction after the written bytes. */
   end(): void {
     this.#socket.end();
   }
@@ -204,7 +158,7 @@ export class PegasusLink implements SessionLink {
     const { prefaceBytes, onPreface } = this.#options;
     this.#preface = bytes;
     if (bytes.length < prefaceBytes) return;
-    this.#receiver = onPreface(bytes.subarray(0, prefaceBytes), this);
+    this.#receiver = onPreface(bytes.subarray(0, prefaceBytes));
     if (bytes.length > prefaceBytes) this.#receive(bytes.subarray(prefaceBytes));
   }
 }

@@ -2,7 +2,7 @@ import { parseAddress } from "../../addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import type { PeerLinks } from "../link/peer-links.ts";
+import type { PeerLinks } from "../peers/peer-links.ts";
 import { PacketCarrier } from "./packet-carrier.ts";
 import { TunnelSocket } from "./tunnel-socket.ts";
 

@@ -12,10 +12,13 @@ import type { OpenRequest } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
-import { LinksByPeer } from "../link/links-by-peer.ts";
-import type { PeerLinks } from "../link/peer-links.ts";
-import { RELAY_WORKER } from "../link/preface.ts";
-import { ReverseDialer } from "../link/reverse-dialer.ts";
+import { systemNetwork } from "../link/system-network.ts";
+import { LinksByPeer } from "../peers/links-by-peer.ts";
+import type { Network } from "../peers/network.ts";
+import type { PeerLinks } from "../peers/peer-links.ts";
+import { RELAY_WORKER } from "../peers/preface.ts";
+import { ReverseDialer } from "../peers/reverse-dialer.ts";
+import { ServedLinks } from "../peers/served-links.ts";
 import { LinkRelay } from "./link-relay.ts";
 import { PacketCarriers } from "./packet-carriers.ts";
 import { RelayClient } from "./relay-client.ts";
@@ -39,7 +42,9 @@ export interface PeerNetworkOptions {
 
 export class PeerNetwork {
   readonly #options: PeerNetworkOptions;
+  readonly #network: Network;
   readonly #relay: LinkRelay;
+  readonly #served: ServedLinks;
   /** To the targets of entries. */
   readonly #links: LinksByPeer;
   /** To the relays that this host uses. */
@@ -57,16 +62,27 @@ export class PeerNetwork {
 
   private constructor(options: PeerNetworkOptions) {
     this.#options = options;
-    const { identity, worker, memory } = options;
+    const { worker, workers, memory } = options;
+    const network = systemNetwork(options.identity);
+    this.#network = network;
+    this.#served = new ServedLinks({
+      ...{ clock: network.clock, worker, workers, memory },
+      hasFormerWorkers: () => options.hasFormerWorkers(),
+      lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
+      isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
+      onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
+      onReverse: (connection) => this.#links.offer(connection),
+      onLost: (fingerprint) => this.#lost(fingerprint),
+    });
     this.#links = new LinksByPeer({
-      ...{ identity, worker, memory },
+      ...{ network, worker, memory },
       viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
           .filter(([relayId]) => relayId !== peerId)
           .map(([, client]) => client.attemptTo(tlsFingerprint)),
     });
     this.#relayLinks = new LinksByPeer({
-      ...{ identity, worker: RELAY_WORKER, memory },
+      ...{ network, worker: RELAY_WORKER, memory },
       onDown: (peerId) => this.#relayClients.get(peerId)?.lost(),
     });
     this.#packetCarriers = worker === 0 ? new PacketCarriers((peerId) => this.#links.linksTo(peerId)) : undefined;
@@ -79,17 +95,11 @@ export class PeerNetwork {
   /** Listens on the link port. @throws the system's error. */
   static async listen(options: PeerNetworkOptions): Promise<PeerNetwork> {
     const paths = new PeerNetwork(options);
-    const { identity, linkPort: port, worker, workers, memory } = options;
     paths.#server = await LinkServer.listen({
-      ...{ identity, port, worker, workers, memory },
-      hasFormerWorkers: () => options.hasFormerWorkers(),
-      lostServiceIds: (fingerprint) => paths.#lostServiceIds(fingerprint),
-      isKnown: (fingerprint) => paths.#peersByFingerprint.has(fingerprint),
+      identity: options.identity,
+      port: options.linkPort,
       isPeerAddress: (address) => paths.#peerAddresses.has(formatAddress(address)),
-      onOpen: (flow, fingerprint) => paths.#receive(flow, fingerprint),
-      onReverse: (socket, fingerprint) =>
-        paths.#links.offer({ socket, where: `a reverse link from ${socket.remoteAddress}` }, fingerprint),
-      onLost: (fingerprint) => paths.#lost(fingerprint),
+      onConnection: (connection) => paths.#served.accept(connection),
     });
     return paths;
   }
@@ -107,11 +117,11 @@ export class PeerNetwork {
 
   apply(plan: PegasusPlan): void {
     const isGone = (old: PegasusUplink) => plan.uplinks?.some(({ name }) => name === old.name) === false;
-    for (const { addresses } of this.#plan.uplinks?.filter(isGone) ?? []) this.#server?.closeLine(addresses);
+    for (const { addresses } of this.#plan.uplinks?.filter(isGone) ?? []) this.#served.closeLine(addresses);
     this.#plan = plan;
     this.#peersByFingerprint = new Map(plan.peers.map((peer) => [peer.tlsFingerprint, peer]));
     this.#peerAddresses = new Set(plan.peers.flatMap(({ addresses }) => addresses.map(canonicalAddress)));
-    this.#server?.dropRemovedPeers();
+    this.#served.dropRemovedPeers();
     this.#relay.dropRemovedPeers();
     const relays = relaysOf(plan);
     closeStale(this.#relayClients, relays, ({ relay }) => relay.tlsFingerprint);
@@ -131,7 +141,7 @@ export class PeerNetwork {
     this.#packetCarriers?.close();
     this.#links.retire();
     this.#relayLinks.retire();
-    this.#server?.retire();
+    this.#served.retire();
     this.#relay.retire();
   }
 
@@ -144,7 +154,7 @@ export class PeerNetwork {
     for (const one of [...this.#relayClients.values(), ...this.#reverseDialers.values()]) one.close();
     this.#links.close(reason);
     this.#relayLinks.close(reason);
-    this.#server?.close(reason);
+    this.#served.close(reason);
   }
 
   #useRelay(peerId: string, relay: PegasusPeer): void {
@@ -175,13 +185,13 @@ export class PeerNetwork {
 
   #reverseDialer(peer: PegasusPeer, uplink: PegasusUplink | undefined): ReverseDialer {
     return new ReverseDialer(peer, {
-      identity: this.#options.identity,
+      network: this.#network,
       ...(uplink === undefined ? {} : { uplink }),
       isDialledBy: ({ tlsFingerprint }) =>
         uplink === undefined
-          ? this.#server?.isDialledBy(tlsFingerprint) === true
-          : this.#server?.lacksLine(tlsFingerprint, uplink.addresses) === false,
-      serve: (socket, fingerprint, used) => void this.#server?.serve(socket, fingerprint, used),
+          ? this.#served.isDialledBy(tlsFingerprint)
+          : !this.#served.lacksLine(tlsFingerprint, uplink.addresses),
+      serve: (connection, used) => void this.#served.serve(connection, used),
     });
   }
 
@@ -206,7 +216,7 @@ export class PeerNetwork {
 
   #lost(fingerprint: string): void {
     for (const dialer of this.#reverseDialers.values()) if (dialer.fingerprint === fingerprint) dialer.lost();
-    if (this.#server?.isLinkedTo(fingerprint) !== true) this.#relay.lost(fingerprint);
+    if (!this.#served.isLinkedTo(fingerprint)) this.#relay.lost(fingerprint);
   }
 }
 

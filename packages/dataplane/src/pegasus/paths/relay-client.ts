@@ -1,11 +1,12 @@
 import type { Duplex } from "node:stream";
-import { connect } from "node:tls";
 import type { PegasusPeer } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
-import { type Attempt, awaitHandshake, tlsOptions } from "../link/dial.ts";
-import type { PeerLinks } from "../link/peer-links.ts";
+import { handshake } from "../link/system-network.ts";
+import type { Attempt } from "../peers/dial.ts";
+import { isDialError } from "../peers/network.ts";
+import type { PeerLinks } from "../peers/peer-links.ts";
 import { FlowStream } from "./flow-stream.ts";
 
 /**
@@ -63,8 +64,9 @@ export class RelayClient {
           const fail = () => done({ error: `${where}: the peer is not linked to it` });
           const stream = this.#keep(mux.open({ type: "relay_connect", fingerprint }), () => {
             stream.off("close", fail);
-            const socket = connect({ ...tlsOptions(identity), socket: stream });
-            dial.cancel = awaitHandshake({ socket, where, relayId: relay.peerId }, fingerprint, done);
+            dial.cancel = handshake(stream, { identity, kind: "link", fingerprint, where }, (result) =>
+              done(isDialError(result) ? result : { connection: result, relayId: relay.peerId }),
+            );
           });
           stream.once("close", fail);
           dial.cancel = () => {

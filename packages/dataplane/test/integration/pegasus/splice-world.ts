@@ -5,10 +5,11 @@ import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { createTlsIdentity } from "../../../src/pegasus/link/certificate.ts";
-import { LinkServer } from "../../../src/pegasus/link/link-server.ts";
-import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
+import { systemNetwork } from "../../../src/pegasus/link/system-network.ts";
+import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
 import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
 import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
+import { serveLinks } from "./served.ts";
 
 /**
  * A splice over real sockets on loopback, without root: client - entry - link - exit - server. It leaves out capture,
@@ -45,14 +46,10 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
   const entry: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
   const exit: Side = { connected: 0, fromSocket: 0, toSocket: 0, finished: [] };
   const limits = { entry: new Limiter(), exit: new Limiter() };
-  const server = await LinkServer.listen({
+  const { server, stop } = await serveLinks({
     identity: identities.exit,
     port: linkPort,
-    ...{ worker: 0, workers: 1, memory: new MemoryBudget(), hasFormerWorkers: () => false },
     isKnown: (fingerprint) => fingerprint === identities.entry.tlsFingerprint,
-    isPeerAddress: () => true,
-    onReverse: (socket) => socket.destroy(),
-    onLost: () => {},
     onOpen: (flow) => {
       if ("type" in flow.request) throw new Error("the flow carries no connection");
       const { port } = flow.request.destination;
@@ -71,7 +68,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     tlsFingerprint: identities.exit.tlsFingerprint,
   };
   const links = new PeerLinks(peer, {
-    identity: identities.entry,
+    network: systemNetwork(identities.entry),
     ...{ worker: 0, memory: new MemoryBudget() },
   });
   await new Promise<void>((resolve, reject) =>
@@ -112,8 +109,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     forgetSessions: () => server.close("forgotten by the test"),
     close: async () => {
       links.close("the test is over");
-      server.close("the test is over");
-      server.stopListening();
+      stop();
       capture.close();
       await once(capture, "close");
     },

@@ -2,7 +2,8 @@ import { type IpAddress, parseSocketAddress } from "../../../src/addresses/cidr.
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
-import { PeerLinks } from "../../../src/pegasus/link/peer-links.ts";
+import { systemNetwork } from "../../../src/pegasus/link/system-network.ts";
+import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
 import { openLinkIdentity } from "../../../src/pegasus/workers/identity-store.ts";
 
 /**
@@ -28,7 +29,7 @@ const peer = {
   tlsFingerprint: fingerprint,
 };
 // Worker 0 is the data plane that the keys belong to.
-const links = new PeerLinks(peer, { identity, worker: 1, memory: new MemoryBudget() });
+const links = new PeerLinks(peer, { network: systemNetwork(identity), worker: 1, memory: new MemoryBudget() });
 links.whenUp(10_000, (mux) => {
   if (mux === undefined) throw new Error(links.lastError);
   process.stdout.write("linked\n");

@@ -3,7 +3,7 @@ import { buffers } from "../../../src/pegasus/flows/buffer-pool.ts";
 import { Channel, type Link, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { systemClock } from "../../../src/pegasus/link/system-clock.ts";
+import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 /** A link that records its writes. `take` tells the channel that the kernel has accepted them. */
 function linkThat(): { link: Link; sent: Buffer[]; take: () => void; isClosed: () => boolean } {

@@ -7,7 +7,7 @@ import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/flows/session.ts";
 import type { PegasusLink } from "../../../src/pegasus/link/link.ts";
-import { systemClock } from "../../../src/pegasus/link/system-clock.ts";
+import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 afterEach(() => void vi.useRealTimers());
 

@@ -1,7 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
 import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
-import { type Line, randomFrom, simulate } from "./simulated-lines.ts";
+import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
+import { Session } from "../../../../src/pegasus/flows/session.ts";
+import { IDLE_MS, KEPT_PEERS } from "../../../../src/pegasus/peers/links-by-peer.ts";
+import { simulate } from "./simulated-lines.ts";
+import { type Line, randomFrom, Time } from "./simulated-network.ts";
 
 const MB = 1024 * 1024;
 const line = (mbit: number, roundTripMs: number): Line => ({ mbit, roundTripMs, dead: [] });
@@ -11,8 +15,8 @@ const SEEDS = Array.from({ length: Number(process.env.ARCTIC_TEST_SEEDS ?? 12) }
 function msToDownload(lines: Line[], bytes: number): number {
   const { time, open } = simulate(lines);
   const [startedAt, { near }] = [time.nowMs(), open(0, bytes)];
-  time.run(600_000, () => near.outcome !== "open");
-  expect([near.outcome, near.received]).toEqual(["ended", bytes]);
+  time.run(600_000, () => near?.outcome !== "open");
+  expect([near?.outcome, near?.received]).toEqual(["ended", bytes]);
   return time.nowMs() - startedAt;
 }
 
@@ -33,43 +37,54 @@ describe("over simulated lines", () => {
     "flows pause for less than half a second if directions %j of a line die",
     (dead) => {
       const [first, second] = [line(50, 20), line(30, 60)];
-      const { time, open, closed } = simulate([first, second]);
+      const { time, open } = simulate([first, second]);
       const [down, up] = [open(0, 12 * MB), open(12 * MB, 0)];
       time.run(1000);
       first.dead = dead;
-      time.run(60_000, () => down.near.outcome !== "open" && up.far?.outcome !== "open");
-      expect([closed, down.near.outcome, up.far?.outcome]).toEqual([[], "ended", "ended"]);
-      expect(Math.max(down.near.longestPauseMs, up.far?.longestPauseMs ?? 0)).toBeLessThan(500);
+      time.run(60_000, () => down.near?.outcome !== "open" && up.far?.outcome !== "open");
+      expect([down.near?.outcome, up.far?.outcome]).toEqual(["ended", "ended"]);
+      expect(Math.max(down.near?.longestPauseMs, up.far?.longestPauseMs ?? 0)).toBeLessThan(500);
     },
   );
 
-  test.each(SEEDS)("random cuts lose, change and reset nothing, and leak no memory (seed %i)", (seed) => {
+  test.each(SEEDS)("random cuts lose, change and reset nothing, and all links return (seed %i)", (seed) => {
     const random = randomFrom(seed);
     const lines = Array.from({ length: 1 + (seed % 3) }, () => line(2 + random(40), 2 + random(200)));
     const version = seed % 4 === 3 ? 2 : 3;
     const memoryBytes = (version === 2 ? 512 : 2 ** (1 + random(9))) * MB;
-    const { time, open, closed, entry, exit, memories } = simulate(lines, { version, memoryBytes });
+    const places = { owner: random(2), ...[{}, { hidden: 0 }, { hidden: 1 }][random(3)] };
+    const { time, open, entry, memories, dials, stop } = simulate(lines, {
+      seed,
+      version,
+      memoryBytes,
+      ...places,
+    });
     const flows = Array.from({ length: 40 }, () => {
       Object.assign(lines[random(lines.length)] ?? {}, { dead: [[], [], [0], [1], [0, 1]][random(5)] });
-      time.run(random(2) === 0 ? random(100) : random(1500));
+      time.run(random([100, 100, 1500, 1500, 15_000][random(5)] ?? 0));
       const [up, down] = [random(2 ** random(21)), random(2 ** random(21))];
       const flow = open(up, down);
-      flow.near.isStalled = random(4) === 0;
-      time.after(random(5000), flow.near.resume);
+      if (flow.near) flow.near.isStalled = random(4) === 0;
+      time.after(random(5000), () => flow.near?.resume());
       return { up, down, flow };
     });
     for (const one of lines) one.dead = [];
     time.run(120_000);
-    expect(closed).toEqual([]);
     for (const { up, down, flow } of flows)
-      expect([flow.near.outcome, flow.near.received, flow.far?.outcome, flow.far?.received]).toEqual([
+      expect([flow.near?.outcome, flow.near?.received, flow.far?.outcome, flow.far?.received]).toEqual([
         "ended",
         down,
         "ended",
         up,
       ]);
-    expect([entry.mux.flowCount, exit.mux.flowCount]).toEqual([0, 0]);
-    for (const session of [entry, exit]) session.close("the test is over");
+    expect(entry.linksTo("exit")?.mux?.flowCount).toBe(0);
+    // One link for small requests, and one on each line that its owner can dial from. They stay, and spare dials are rare.
+    const linkCount = version === 3 && places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
+    const dialsBefore = dials[0] + dials[1];
+    time.run(150_000, () => entry.counts[0]?.open !== linkCount);
+    expect(entry.counts[0]?.open).toBe(linkCount);
+    if (places.hidden === undefined && version === 3) expect(dials[0] + dials[1] - dialsBefore).toBeLessThanOrEqual(10);
+    stop();
     expect(memories.map(({ freeBytes }) => freeBytes)).toEqual([memoryBytes / 2, memoryBytes / 2]);
   });
 
@@ -81,25 +96,42 @@ describe("over simulated lines", () => {
     const stalled = Array.from({ length: 300 }, () => {
       const { near } = open(0, 20 * MB);
       // The reader's socket takes the first bytes.
-      time.after(gapMs + 50, () => Object.assign(near, { isStalled: true }));
+      time.after(gapMs + 50, () => Object.assign(near ?? {}, { isStalled: true }));
       time.run(gapMs);
       return near;
     });
     time.run(5000);
     const healthy = open(0, MB).near;
     time.run(5000);
-    expect(stalled.reduce((sum, { unread }) => sum + unread, 0)).toBeLessThanOrEqual(16 * MB);
-    expect([healthy.outcome, new Set(stalled.map(({ outcome }) => outcome))]).toEqual(["ended", new Set(["open"])]);
+    expect(stalled.reduce((sum, near) => sum + (near?.unread ?? Number.NaN), 0)).toBeLessThanOrEqual(16 * MB);
+    expect([healthy?.outcome, new Set(stalled.map((near) => near?.outcome))]).toEqual(["ended", new Set(["open"])]);
   });
 
   test("an idle session gives back the credit that a download needed", () => {
     const { time, open, memories } = simulate([line(300, 100)]);
     const idleBytes = memories[0].freeBytes;
     const { near } = open(0, 30 * MB);
-    time.run(60_000, () => near.outcome !== "open");
+    time.run(60_000, () => near?.outcome !== "open");
     expect(memories[0].freeBytes).toBeLessThan(idleBytes - 10 * MB);
     time.run(6000);
     expect(memories[0].freeBytes).toBeGreaterThan(idleBytes - 3 * MB);
+  });
+
+  test("with many peers, links open on first use, close when idle, and are not dialled back", () => {
+    const { time, open, entry, exit, dials } = simulate([line(100, 10)], { otherPeers: KEPT_PEERS });
+    const flow = open(0, 10 * MB);
+    time.run(10_000, () => flow.near !== undefined);
+    Object.assign(flow.near ?? {}, { isStalled: true });
+    time.run(3 * IDLE_MS);
+    expect(entry.counts.map(({ peerId }) => peerId)).toEqual(["exit"]);
+    flow.near?.resume();
+    time.run(2 * IDLE_MS + 5000);
+    const dialsBefore = [...dials];
+    time.run(10 * IDLE_MS);
+    expect([flow.near?.outcome, entry.counts, exit.links.size, dials]).toEqual(["ended", [], 0, dialsBefore]);
+    const again = open(0, 1000);
+    time.run(100);
+    expect(again.near?.outcome).toBe("ended");
   });
 
   test("a small request does not wait behind twenty downloads on a slow line", () => {
@@ -108,7 +140,7 @@ describe("over simulated lines", () => {
     time.run(10_000);
     const { near } = open(100, 1000);
     time.run(100);
-    expect(near.outcome).toBe("ended");
+    expect(near?.outcome).toBe("ended");
   });
 });
 
@@ -117,7 +149,13 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
   const sizes = [0, 1, 4, 6, 7, 8, 11, 44, 52, 76];
   let refused = 0;
   for (let round = 0; round < 300; round += 1) {
-    const { exit } = simulate([]);
+    const exit = new Session({
+      id: "00",
+      clock: new Time(),
+      memory: new MemoryBudget(),
+      onOpen: () => {},
+      onClosed: () => {},
+    });
     const link = { version: 3, roundTripMs: 1, writeBytes: 1000, write: () => {}, close: () => {} } as const;
     const receive = exit.join(0, link, 0);
     const frames = Array.from({ length: 4 }, () => {

@@ -1,51 +1,14 @@
-import { createHash } from "node:crypto";
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
-import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
+import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
-import type { Receiver, SessionLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
-import { Session } from "../../../../src/pegasus/flows/session.ts";
+import { LinksByPeer } from "../../../../src/pegasus/peers/links-by-peer.ts";
+import type { Network } from "../../../../src/pegasus/peers/network.ts";
+import { ReverseDialer } from "../../../../src/pegasus/peers/reverse-dialer.ts";
+import { ServedLinks } from "../../../../src/pegasus/peers/served-links.ts";
+import { connectionPair, type Line, randomFrom, Time } from "./simulated-network.ts";
 
-/** Two sessions, joined by simulated lines in simulated time. */
-
-export interface Line {
-  readonly roundTripMs: number;
-  readonly mbit: number;
-  /** The directions in which nothing arrives: 0 from the entry, 1 from the exit. */
-  dead: number[];
-}
-
-export function randomFrom(seed: number): (below: number) => number {
-  let state = createHash("sha256").update(String(seed)).digest().readUInt32BE();
-  return (below) => {
-    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
-    return Math.floor((state / 2 ** 32) * below);
-  };
-}
-
-class Time implements Clock {
-  #now = 0;
-  readonly #tasks: { at: number; task: (() => void) | undefined }[] = [];
-  nowMs = () => this.#now;
-  defer: Clock["defer"] = (task, until) => void this.after(until === "delayed" ? 2 : 0.01, task);
-  after: Clock["after"] = (ms, task) => {
-    const entry: { at: number; task: (() => void) | undefined } = { at: this.#now + ms, task };
-    this.#tasks.splice(this.#tasks.findLastIndex(({ at }) => at > entry.at) + 1, 0, entry);
-    return () => {
-      entry.task = undefined;
-    };
-  };
-
-  run(ms: number, isDone = () => false): void {
-    const until = this.#now + ms;
-    while ((this.#tasks.at(-1)?.at ?? Number.POSITIVE_INFINITY) <= until && !isDone()) {
-      const next = this.#tasks.pop();
-      this.#now = next?.at ?? until;
-      next?.task?.();
-    }
-    if (!isDone()) this.#now = until;
-  }
-}
+/** An entry and an exit, from the dial to the flows, joined by simulated lines in simulated time. */
 
 const address = parseAddress("10.0.0.1") ?? { family: 4, value: 0n };
 const endpoint = { address, port: 1 };
@@ -98,81 +61,105 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
   return end;
 }
 
-export function simulate(lines: readonly Line[], { version = 3, memoryBytes = undefined as number | undefined } = {}) {
-  const time = new Time();
-  const closed: string[] = [];
+export interface Options {
+  readonly seed?: number;
+  readonly version?: 2 | 3;
+  readonly memoryBytes?: number;
+  /** The host that has the lines: 0 is the entry, 1 the exit. The other has one address. */
+  readonly owner?: number;
+  /** The host that takes no connections, as behind NAT. */
+  readonly hidden?: number;
+  /** The entry's other peers, which do not answer. */
+  readonly otherPeers?: number;
+}
+
+const HANDSHAKE_MS = 4000;
+const FAR_ADDRESS = "192.0.2.1";
+
+export function simulate(lines: readonly Line[], options: Options = {}) {
+  const { seed = 0, version = 3, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
+  const [time, random] = [new Time(), randomFrom(seed + 0.5)];
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
-  const expected: ((flow: Flow) => void)[] = [];
-  const common = { id: "00", clock: time, onClosed: (reason: string) => void closed.push(reason) };
-  const entry = new Session({ ...common, memory: memories[0] });
-  const exit = new Session({ ...common, memory: memories[1], onOpen: (flow) => expected.shift()?.(flow) });
-  const freeAt = new Map(lines.map((line) => [line, [0, 0]]));
-  const sentByLine = new Map(lines.map((line) => [line, 0]));
+  const wires = lines.map((line, at) => ({ line, name: `line ${at}`, addresses: [`10.0.${at}.1`], freeAt: [0, 0] }));
+  const addressesOf = (host: number) => (host === owner ? wires.flatMap(({ addresses }) => addresses) : [FAR_ADDRESS]);
+  const uplinksOf = (host: number): PegasusUplink[] =>
+    host === owner && lines.length > 1 ? wires.map(({ name, addresses }) => ({ name, addresses })) : [];
+  const peerOf = (name: string, addresses: string[]) => ({ peerId: name, tlsFingerprint: name, port: 1, addresses });
+  const dials: [number, number] = [0, 0];
 
-  /** Like TCP: what a dead line swallows arrives when it is back, and a link that stays dead times out. */
-  function dial(at: number): void {
-    const line = lines[at - 1] ?? lines.find(({ dead }) => dead.length === 0) ?? lines[0];
-    if (line === undefined || closed.length > 0) return;
-    if (line.dead.length > 0) return void time.after(200, () => dial(at));
-    const receivers: (Receiver | undefined)[] = [];
-    const isOpen = [true, true];
-    const pipe = (from: number) => {
-      const queue: (() => void)[] = [];
-      const deliver = (waitedMs: number): void => {
-        if (!line.dead.includes(from)) for (const task of queue.splice(0)) task();
-        else time.after(200, () => deliver(waitedMs + 200));
-        if (waitedMs === 8000) links[from]?.close("timeout");
-      };
-      return (afterMs: number, task: () => void) =>
-        time.after(afterMs + line.roundTripMs / 2, () => {
-          if (queue.push(task) === 1) deliver(0);
-        });
-    };
-    const pipes = [pipe(0), pipe(1)];
-    const links: SessionLink[] = [entry, exit].map((session, from) => ({
-      ...{ version: version as 2 | 3, roundTripMs: line.roundTripMs, writeBytes: 32 * 1024 },
-      write: (bytes, written) => {
-        const [copy, free] = [Buffer.from(bytes), freeAt.get(line) ?? []];
-        free[from] = Math.max(free[from] ?? 0, time.nowMs()) + bytes.length / (line.mbit * 125);
-        const waitMs = (free[from] ?? 0) - time.nowMs();
-        sentByLine.set(line, (sentByLine.get(line) ?? 0) + bytes.length);
-        pipes[from]?.(waitMs, () => isOpen[1 - from] && receivers[1 - from]?.(copy));
-        const takeNext = (): void =>
-          void (line.dead.length > 0 && isOpen[from] ? time.after(200, takeNext) : written());
-        time.after(Math.max(0.01, waitMs - 5), takeNext);
-      },
-      close: () => {
-        if (!isOpen[from]) return;
-        isOpen[from] = false;
-        session.lose(links[from] as SessionLink);
-        pipes[from]?.(0, () => links[1 - from]?.close("closed"));
-        if (from === 0) time.after(100 + 2 * line.roundTripMs, () => dial(at));
-      },
-    }));
-    const received = entry.leave(at);
-    pipes[0]?.(0, () => {
-      if (!isOpen[0]) return;
-      const theirs = exit.leave(at);
-      pipes[1]?.(0, () => {
-        if (isOpen[0]) receivers[0] = entry.join(at, links[0] as SessionLink, theirs);
+  const networkOf = (host: 0 | 1): Network => ({
+    clock: time,
+    random: () => random(1000) / 1000,
+    randomId: (bytes) => Buffer.from(Array.from({ length: bytes }, () => random(256))).toString("hex"),
+    connect: ({ host: to, localAddress, kind }, done) => {
+      dials[host] += 1;
+      const fail = () => done({ error: `${to}: no answer` });
+      const address = host === owner ? (localAddress ?? "10.0.0.1") : to;
+      const wire = wires.find(({ addresses }) => addresses.includes(address));
+      if (wire === undefined || hidden === 1 - host || (kind === "line" && version === 2))
+        return time.after(HANDSHAKE_MS, fail);
+      const addresses = owner === 0 ? ([address, FAR_ADDRESS] as const) : ([FAR_ADDRESS, address] as const);
+      const pair = connectionPair({ ...wire, time, kind, version, addresses });
+      const [near, far] = host === 0 ? pair : [pair[1], pair[0]];
+      const stopTimer = time.after(HANDSHAKE_MS, () => {
+        near.close("");
+        fail();
       });
-      receivers[1] = exit.join(at, links[1] as SessionLink, received);
-    });
-    time.after(4000, () => receivers[0] === undefined && links[0]?.close("no reply"));
-  }
+      const roundTrip = (next: () => void) => near.send(() => far.send(() => near.isOpen() && next()));
+      roundTrip(() =>
+        roundTrip(() => {
+          stopTimer();
+          near.send(() => far.isOpen() && (host === 0 ? exit.accept(far.connection) : entry.offer(far.connection)));
+          done(near.connection);
+        }),
+      );
+      return () => {
+        stopTimer();
+        near.close("");
+      };
+    },
+  });
 
-  for (let at = 0; at <= lines.length; at += 1) dial(at);
-  time.run(2500);
-  /** Opens a flow. `far` is set when it has reached the exit. */
+  /** By the client's port. */
+  const expected: ((flow: Flow) => void)[] = [];
+  const entry = new LinksByPeer({ network: networkOf(0), worker: 0, memory: memories[0] });
+  const exit = new ServedLinks({
+    ...{ clock: time, worker: 0, workers: 1, memory: memories[1] },
+    ...{ hasFormerWorkers: () => false, isKnown: () => true, onReverse: () => {} },
+    onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
+    onLost: () => {
+      for (const dialer of dialers) dialer.lost();
+    },
+  });
+  const dialers = [undefined, ...uplinksOf(1)].map(
+    (uplink) =>
+      new ReverseDialer(peerOf("entry", addressesOf(0)), {
+        ...{ network: networkOf(1), ...(uplink && { uplink }) },
+        isDialledBy: () => (uplink ? !exit.lacksLine("entry", uplink.addresses) : exit.isDialledBy("entry")),
+        serve: (connection, used) => void exit.serve(connection, used),
+      }),
+  );
+  const others = Array.from({ length: otherPeers }, (_, at) => peerOf(`other ${at}`, []));
+  const peers = [peerOf("exit", addressesOf(1)), ...others];
+  entry.apply(new Map(peers.map((peer) => [peer.peerId, peer])), uplinksOf(0));
+  time.run(5000);
+
+  /** Opens a flow when a link is up. `near` is set then, and `far` when the flow has reached the exit. */
   const open = (upBytes: number, downBytes: number) => {
-    const flow = { near: drive(entry.mux.open(REQUEST), upBytes, time.nowMs), far: undefined as End | undefined };
-    expected.push((opened) => {
+    const flow: { near?: End; far?: End } = {};
+    const port = expected.push((opened) => {
       opened.accept();
       flow.far = drive(opened, downBytes, time.nowMs);
     });
+    entry.linksTo("exit")?.whenUp(600_000, (mux) => {
+      if (mux) flow.near = drive(mux.open({ ...REQUEST, source: { address, port } }), upBytes, time.nowMs);
+    });
     return flow;
   };
-  return { time, entry, exit, memories, closed, open, sentByLine };
+  const stop = (): void => {
+    for (const one of [entry, exit, ...dialers]) one.close("the test is over");
+  };
+  return { time, entry, exit, memories, dials, open, stop };
 }
 
 type End = ReturnType<typeof drive>;

@@ -1,13 +1,11 @@
-import { randomBytes } from "node:crypto";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
+import type { Clock } from "../flows/clock.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { Receiver } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import { MAX_CHANNELS, Session } from "../flows/session.ts";
-import type { TlsIdentity } from "./certificate.ts";
-import { type Attempt, type DialError, type Dialled, dialPeer, isDialError, ROUTED } from "./dial.ts";
-import { linkKindOf, PegasusLink } from "./link.ts";
+import { type Attempt, type Dialled, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
   endSlot,
@@ -20,9 +18,9 @@ import {
   twinsOf,
   withAddressFirst,
 } from "./link-slot.ts";
+import { type Connection, type DialError, isDialError, type Network, type PeerLink } from "./network.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
-import { systemClock } from "./system-clock.ts";
 
 /**
  * The session with one peer, and its links: one for small requests, and one for bulk data on each line. The first link is
@@ -31,7 +29,7 @@ import { systemClock } from "./system-clock.ts";
  */
 
 export interface PeerLinksOptions {
-  readonly identity: TlsIdentity;
+  readonly network: Network;
   /** The number of this worker. */
   readonly worker: number;
   readonly memory: MemoryBudget;
@@ -51,12 +49,12 @@ const REPLY_TIMEOUT_MS = 4000;
 const IDLE_POLL_MS = 500;
 /** The most dials in a row that may reach a worker that does not serve this one. */
 const MAX_MISDIALS = 64;
-const RESERVE_KEEP_ALIVE_MS = 5_000;
 /** An error may list every address and relay, so it is cut to this length. */
 const MAX_ERROR_LENGTH = 1_000;
 
 export class PeerLinks {
   readonly #options: PeerLinksOptions;
+  readonly #clock: Clock;
   #peer: PegasusPeer;
   #session: Session;
   /** Whether the peer has joined the current session. */
@@ -71,20 +69,26 @@ export class PeerLinks {
   /** The callers of {@link whenUp}. Each function removes itself when it is called. */
   readonly #waiting = new Set<(mux: Mux | undefined) => void>();
   /** A reverse link that no channel needs yet. */
-  #reserve: Dialled | undefined;
+  #reserve: Connection | undefined;
   /** The address that answered last. */
   #address: string | undefined;
   /** Whether the last answer came over a relay. */
   #isRelayed = false;
-  readonly #renewal = new Renewal({ dial: (done) => this.#dialBetter(done), onFound: (one) => this.#replace(one) });
+  readonly #renewal: Renewal;
   #misdials = 0;
   #lastError: string | undefined;
   #isClosed = false;
-  #idleTimer: NodeJS.Timeout | undefined;
+  #cancelIdleCheck: (() => void) | undefined;
 
   constructor(peer: PegasusPeer, options: PeerLinksOptions, uplinks?: readonly PegasusUplink[]) {
     this.#peer = peer;
     this.#options = options;
+    this.#clock = options.network.clock;
+    this.#renewal = new Renewal({
+      clock: this.#clock,
+      dial: (done) => this.#dialBetter(done),
+      onFound: (dialled) => this.#replace(dialled),
+    });
     this.#session = this.#newSession();
     this.useUplinks(uplinks);
   }
@@ -143,16 +147,15 @@ export class PeerLinks {
   }
 
   /** Takes a reverse link. Closes it if there is one in reserve already. */
-  offer(dialled: Dialled): void {
-    if (this.#use(dialled)) return;
-    if (this.#reserve !== undefined || this.#isClosed || linkKindOf(dialled.socket) === "line") {
-      dialled.socket.destroy();
+  offer(connection: Connection): void {
+    if (this.#use({ connection })) return;
+    if (this.#reserve !== undefined || this.#isClosed || connection.kind === "line") {
+      connection.close();
       return;
     }
-    this.#reserve = dialled;
-    dialled.socket.on("error", () => {}).setKeepAlive(true, RESERVE_KEEP_ALIVE_MS);
-    dialled.socket.once("close", () => {
-      if (this.#reserve === dialled) this.#reserve = undefined;
+    this.#reserve = connection;
+    connection.hold(() => {
+      if (this.#reserve === connection) this.#reserve = undefined;
     });
   }
 
@@ -180,28 +183,30 @@ export class PeerLinks {
       return;
     }
     const answer = (result: Mux | undefined): void => {
-      clearTimeout(timer);
+      cancel();
       if (this.#waiting.delete(answer)) take(result);
     };
-    const timer = setTimeout(() => answer(undefined), waitMs);
+    const cancel = this.#clock.after(waitMs, () => answer(undefined));
     this.#waiting.add(answer);
     this.#wake(0, WAKE_MS);
   }
 
   /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
   closeWhenIdle(closed: () => void): void {
-    this.#idleTimer = setInterval(() => {
-      if (this.#session.mux.flowCount + this.#waiting.size > 0) return;
-      this.close("its flows have ended");
-      closed();
-    }, IDLE_POLL_MS).unref();
+    this.#cancelIdleCheck = this.#clock.after(IDLE_POLL_MS, () => {
+      if (this.#session.mux.flowCount + this.#waiting.size > 0) this.closeWhenIdle(closed);
+      else {
+        this.close("its flows have ended");
+        closed();
+      }
+    });
   }
 
   close(reason: string): void {
-    clearInterval(this.#idleTimer);
+    this.#cancelIdleCheck?.();
     this.#isClosed = true;
     this.#renewal.stop();
-    this.#reserve?.socket.destroy();
+    this.#reserve?.close();
     for (const answer of [...this.#waiting]) answer(undefined);
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
     this.#session.close(reason);
@@ -210,8 +215,8 @@ export class PeerLinks {
   #newSession(): Session {
     this.#hasJoined = false;
     return new Session({
-      id: randomBytes(SESSION_ID_BYTES).toString("hex"),
-      clock: systemClock,
+      id: this.#options.network.randomId(SESSION_ID_BYTES),
+      clock: this.#clock,
       memory: this.#options.memory,
       onGoaway: () => this.#options.onGoaway?.(),
       onClosed: (reason) => this.#replaceSession(reason),
@@ -237,16 +242,16 @@ export class PeerLinks {
     const reserve = this.#reserve;
     if (reserve !== undefined && this.#isOnBestLine(at)) {
       this.#reserve = undefined;
-      this.#sendPreface(at, reserve);
+      this.#sendPreface(at, { connection: reserve });
       return;
     }
-    const { identity, viaRelays } = this.#options;
+    const { network, viaRelays } = this.#options;
     const peer = withAddressFirst(this.#peer, this.#address);
     // The first channel may dial from any line. The host's routes may know a further way.
     const uplinks = [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];
     const dial = this.#isOnBestLine(at)
-      ? { identity, uplinks, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
-      : { identity, uplinks: [this.#uplinkBySlot[at] ?? ROUTED] };
+      ? { network, uplinks, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
+      : { network, uplinks: [this.#uplinkBySlot[at] ?? ROUTED] };
     const cancel = dialPeer(peer, dial, (result) => {
       if (isDialError(result)) this.#sleep(at, result.error);
       else this.#sendPreface(at, result);
@@ -263,7 +268,7 @@ export class PeerLinks {
   #use(dialled: Dialled): boolean {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
     const isFree = ({ state }: Slot, at: number) => state === "unused" && this.#uplinkBySlot[at] === undefined;
-    const isLine = linkKindOf(dialled.socket) === "line" && this.#hasJoined && this.#session.version === 3;
+    const isLine = dialled.connection.kind === "line" && this.#hasJoined && this.#session.version === 3;
     const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
@@ -277,37 +282,35 @@ export class PeerLinks {
     const isShared = this.#slots.some((slot) => slot.state === "up" && slot.dialled.isShared && !slot.isOutdated);
     const peer = withAddressFirst(isShared ? { ...this.#peer, sharedPorts: [] } : this.#peer, this.#address);
     const uplink = this.#uplinkBySlot[this.#slots.findIndex(isReplaceable)] ?? ROUTED;
-    return dialPeer(peer, { identity: this.#options.identity, uplinks: [...new Set([uplink, ROUTED])] }, done);
+    return dialPeer(peer, { network: this.#options.network, uplinks: [...new Set([uplink, ROUTED])] }, done);
   }
 
   /** Moves a channel to a new direct link. Links to the same address are as good as that one, and stay. */
   #replace(dialled: Dialled): void {
     for (const slot of this.#slots)
-      if (slot.state === "up" && slot.dialled.where === dialled.where) slot.isOutdated = false;
-    if (!this.#use(dialled)) dialled.socket.destroy();
+      if (slot.state === "up" && slot.dialled.connection.where === dialled.connection.where) slot.isOutdated = false;
+    if (!this.#use(dialled)) dialled.connection.close();
   }
 
   /** Sends the preface for a channel. If the channel has a link, the new one takes its place. */
   #sendPreface(at: number, dialled: Dialled): void {
     const session = this.#session;
     let hasReplied = false;
-    const link: PegasusLink = new PegasusLink({
-      socket: dialled.socket,
-      fingerprint: this.#peer.tlsFingerprint,
+    const link: PeerLink = dialled.connection.open({
       prefaceBytes: REPLY_BYTES,
       onPreface: (bytes) => {
         hasReplied = true;
-        clearTimeout(timer);
+        cancelTimeout();
         return this.#receiveReply(at, link, dialled, session, bytes);
       },
-      onClosed: (_, reason) => {
-        clearTimeout(timer);
+      onClosed: (reason) => {
+        cancelTimeout();
         session.lose(link);
         const meaning = hasReplied ? reason : "it closed the link; it does not know this host's certificate (yet)";
-        if (this.#isLinkOf(at, link)) this.#sleep(at, `${dialled.where}: ${meaning}`);
+        if (this.#isLinkOf(at, link)) this.#sleep(at, `${dialled.connection.where}: ${meaning}`);
       },
     });
-    const timer = setTimeout(() => link.close("no reply to the preface"), REPLY_TIMEOUT_MS);
+    const cancelTimeout = this.#clock.after(REPLY_TIMEOUT_MS, () => link.close("no reply to the preface"));
     this.#slots[at] = { state: "joining", link };
     const [{ id }, { worker }] = [session, this.#options];
     const preface = { sessionId: id, worker, channel: at, isResumed: this.#hasJoined, received: session.leave(at) };
@@ -315,7 +318,7 @@ export class PeerLinks {
   }
 
   /** @throws ProtocolError */
-  #receiveReply(at: number, link: PegasusLink, dialled: Dialled, session: Session, bytes: Buffer): Receiver {
+  #receiveReply(at: number, link: PeerLink, dialled: Dialled, session: Session, bytes: Buffer): Receiver {
     const reply = decodeReply(bytes);
     this.#failuresBySlot[at] = 0;
     this.#isRelayed = dialled.relayId !== undefined;
@@ -360,7 +363,7 @@ export class PeerLinks {
       if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);
   }
 
-  #isLinkOf(at: number, link: PegasusLink): boolean {
+  #isLinkOf(at: number, link: PeerLink): boolean {
     const slot = this.#slots[at];
     return (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
   }
@@ -374,18 +377,18 @@ export class PeerLinks {
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
-    this.#sleepFor(at, redialDelayMs(failures, isAwaited));
+    this.#sleepFor(at, redialDelayMs(failures, isAwaited, this.#options.network.random()));
   }
 
   #sleepFor(at: number, delayMs: number): void {
-    const timer = setTimeout(() => this.#dial(at), delayMs);
-    this.#slots[at] = { state: "sleeping", timer, wakesAt: performance.now() + delayMs };
+    const cancel = this.#clock.after(delayMs, () => this.#dial(at));
+    this.#slots[at] = { state: "sleeping", cancel, wakesAt: this.#clock.nowMs() + delayMs };
   }
 
   #wake(at: number, delayMs: number): void {
     const slot = this.#slots[at];
-    if (slot?.state !== "sleeping" || slot.wakesAt - performance.now() <= delayMs) return;
-    clearTimeout(slot.timer);
+    if (slot?.state !== "sleeping" || slot.wakesAt - this.#clock.nowMs() <= delayMs) return;
+    slot.cancel();
     this.#sleepFor(at, delayMs);
   }
 }

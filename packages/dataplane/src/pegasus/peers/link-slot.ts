@@ -1,16 +1,16 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Dialled } from "./dial.ts";
-import type { PegasusLink } from "./link.ts";
+import type { PeerLink } from "./network.ts";
 
 /** The state of one channel's link on the side that dials, and the choice of a channel for each line. */
 
 export type Slot =
   | { state: "unused" }
-  | { state: "sleeping"; timer: NodeJS.Timeout; wakesAt: number }
+  | { state: "sleeping"; cancel: () => void; wakesAt: number }
   | { state: "dialling"; cancel: () => void }
   /** The peer has not answered the preface yet. */
-  | { state: "joining"; link: PegasusLink }
-  | { state: "up"; link: PegasusLink; dialled: Dialled; isOutdated: boolean };
+  | { state: "joining"; link: PeerLink }
+  | { state: "up"; link: PeerLink; dialled: Dialled; isOutdated: boolean };
 
 export const isSameUplink = (one: PegasusUplink | undefined, other: PegasusUplink | undefined): boolean =>
   one?.name === other?.name && one?.addresses.join() === other?.addresses.join();
@@ -28,8 +28,7 @@ export function withAddressFirst(peer: PegasusPeer, first: string | undefined): 
 }
 
 export function endSlot(slot: Slot | undefined, reason: string): void {
-  if (slot?.state === "sleeping") clearTimeout(slot.timer);
-  else if (slot?.state === "dialling") slot.cancel();
+  if (slot?.state === "sleeping" || slot?.state === "dialling") slot.cancel();
   else if (slot?.state === "joining" || slot?.state === "up") slot.link.close(reason);
 }
 
@@ -83,7 +82,8 @@ const LONGEST_DELAY_MS = 10_000;
 /** The longest delay while flows wait for a link. */
 const URGENT_DELAY_MS = 1000;
 
-export function redialDelayMs(failures: number, isAwaited: boolean): number {
+/** @param random from 0 to 1. */
+export function redialDelayMs(failures: number, isAwaited: boolean, random: number): number {
   const fullMs = Math.min(isAwaited ? URGENT_DELAY_MS : LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
-  return fullMs * (0.5 + Math.random() / 2);
+  return fullMs * (0.5 + random / 2);
 }

@@ -1,8 +1,11 @@
-import { type DialError, type Dialled, isDialError } from "./dial.ts";
+import type { Clock } from "../flows/clock.ts";
+import type { Dialled } from "./dial.ts";
+import { type DialError, isDialError } from "./network.ts";
 
 /** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
 
 export interface RenewalOptions {
+  readonly clock: Clock;
   /** Begins a dial and returns the function that cancels it. Undefined if no link needs a better way. */
   readonly dial: (done: (result: Dialled | DialError) => void) => (() => void) | undefined;
   readonly onFound: (dialled: Dialled) => void;
@@ -22,8 +25,7 @@ export class Renewal {
   start(): void {
     this.#cancel ??= this.#options.dial((result) => {
       if (isDialError(result)) {
-        const timer = setTimeout(() => this.restart(), RENEW_EVERY_MS).unref();
-        this.#cancel = () => clearTimeout(timer);
+        this.#cancel = this.#options.clock.after(RENEW_EVERY_MS, () => this.restart());
         return;
       }
       this.#cancel = undefined;

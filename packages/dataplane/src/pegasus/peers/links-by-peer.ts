@@ -1,5 +1,5 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
-import type { Dialled } from "./dial.ts";
+import type { Connection } from "./network.ts";
 import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
 /**
@@ -23,7 +23,7 @@ export class LinksByPeer {
   #peersById: ReadonlyMap<string, PegasusPeer> = new Map();
   /** The peers whose links were asked for since the last look for idle ones. */
   readonly #used = new Set<string>();
-  #idleTimer: NodeJS.Timeout | undefined;
+  #cancelIdleCheck: (() => void) | undefined;
   #uplinks: readonly PegasusUplink[] | undefined;
   #isRetired = false;
 
@@ -60,22 +60,23 @@ export class LinksByPeer {
       links.useUplinks(uplinks);
     }
     this.#peersById = peersById;
-    if (peersById.size > KEPT_PEERS) this.#idleTimer ??= setInterval(() => this.#closeIdle(), IDLE_MS).unref();
+    if (peersById.size > KEPT_PEERS) this.#checkIdleLater();
     else for (const peer of peersById.values()) this.#dialIfResting(peer);
   }
 
   /** Takes a reverse link. A session that has lost all its links needs it most. */
-  offer(dialled: Dialled, fingerprint: string): void {
+  offer(connection: Connection): void {
+    const { fingerprint } = connection;
     const links = [...this.#leaving, ...this.#currentByPeer.values()].filter(
       ({ peer }) => peer.tlsFingerprint === fingerprint,
     );
     const chosen = links.find(({ openCount }) => openCount === 0) ?? links.at(-1);
     if (chosen !== undefined) {
-      chosen.offer(dialled);
+      chosen.offer(connection);
       return;
     }
     // The peer keeps offering links until this host has shown that it can dial.
-    dialled.socket.destroy();
+    connection.close();
     this.#dialIfResting([...this.#peersById.values()].find((peer) => peer.tlsFingerprint === fingerprint));
   }
 
@@ -87,7 +88,7 @@ export class LinksByPeer {
 
   close(reason: string): void {
     this.#isRetired = true;
-    clearInterval(this.#idleTimer);
+    this.#cancelIdleCheck?.();
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) this.#close(links, reason);
   }
 
@@ -95,8 +96,17 @@ export class LinksByPeer {
     if (peer !== undefined && !this.#isRetired && !this.#currentByPeer.has(peer.peerId)) this.#dial(peer);
   }
 
+  #checkIdleLater(): void {
+    this.#cancelIdleCheck ??= this.#options.network.clock.after(IDLE_MS, () => {
+      this.#cancelIdleCheck = undefined;
+      if (this.#peersById.size <= KEPT_PEERS) return;
+      this.#closeIdle();
+      this.#checkIdleLater();
+    });
+  }
+
   #closeIdle(): void {
-    for (const [peerId, links] of this.#peersById.size > KEPT_PEERS ? [...this.#currentByPeer] : []) {
+    for (const [peerId, links] of [...this.#currentByPeer]) {
       if (this.#used.has(peerId) || !links.isIdle) continue;
       links.mux?.goAway();
       this.#leave(links);

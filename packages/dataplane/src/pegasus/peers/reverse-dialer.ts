@@ -1,7 +1,6 @@
-import type { TLSSocket } from "node:tls";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
-import type { TlsIdentity } from "./certificate.ts";
-import { dialPeer, isDialError } from "./dial.ts";
+import { dialPeer } from "./dial.ts";
+import { type Connection, isDialError, type Network } from "./network.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
@@ -9,13 +8,13 @@ import { dialPeer, isDialError } from "./dial.ts";
  */
 
 export interface ReverseDialerOptions {
-  readonly identity: TlsIdentity;
+  readonly network: Network;
   /** If set, it offers the peer this one of the host's lines, in addition to the other links. */
   readonly uplink?: PegasusUplink;
   /** Whether the peer has a direct link that it dialled itself, or one on the line. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
-  serve(socket: TLSSocket, fingerprint: string, used: () => void): void;
+  serve(connection: Connection, used: () => void): void;
 }
 
 /** The peer's own dial usually succeeds within this time. */
@@ -26,7 +25,7 @@ export class ReverseDialer {
   readonly #options: ReverseDialerOptions;
   #peer: PegasusPeer;
   #failures = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #cancelWait: (() => void) | undefined;
   #cancelDial: (() => void) | undefined;
   #isClosed = false;
 
@@ -55,34 +54,34 @@ export class ReverseDialer {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#cancelWait?.();
     this.#cancelDial?.();
   }
 
   #dialIn(delayMs: number): void {
-    clearTimeout(this.#timer);
-    if (!this.#isClosed) this.#timer = setTimeout(() => this.#dial(), delayMs).unref();
+    this.#cancelWait?.();
+    if (!this.#isClosed) this.#cancelWait = this.#options.network.clock.after(delayMs, () => this.#dial());
   }
 
   /** Also dials while a link is in reserve: that one leads to a single worker of the peer, and the others need theirs. */
   #dialAgain(): void {
     const fullMs = Math.min(LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 10);
-    this.#dialIn(fullMs * (0.5 + Math.random() / 2));
+    this.#dialIn(fullMs * (0.5 + this.#options.network.random() / 2));
   }
 
   #dial(): void {
-    const { identity, uplink, isDialledBy, serve } = this.#options;
+    const { network, uplink, isDialledBy, serve } = this.#options;
     const peer = this.#peer;
     if (isDialledBy(peer)) {
       this.#dialAgain();
       return;
     }
     const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);
-    this.#cancelDial = dialPeer(peer, { identity, ...way }, (result) => {
+    this.#cancelDial = dialPeer(peer, { network, ...way }, (result) => {
       this.#cancelDial = undefined;
       if (!isDialError(result)) {
-        serve(result.socket, peer.tlsFingerprint, () => {
+        serve(result.connection, () => {
           this.#failures = 0;
           if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
         });

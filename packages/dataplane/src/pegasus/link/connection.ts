@@ -1,0 +1,40 @@
+import type { TLSSocket } from "node:tls";
+import type { Connection, LinkKind } from "../peers/network.ts";
+import { fingerprintOf } from "./certificate.ts";
+import { KEEP_ALIVE_MS, PegasusLink } from "./link.ts";
+
+/** The TLS handshake of a link: its settings, and what it proves. */
+
+/** The newest version first. */
+export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
+  link: ["arctic-pegasus/3", "arctic-pegasus/2"],
+  reverse: ["arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
+  line: ["arctic-pegasus-line/3"],
+};
+
+/** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */
+export const LINK_TLS = {
+  minVersion: "TLSv1.3",
+  maxVersion: "TLSv1.3",
+  ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
+  rejectUnauthorized: false,
+} as const;
+
+/** Undefined if the other side proved no certificate in this handshake, or speaks none of our protocols. */
+export function connectionOf(socket: TLSSocket, where: string): Connection | undefined {
+  const kind = (["link", "reverse", "line"] as const).find((one) =>
+    PROTOCOLS[one].includes(String(socket.alpnProtocol)),
+  );
+  const certificate = socket.isSessionReused() ? undefined : socket.getPeerX509Certificate();
+  if (kind === undefined || certificate === undefined) return undefined;
+  const fingerprint = fingerprintOf(certificate.raw);
+  socket.on("error", () => {});
+  return {
+    kind,
+    fingerprint,
+    where,
+    open: (handlers) => new PegasusLink({ ...handlers, socket, fingerprint }),
+    hold: (onClosed) => void socket.setKeepAlive(true, KEEP_ALIVE_MS).once("close", onClosed),
+    close: () => void socket.destroy(),
+  };
+}

@@ -1,0 +1,119 @@
+import type { PegasusPeer, PegasusUplink } from "../contract.ts";
+import type { Clock } from "../flows/clock.ts";
+import { type Connection, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
+
+/** Tries the ways to a peer in their order: its addresses, the port of its agent, and relays. */
+
+/** The line of a host without a list of uplinks: wherever its routes lead. */
+export const ROUTED: PegasusUplink = { name: "", addresses: [] };
+
+/** The delay between attempts that RFC 8305 recommends. */
+const NEXT_ADDRESS_MS = 250;
+/** The link port gets this head start, because a link through the agent is slower. */
+const SHARED_PORT_MS = 600;
+
+/** A connection to a peer, and the way that it took. */
+export interface Dialled {
+  readonly connection: Connection;
+  /** The address that answered, if this host dialled it. */
+  readonly address?: string;
+  /** The peer that relays the connection. Undefined if it is direct. */
+  readonly relayId?: string;
+  /** Whether it leads through the peer's agent. */
+  readonly isShared?: boolean;
+}
+
+export interface DialOptions {
+  readonly network: Network;
+  readonly kind?: LinkKind;
+  /** The lines to try, in order. One without addresses follows the host's routes, which is the default. */
+  readonly uplinks?: readonly PegasusUplink[];
+  /** One attempt for each relay, in case no address answers soon. */
+  readonly viaRelays?: readonly Attempt[];
+  /** Whether to try them before the addresses. */
+  readonly isRelayFirst?: boolean;
+}
+
+/** One of several ways to open the same connection. */
+export interface Attempt {
+  /** How long to wait for the attempts before this one, unless they all fail sooner. */
+  readonly afterMs: number;
+  /** Calls `done` once, and not synchronously. Returns a function that cancels the attempt; `done` is then not called. */
+  readonly begin: (done: (result: Dialled | DialError) => void) => () => void;
+}
+
+/** Dials a peer's addresses in their order until one answers. Calls `done` once, unless the returned function cancels the dial. */
+export function dialPeer(
+  peer: Pick<PegasusPeer, "addresses" | "port" | "sharedPorts" | "tlsFingerprint">,
+  { network, kind = "link", uplinks = [ROUTED], viaRelays = [], isRelayFirst = false }: DialOptions,
+  done: (result: Dialled | DialError) => void,
+): () => void {
+  const targets = [
+    ...peer.addresses.map((address) => ({ address, port: peer.port, isShared: false })),
+    ...(peer.sharedPorts ?? []).map((endpoint) => ({ ...endpoint, isShared: true })),
+  ];
+  const direct = targets.flatMap(({ address, port, isShared }) =>
+    sourcesFor(address, uplinks).map(
+      (source): Attempt => ({
+        afterMs: isShared ? SHARED_PORT_MS : NEXT_ADDRESS_MS,
+        begin: (dialled) =>
+          network.connect({ host: address, port, ...source, kind, fingerprint: peer.tlsFingerprint }, (result) =>
+            dialled(isDialError(result) ? result : { connection: result, address, isShared }),
+          ),
+      }),
+    ),
+  );
+  const attempts = isRelayFirst ? [...viaRelays, ...direct] : [...direct, ...viaRelays];
+  if (attempts.length > 0) return raceAttempts(network.clock, attempts, done);
+  return network.clock.after(0, () => done({ error: "the peer has no known address" }));
+}
+
+function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { readonly localAddress?: string }[] {
+  return uplinks.flatMap(({ addresses }) => {
+    const localAddress = addresses.find((one) => one.includes(":") === destination.includes(":"));
+    return addresses.length === 0 ? [{}] : localAddress === undefined ? [] : [{ localAddress }];
+  });
+}
+
+/**
+ * Begins one attempt after the other, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done` once: with the
+ * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
+ */
+function raceAttempts(
+  clock: Clock,
+  attempts: readonly Attempt[],
+  done: (result: Dialled | DialError) => void,
+): () => void {
+  const errors: string[] = [];
+  const cancels = new Set<() => void>();
+  let next = 0;
+  let cancelNext: (() => void) | undefined;
+  const cancelAll = (): void => {
+    cancelNext?.();
+    next = attempts.length;
+    for (const cancel of cancels) cancel();
+    cancels.clear();
+  };
+  const beginNext = (): void => {
+    cancelNext?.();
+    const attempt = attempts[next];
+    if (attempt === undefined) return;
+    next += 1;
+    const cancel = attempt.begin((result) => {
+      cancels.delete(cancel);
+      if (!isDialError(result)) {
+        cancelAll();
+        done(result);
+        return;
+      }
+      errors.push(result.error);
+      if (errors.length === attempts.length) done({ error: errors.join("; ") });
+      else if (cancels.size === 0) beginNext();
+    });
+    cancels.add(cancel);
+    const following = attempts[next];
+    if (following !== undefined) cancelNext = clock.after(following.afterMs, beginNext);
+  };
+  beginNext();
+  return cancelAll;
+}

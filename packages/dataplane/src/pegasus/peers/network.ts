@@ -1,0 +1,75 @@
+import type { Clock } from "../flows/clock.ts";
+import type { Receiver, SessionLink } from "../flows/lane.ts";
+
+/** All that the code of this folder knows of time, randomness and sockets. */
+
+export interface Network {
+  readonly clock: Clock;
+  /** From 0 to below 1. */
+  random(): number;
+  /** In hexadecimal, and not guessable. */
+  randomId(bytes: number): string;
+  /** Calls `done` once and not synchronously, unless the returned function cancels the connection. */
+  connect(target: Target, done: (result: Connection | DialError) => void): () => void;
+}
+
+/**
+ * What a link is for. The handshake names it (ALPN), with the protocol's version.
+ * - `link`: the side that dials opens flows.
+ * - `reverse`: the side that was dialled uses it as if it had dialled. So a host behind NAT can be reached.
+ * - `line`: the same, from one of several uplinks. It adds to the other links.
+ */
+export type LinkKind = "link" | "reverse" | "line";
+
+export interface Target {
+  readonly host: string;
+  readonly port: number;
+  /** The host's routes choose one if it is absent. */
+  readonly localAddress?: string;
+  readonly kind: LinkKind;
+  /** Of the certificate that the other side must prove. */
+  readonly fingerprint: string;
+}
+
+export interface DialError {
+  readonly error: string;
+}
+
+export function isDialError(result: object): result is DialError {
+  return "error" in result;
+}
+
+/** An authenticated connection that nothing has read from yet. */
+export interface Connection {
+  readonly kind: LinkKind;
+  /** Of the certificate that the other side proved. */
+  readonly fingerprint: string;
+  /** The other end, for people. */
+  readonly where: string;
+  /** Begins to read. */
+  open(handlers: LinkHandlers): PeerLink;
+  /** Keeps it alive for a later {@link open}. */
+  hold(onClosed: () => void): void;
+  close(): void;
+}
+
+export interface LinkHandlers {
+  /** Length of the other side's first message: the preface, or the reply to it. */
+  readonly prefaceBytes: number;
+  /** Returns the function that receives the bytes after the preface. @throws ProtocolError */
+  readonly onPreface: (preface: Buffer) => Receiver;
+  readonly onClosed: (reason: string) => void;
+}
+
+export interface PeerLink extends SessionLink {
+  readonly fingerprint: string;
+  /** The addresses of both ends. Undefined if the link runs over a relay. */
+  readonly localAddress: string | undefined;
+  readonly remoteAddress: string | undefined;
+  readonly isRelayed: boolean;
+  /** The segments that it has sent, and how many of them again. */
+  readonly segments: { readonly sent: number; readonly resent: number };
+  write(bytes: Buffer, written?: () => void): void;
+  /** Ends this side's direction after the written bytes. */
+  end(): void;
+}
