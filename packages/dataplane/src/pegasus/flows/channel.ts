@@ -71,6 +71,10 @@ export class Channel {
     return this.#received;
   }
 
+  get written(): number {
+    return this.#written;
+  }
+
   get acknowledged(): number {
     return this.#acknowledged;
   }

@@ -1,5 +1,6 @@
 import { Channel, type ChannelOptions, type Link } from "./channel.ts";
 import type { Clock } from "./clock.ts";
+import { encodeReturn } from "./frame.ts";
 import type { MuxChannel } from "./scheduler.ts";
 
 /** A link between two hosts, as a session sees it. */
@@ -19,6 +20,12 @@ const SILENT_MS = 200;
 
 /** Room for the header of a segment. */
 const HEADER_ROOM_BYTES = 12;
+
+/** TCP doubles its rate once in a round trip. On a path at least this long, these bytes save the first download five of them. */
+const LONG_PATH_MS = 200;
+const WARM_UP_BYTES = 512 * 1024;
+/** Gives back no credit, and so changes nothing. */
+const PADDING = encodeReturn(0);
 
 /** A channel, and what carries it at present: a link of its own, another lane, or nothing. */
 export class Lane implements MuxChannel {
@@ -60,6 +67,15 @@ export class Lane implements MuxChannel {
 
   write(pieces: readonly Buffer[], bytes: number): void {
     this.channel.write(pieces, bytes);
+  }
+
+  /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */
+  warmUp(): void {
+    const isCold = this.#number > 0 && this.channel.written < WARM_UP_BYTES;
+    if (!isCold || !this.isReady || this.link?.version !== 3 || this.baseRoundTripMs < LONG_PATH_MS) return;
+    const room = Math.min(this.writeBytes, WARM_UP_BYTES - this.channel.written);
+    const bytes = Math.ceil(room / PADDING.length) * PADDING.length;
+    this.write([Buffer.alloc(bytes, PADDING)], bytes);
   }
 
   measure(): void {

@@ -16,6 +16,8 @@ export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "
   /** Random id that the side that dials has chosen. */
   readonly id: string;
   readonly clock: Clock;
+  /** Whether the session will stay open for long, so that it pays to warm its links up. */
+  readonly isKept?: boolean;
   readonly onClosed: (reason: string) => void;
 }
 
@@ -253,7 +255,10 @@ export class Session {
       clock: this.#options.clock,
       memory: this.#options.memory,
       onFrame: (frame) => this.mux.receive(frame),
-      onReady: () => this.mux.resume(lane),
+      onReady: () => {
+        this.mux.resume(lane);
+        if (this.#options.isKept === true) lane.warmUp();
+      },
       onWaiting: () => this.#watchSoon(),
     });
     this.mux.add(lane);

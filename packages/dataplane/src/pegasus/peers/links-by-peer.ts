@@ -6,7 +6,7 @@ import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
  * The links to the peers that this worker dials. If a peer's data plane is being replaced, its open flows stay on the
  * old session, and further flows use a new one. With many peers, links open on first use and close when they are idle.
  */
-export interface LinksByPeerOptions extends Omit<PeerLinksOptions, "onGoaway" | "onDown"> {
+export interface LinksByPeerOptions extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "isKept"> {
   /** Called when the last link to a peer is lost. */
   readonly onDown?: (peerId: string) => void;
 }
@@ -120,6 +120,7 @@ export class LinksByPeer {
       peer,
       {
         ...options,
+        isKept: this.#peersById.size <= KEPT_PEERS,
         onDown: () => onDown?.(peer.peerId),
         onGoaway: () => {
           if (this.#currentByPeer.get(peer.peerId) !== links) return;

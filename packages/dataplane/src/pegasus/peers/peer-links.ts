@@ -33,6 +33,8 @@ export interface PeerLinksOptions {
   /** The number of this worker. */
   readonly worker: number;
   readonly memory: MemoryBudget;
+  /** Whether the links stay open while they are idle. */
+  readonly isKept?: boolean;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
   /** Returns one attempt to reach the peer over each relay. */
@@ -218,6 +220,7 @@ export class PeerLinks {
       id: this.#options.network.randomId(SESSION_ID_BYTES),
       clock: this.#clock,
       memory: this.#options.memory,
+      isKept: this.#options.isKept === true,
       onGoaway: () => this.#options.onGoaway?.(),
       onClosed: (reason) => this.#replaceSession(reason),
     });

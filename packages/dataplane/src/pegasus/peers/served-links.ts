@@ -167,9 +167,11 @@ export class ServedLinks {
     if (worker % workers !== own || this.#isRetired) return "elsewhere";
     if (isResumed) return this.#options.hasFormerWorkers() ? "elsewhere" : "lost";
     this.#endOrphans(owner);
-    this.#restsUntil.delete(fingerprint);
+    // A peer that has closed an idle session before will do so again.
+    const isKept = !this.#restsUntil.delete(fingerprint);
     const session: Session = new Session({
       id: sessionId,
+      isKept,
       clock: this.#options.clock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),

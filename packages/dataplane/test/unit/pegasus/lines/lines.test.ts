@@ -134,6 +134,32 @@ describe("over simulated lines", () => {
     expect(again.near?.outcome).toBe("ended");
   });
 
+  test.each([
+    ["a long path", 600, {}, 1],
+    ["a short path", 150, {}, 0],
+    ["a peer of version 2", 600, { version: 2 }, 0],
+  ] as const)(
+    "padding for %s (%i ms) is sent once, also if the line dies and returns",
+    (_, roundTripMs, options, mb) => {
+      const only = line(10, roundTripMs);
+      const { time, sentBytes } = simulate([only], options);
+      for (const dead of [[], [0, 1], [], [1], []]) {
+        only.dead = dead;
+        time.run(30_000);
+      }
+      expect(sentBytes() / MB).toBeCloseTo(mb, 1);
+    },
+  );
+
+  test("links that open on each use are not padded each time", () => {
+    const { time, open, sentBytes } = simulate([line(10, 600)], { otherPeers: KEPT_PEERS });
+    for (let count = 0; count < 10; count += 1) {
+      open(100, 100);
+      time.run(5 * IDLE_MS);
+    }
+    expect(sentBytes()).toBeLessThan(0.6 * MB);
+  });
+
   test("a small request does not wait behind twenty downloads on a slow line", () => {
     const { time, open } = simulate([line(10, 30)]);
     for (let count = 0; count < 20; count += 1) open(0, 10 * MB);

@@ -86,6 +86,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     host === owner && lines.length > 1 ? wires.map(({ name, addresses }) => ({ name, addresses })) : [];
   const peerOf = (name: string, addresses: string[]) => ({ peerId: name, tlsFingerprint: name, port: 1, addresses });
   const dials: [number, number] = [0, 0];
+  const count = { bytes: 0 };
 
   const networkOf = (host: 0 | 1): Network => ({
     clock: time,
@@ -99,7 +100,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
       if (wire === undefined || hidden === 1 - host || (kind === "line" && version === 2))
         return time.after(HANDSHAKE_MS, fail);
       const addresses = owner === 0 ? ([address, FAR_ADDRESS] as const) : ([FAR_ADDRESS, address] as const);
-      const pair = connectionPair({ ...wire, time, kind, version, addresses });
+      const pair = connectionPair({ ...wire, time, count, kind, version, addresses });
       const [near, far] = host === 0 ? pair : [pair[1], pair[0]];
       const stopTimer = time.after(HANDSHAKE_MS, () => {
         near.close("");
@@ -159,7 +160,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   const stop = (): void => {
     for (const one of [entry, exit, ...dialers]) one.close("the test is over");
   };
-  return { time, entry, exit, memories, dials, open, stop };
+  return { time, entry, exit, memories, dials, open, stop, sentBytes: () => count.bytes };
 }
 
 type End = ReturnType<typeof drive>;

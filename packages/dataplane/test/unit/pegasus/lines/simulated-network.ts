@@ -53,6 +53,7 @@ export interface Wire {
   readonly line: Line;
   /** When each direction of the line has sent all that it was given. */
   readonly freeAt: number[];
+  readonly count: { bytes: number };
   readonly kind: LinkKind;
   readonly version: 2 | 3;
   /** Of the entry and of the exit. */
@@ -96,6 +97,7 @@ export function connectionPair(wire: Wire) {
       write: (bytes, written = () => {}) => {
         if (!isOpen) return;
         const copy = Buffer.from(bytes);
+        wire.count.bytes += bytes.length;
         freeAt[from] = Math.max(freeAt[from] ?? 0, time.nowMs()) + bytes.length / (line.mbit * 125);
         const waitMs = (freeAt[from] ?? 0) - time.nowMs();
         send(() => other().receive(copy), waitMs);
