@@ -16,8 +16,8 @@ export interface PooledBuffer {
 /** Smaller copies come from Node's own pool. */
 const MIN_BYTES = 4 * 1024;
 const MAX_BYTES = 512 * 1024;
-/** The free buffers of one size keep at most this much memory. Seven busy channels return several megabytes at once. */
-const MAX_FREE_BYTES = 8 * 1024 * 1024;
+/** The free buffers of one size keep at most this much memory. A fast flow's queue swings by about as much. */
+const MAX_FREE_BYTES = 16 * 1024 * 1024;
 
 export class BufferPool {
   /** Free buffers by their size, a power of two. In each stack, the last one is the most likely to be in the processor's caches. */
@@ -30,24 +30,26 @@ export class BufferPool {
 
   /** Copies the pieces into one buffer, in order. `length` is their total size in bytes. */
   join(pieces: readonly Uint8Array[], length: number): PooledBuffer {
-    const isPooled = length >= MIN_BYTES && length <= MAX_BYTES;
-    const memory = isPooled ? this.#take(powerOfTwoFrom(length)) : Buffer.allocUnsafe(length);
+    const joined = this.take(length);
     let at = 0;
     for (const piece of pieces) {
-      memory.set(piece, at);
+      joined.bytes.set(piece, at);
       at += piece.length;
     }
-    if (!isPooled) return { bytes: memory, giveBack: keep };
+    return joined;
+  }
+
+  /** A buffer that still holds old bytes. */
+  take(length: number): PooledBuffer {
+    if (length < MIN_BYTES || length > MAX_BYTES) return { bytes: Buffer.allocUnsafe(length), giveBack: keep };
+    const size = powerOfTwoFrom(length);
+    const memory = this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
     return { bytes: memory.subarray(0, length), giveBack: () => this.#giveBack(memory) };
   }
 
   /** Leaves the free buffers to the garbage collector. */
   clear(): void {
     this.#freeBySize.clear();
-  }
-
-  #take(size: number): Buffer {
-    return this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
   }
 
   #giveBack(memory: Buffer): void {

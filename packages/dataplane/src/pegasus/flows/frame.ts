@@ -41,7 +41,7 @@ export type Frame =
   | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows?: Windows }
   | { readonly type: "accept"; readonly flowId: number }
   /**
-   * A DATA frame, or a part of one. `offset` is its position in the flow. `bytes` is not empty, and the receiver may
+   * `offset` is its position in the flow. `bytes` is not empty, and the receiver may
    * keep it until it calls `giveBack`.
    */
   | ({ readonly type: "data"; readonly flowId: number; readonly offset: number } & PooledBuffer)
@@ -164,15 +164,12 @@ export function encodeReset(flowId: number, code: ResetCode): Buffer {
 
 /** A DATA frame whose data is still arriving. */
 interface DataFrame {
-  readonly flowId: number;
-  /** Position of the next byte in the flow. */
-  offset: number;
-  missing: number;
+  readonly frame: Extract<Frame, { type: "data" }>;
+  filled: number;
 }
 
 /**
- * Decodes frames from chunks of any size. It passes on DATA as it arrives, and other frames when they are complete. The
- * caller may reuse the memory of a chunk afterwards.
+ * Decodes frames from chunks of any size. The caller may reuse the memory of a chunk afterwards.
  */
 export class FrameDecoder {
   /** The start of a frame that has not fully arrived, without the data of a DATA frame. */
@@ -185,7 +182,7 @@ export class FrameDecoder {
     this.#partial = EMPTY;
     while (rest.length > 0) {
       if (this.#data !== undefined) {
-        rest = this.#passData(rest, this.#data, receive);
+        rest = this.#collectData(rest, this.#data, receive);
         continue;
       }
       if (rest.length < HEADER_BYTES) break;
@@ -195,7 +192,9 @@ export class FrameDecoder {
       checkHeader(type, length, flowId);
       if (type === TYPES.data) {
         if (rest.length < HEADER_BYTES + OFFSET_BYTES) break;
-        this.#data = { flowId, offset: decodeOffset(rest.subarray(HEADER_BYTES)), missing: length - OFFSET_BYTES };
+        const offset = decodeOffset(rest.subarray(HEADER_BYTES));
+        const { bytes, giveBack } = buffers.take(length - OFFSET_BYTES);
+        this.#data = { frame: { type: "data", flowId, offset, bytes, giveBack }, filled: 0 };
         rest = rest.subarray(HEADER_BYTES + OFFSET_BYTES);
         continue;
       }
@@ -206,14 +205,14 @@ export class FrameDecoder {
     if (rest.length > 0) this.#partial = Buffer.from(rest);
   }
 
-  #passData(rest: Buffer, data: DataFrame, receive: (frame: Frame) => void): Buffer {
-    const { bytes, giveBack } = buffers.copy(rest.subarray(0, data.missing));
-    const { flowId, offset } = data;
-    data.offset += bytes.length;
-    data.missing -= bytes.length;
-    if (data.missing === 0) this.#data = undefined;
-    receive({ type: "data", flowId, offset, bytes, giveBack });
-    return rest.subarray(bytes.length);
+  #collectData(rest: Buffer, data: DataFrame, receive: (frame: Frame) => void): Buffer {
+    const { frame } = data;
+    const copied = rest.copy(frame.bytes, data.filled);
+    data.filled += copied;
+    if (data.filled < frame.bytes.length) return EMPTY;
+    this.#data = undefined;
+    receive(frame);
+    return rest.subarray(copied);
   }
 }
 

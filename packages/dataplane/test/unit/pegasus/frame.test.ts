@@ -103,15 +103,14 @@ describe("frames", () => {
     expect(decode(wire, pieceBytes)).toEqual(sent);
   });
 
-  test("with data are passed on piece by piece, without loss", () => {
+  test("with data are passed on whole, in whatever pieces they arrive", () => {
     const payload = Buffer.from(Array.from({ length: 1000 }, (_, at) => at % 256));
     const wire = Buffer.concat([encodeDataHeader(5, 70, payload.length), payload, encodeFin(5, 1070)]);
-    const frames = decode(wire, 300);
-    expect(frames.at(-1)).toEqual({ type: "fin", flowId: 5, offset: 1070, isBroken: false });
-    expect(frames[1]).toMatchObject({ type: "data", offset: 70 + 284 });
-    const pieces = frames.slice(0, -1).map((frame) => (frame.type === "data" ? frame.bytes : Buffer.alloc(0)));
-    expect(pieces.every((piece) => piece.length > 0)).toBe(true);
-    expect(Buffer.concat(pieces).equals(payload)).toBe(true);
+    for (const pieceBytes of [1, 15, 16, 17, 300, 1016, wire.length])
+      expect(decode(wire, pieceBytes)).toMatchObject([
+        { type: "data", flowId: 5, offset: 70, bytes: payload },
+        { type: "fin", flowId: 5, offset: 1070 },
+      ]);
   });
 
   test("an IPv4 OPEN has the documented bytes", () => {
