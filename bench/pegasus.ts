@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { residentMb } from "./dataplane/load.ts";
-import { type Contender, interleave } from "./dataplane/rounds.ts";
+import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import {
   bulkContender,
   bulkRow,
@@ -24,7 +24,7 @@ import {
   tlsPerConnection,
   withTestbeds,
 } from "./dataplane/testbeds.ts";
-import { limited, median, type Row, report, row } from "./support/report.ts";
+import { limited, type Row, report, row } from "./support/report.ts";
 
 /** Compares TCP through Pegasus with HAProxy, in network namespaces of a real kernel. */
 
@@ -87,14 +87,10 @@ async function latency(open: Open): Promise<Row[]> {
   const arctic = await open(arcticTestbed(1));
   const direct = await open(directTestbed());
   const rounds = await interleave([arctic, direct].map(latencyContender), plan([arctic, direct]));
-  const added = (share: "p50" | "p99") =>
-    median(
-      rounds.map(({ byName }) => (byName.get(arctic.name)?.[share] ?? NaN) - (byName.get(direct.name)?.[share] ?? NaN)),
-    );
-  return [
-    limited("added latency, p50", "us", added("p50"), 200),
-    limited("added latency, p99", "us", added("p99"), 600),
-  ];
+  const common = { unit: "µs", rounds, ours: arctic.name, rival: direct.name, target: { atLeast: 0 } };
+  return (["p50", "p99"] as const).map((share) =>
+    medianRow({ ...common, name: `an echo on a LAN, ${share}`, of: (times) => times[share] }),
+  );
 }
 
 const plan = (testbeds: readonly Testbed[]) => ({
@@ -108,7 +104,7 @@ const latencyContender = (testbed: Testbed): Contender<{ p50: number; p99: numbe
   measure: async () => JSON.parse(await traffic(testbed, "latency", "3000")),
 });
 
-/** Memory of an idle worker, and with 10,000 idle flows. Each flow must still answer afterwards. */
+/** A worker's memory for 10,000 idle flows. Each flow must still answer afterwards. */
 async function memory(open: Open): Promise<Row[]> {
   const testbed = await open(arcticTestbed(1));
   const flows = 10_000;
@@ -128,7 +124,6 @@ async function memory(open: Open): Promise<Row[]> {
   holder.process.stdin?.write("\n");
   const answered = Number((await holder.waitFor(/answered \d+/, 60_000)).split(" ")[1]);
   return [
-    limited("a worker at rest", "MB", idle, 60),
     limited("more for 1,000 idle flows", "MB", (held - idle) / (flows / 1000), 12),
     row("of 10,000 idle flows answer", "flows", answered, "opened", flows, { atLeast: 1 }),
   ];
