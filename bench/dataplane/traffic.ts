@@ -43,8 +43,9 @@ export async function requestMs(world: World, server: string, seconds: number, b
   return median(await reportOf(world, "client", [...TRANSFER, "ask", server, PORT, String(seconds), String(bytes)]));
 }
 
-export function call(world: World, server: string, seconds: number, calls = 1): Promise<Call> {
-  return reportOf(world, "client", [...CALL, server, PORT, String(seconds), String(calls)]);
+/** @param afterS the program waits this long itself, because a busy machine may need a second to start it. */
+export function call(world: World, server: string, seconds: number, calls = 1, afterS = 0): Promise<Call> {
+  return reportOf(world, "client", [...CALL, server, PORT, ...[seconds, calls, afterS].map(String)]);
 }
 
 async function reportOf<H extends string, T>(world: World<H>, host: H, argv: readonly string[]): Promise<T> {

@@ -22,8 +22,8 @@ const { values } = parseArgs({
     /** Each download lasts at least this long, and until the calls beside it have sent `packets`. */
     seconds: { type: "string", default: "12" },
     packets: { type: "string", default: "2000" },
-    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. */
-    "side-by-side": { type: "string", default: "120" },
+    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. More fill two processors. */
+    "side-by-side": { type: "string", default: "30" },
     /** Writes the chart to this SVG file. */
     chart: { type: "string" },
     json: { type: "boolean" },

@@ -41,8 +41,8 @@ interface Trial {
 /** The calls begin when the download has found its rate. */
 export const CALL_AFTER_S = 2;
 const CALL_PACKETS_PER_S = 50;
-/** Calls take about 4 % of a line, and at least one runs. */
-const LINE_MBIT_PER_CALL = 2;
+/** Calls take about 1 % of a line, and at least one runs. */
+const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
 const IDLE_S = 3;
 const REQUEST_BYTES = 1_000;
@@ -85,7 +85,7 @@ export async function measureLine(
 
 async function besideCall(trial: Trial, server: string, callee: string, streams = 1): Promise<Measured> {
   const { testbed, seconds, calls } = trial;
-  const called = sleep(CALL_AFTER_S * 1000).then(() => call(testbed.world, callee, seconds - CALL_AFTER_S, calls));
+  const called = call(testbed.world, callee, seconds - CALL_AFTER_S, calls, CALL_AFTER_S);
   const [mbit, heard] = await Promise.all([rateOf(trial, server, streams), called, halve(trial)]);
   return { mbit, call: qualityOf(heard) };
 }

@@ -4,10 +4,10 @@ import type { Call } from "../lines/call.ts";
 import { report } from "./stream.ts";
 
 /**
- * `call.ts HOST PORT SECONDS [CALLS]`: sends what that many phone calls send (G.711 in RTP, RFC 3551) to a UDP echo, and
+ * `call.ts HOST PORT SECONDS [CALLS [AFTER_SECONDS]]`: sends what that many phone calls send (G.711 in RTP, RFC 3551) to a UDP echo, and
  * reports a {@link Call}. `call.ts echo PORT` is such an echo.
  */
-const [host = "", port = "", seconds = "", calls = "1"] = process.argv.slice(2);
+const [host = "", port = "", seconds = "", calls = "1", after = "0"] = process.argv.slice(2);
 
 const PACKET_BYTES = 172;
 const PACKET_EVERY_MS = 20;
@@ -22,6 +22,7 @@ if (host === "echo") {
   socket.on("message", (packet, from) => socket.send(packet, from.port, from.address));
   socket.bind(Number(port), () => report({ event: "listening" }));
 } else {
+  await sleep(Number(after) * 1000);
   report(await call(PACKET_EVERY_MS / Number(calls)));
   socket.close();
 }
