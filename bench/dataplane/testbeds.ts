@@ -194,7 +194,7 @@ async function forwarding(world: World, host: "a" | "b"): Promise<void> {
   await world.inside(host, "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
 }
 
-async function loadRules(world: World, host: "a" | "b", rules: string): Promise<void> {
+async function loadRules(world: World, host: "a" | "b" | "client" | "server", rules: string): Promise<void> {
   writeFileSync(`${world.folder}/${host}.nft`, `${rules}\n`);
   await world.inside(host, "nft", "-f", `${world.folder}/${host}.nft`);
 }
@@ -293,7 +293,12 @@ export async function rawTunnelTestbed(): Promise<Testbed> {
 
 export const INNER_SERVER = "10.99.0.2";
 
-/** A VXLAN between client and server. Both directions use one port, so that answers match the connection. */
+/** Makes answers match the connection. VXLAN's own `srcport` cannot: kernels differ on whether its range includes the end. */
+const ONE_PORT = `table ip vxlan_port {
+  chain out { type filter hook output priority raw; udp dport 4789 udp sport set 4789 udp checksum set 0; }
+}`;
+
+/** A VXLAN between client and server. */
 async function innerNetwork(world: World): Promise<void> {
   const ends = {
     client: ["10.71.1.2", "10.71.3.2", "10.99.0.1"],
@@ -301,7 +306,7 @@ async function innerNetwork(world: World): Promise<void> {
   } as const;
   for (const host of ["client", "server"] as const) {
     const [local, remote, address] = ends[host];
-    const link = `ip link add inner0 type vxlan id 5 local ${local} remote ${remote} dstport 4789 srcport 4789 4790`;
+    const link = `ip link add inner0 type vxlan id 5 local ${local} remote ${remote} dstport 4789 noudpcsum`;
     // With its 50 bytes of headers it fits the least MTU of Tempest, 1280. So neither tunnel has to fragment.
     await world.inside(
       host,
@@ -309,6 +314,7 @@ async function innerNetwork(world: World): Promise<void> {
       "-c",
       `${link} && ip addr add ${address}/24 dev inner0 && ip link set inner0 mtu 1230 up`,
     );
+    await loadRules(world, host, ONE_PORT);
   }
 }
 
