@@ -17,7 +17,7 @@ const HELP = `npm run lab -- COMMAND
 
   test [--from DEB]   install the package on two hosts, form a cluster, carry traffic, reboot, upgrade, purge;
                       --from is the release to upgrade from
-  verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes over an hour
+  verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes about an hour
   up HOST...          start hosts: letters from a to f
   run HOST LINE...    run a shell command on a host, as root
   put HOST FILE...    copy files into its /root
