@@ -21,7 +21,7 @@ const project = (name: string, include: string[], options: Record<string, unknow
 const computing = { maxWorkers: 2, isolate: false, sequence: { groupOrder: 0 } };
 
 /** These tests mostly wait for processes, timers and sockets, so more of them run at once than there are cores. */
-const waiting = { maxWorkers: 7, isolate: false, sequence: { groupOrder: 1 } };
+const waiting = { maxWorkers: 6, isolate: false, sequence: { groupOrder: 1 } };
 
 /** These files take a minute or more each. If one of them started last, the other workers would have nothing to do. */
 const LONG =
