@@ -43,7 +43,7 @@ describe("over simulated lines", () => {
       first.dead = dead;
       time.run(60_000, () => down.near?.outcome !== "open" && up.far?.outcome !== "open");
       expect([down.near?.outcome, up.far?.outcome]).toEqual(["ended", "ended"]);
-      expect(Math.max(down.near?.longestPauseMs, up.far?.longestPauseMs ?? 0)).toBeLessThan(500);
+      expect(Math.max(down.near?.longestPauseMs ?? Number.NaN, up.far?.longestPauseMs ?? 0)).toBeLessThan(500);
     },
   );
 
