@@ -326,7 +326,7 @@ const RAW_TUNNEL = `
 set -e
 folder=$1 host=$2
 [ $host = a ] && other=b number=1 peer=10.71.2.2 far=10.71.3.0/24 || { other=a number=2 peer=10.71.2.1 far=10.71.1.0/24; }
-LOG_LEVEL=error WG_PROCESS_FOREGROUND=1 wireguard-go -f raw0 &
+LOG_LEVEL=error WG_PROCESS_FOREGROUND=1 wireguard-go -f raw0 > $folder/$host.log 2>&1 &
 until wg show raw0 > /dev/null 2>&1; do sleep 0.05; done
 umask 077; wg genkey > $folder/$host.wg; wg pubkey < $folder/$host.wg > $folder/$host.pub
 echo key made
