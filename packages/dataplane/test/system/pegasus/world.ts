@@ -54,7 +54,11 @@ export function createWorld(): World {
   const remove = async () => {
     for (const child of children) child.kill("SIGKILL");
     await Promise.all([...children].map((child) => exitOf(child)));
-    for (const name of Object.values(namespaces)) tryRun("ip", "netns", "del", name);
+    for (const name of Object.values(namespaces)) {
+      // Workers outlive their parent.
+      tryRun("sh", "-c", 'ip netns pids "$1" | xargs -r kill -KILL', "sh", name);
+      tryRun("ip", "netns", "del", name);
+    }
   };
   try {
     build(namespaces);
