@@ -40,10 +40,7 @@ export type Frame =
   | { readonly type: "return"; readonly bytes: number }
   | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows?: Windows }
   | { readonly type: "accept"; readonly flowId: number }
-  /**
-   * `offset` is its position in the flow. `bytes` is not empty, and the receiver may
-   * keep it until it calls `giveBack`.
-   */
+  /** `offset` is the position in the flow. `bytes` is not empty, and the receiver may keep it until it calls `giveBack`. */
   | ({ readonly type: "data"; readonly flowId: number; readonly offset: number } & PooledBuffer)
   /** The flow's reader has stalled while memory is short: send no DATA until the next CREDIT. */
   | { readonly type: "hold"; readonly flowId: number }

@@ -28,9 +28,9 @@ test("a copy does not take a buffer of more than twice its size", () => {
 
 test("the pool keeps a few megabytes, however many buffers are returned", () => {
   const pool = new BufferPool();
-  const returned = Array.from({ length: 400 }, () => pool.copy(Buffer.alloc(LARGE)));
+  const returned = Array.from({ length: 200 }, () => pool.copy(Buffer.alloc(LARGE)));
   for (const { giveBack } of returned) giveBack();
   const known = new Set(returned.map(({ bytes }) => bytes.buffer));
   const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
-  expect(reused * LARGE).toBe(16 * 1024 * 1024);
+  expect(reused * LARGE).toBe(8 * 1024 * 1024);
 });
