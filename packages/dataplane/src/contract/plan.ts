@@ -87,12 +87,23 @@ const planAccess = z.strictObject({
       ports: z
         .array(z.string().refine((text) => parsePorts(text) !== undefined, "not a protocol with its ports"))
         .optional(),
+      /** Its TCP takes the tunnel unchanged. */
+      proxy: z.literal(false).optional(),
     }),
   ),
   /** Traffic that the host hands to the data plane, which refuses it unless a service takes it. */
   captured: z.array(z.strictObject({ source_cidr: cidr.optional(), dest_cidr: cidr })),
   /** The networks whose gateway this host is. Other sites, routes and matches know a network by `as`, if it has that. */
-  networks: z.array(z.strictObject({ cidr, as: cidr.optional() })),
+  networks: z.array(
+    z.strictObject({
+      cidr,
+      as: cidr.optional(),
+      /** Present if it has other gateways: their addresses in `cidr`. Each gateway decides about its own. */
+      twin_addresses: z.array(address).optional(),
+    }),
+  ),
+  /** The addresses that other sites' mapped networks have at their own sites. */
+  unmapped: z.array(cidr).optional(),
 });
 
 export const networkPlanSchema = z.strictObject({
