@@ -1,6 +1,8 @@
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { RunSettings } from "./config.ts";
-import { hasTraffic } from "./contract/access.ts";
+import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
+import { hasTraffic } from "./contract/legs.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
@@ -9,7 +11,7 @@ import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
 import { hasWorkersInPlace } from "./pegasus/workers/former-workers.ts";
-import { type ExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
+import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { usesDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
@@ -18,6 +20,7 @@ import { observeKernel } from "./reconcile/observed.ts";
 import { type HostAccess, type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
 import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { StoredPlan } from "./reconcile/stored-plan.ts";
+import { TwinWatch } from "./reconcile/twin-watch.ts";
 import { noObservation, observationFrom } from "./report/observation.ts";
 import type { PegasusReport } from "./report/service-state.ts";
 import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
@@ -58,7 +61,8 @@ export class Dataplane {
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
   readonly #conflictMonitor: ConflictMonitor;
-  readonly exits: ExitStates = { reports: new Map(), lostServiceIds: new Set() };
+  readonly exits = initialExitStates();
+  readonly #twins = new TwinWatch();
   readonly #stored: StoredPlan;
   /** The plan in force. */
   #plan = EMPTY_PLAN;
@@ -92,6 +96,7 @@ export class Dataplane {
       missingWireguard: found.missing,
       leasedCidrs: () => this.#leases.cidrs,
       exitReports: () => this.exits.reports,
+      yieldedNetworks: () => this.#twins.yielded,
       hasWorkersInPlace: () => hasWorkersInPlace(join(state.path, PEGASUS_FOLDER)),
     });
     this.#conflictMonitor = new ConflictMonitor(options);
@@ -196,6 +201,12 @@ export class Dataplane {
     return this.#pegasus?.probe(...flow) ?? Promise.resolve({ type: "no_link", reason: "Pegasus is not running" });
   }
 
+  gateway(twins: readonly ProbedMachines[]): GatewayReport {
+    this.#twins.twins = twins;
+    const exit_policy = this.#options.host.exitPolicy as GatewayReport["exit_policy"];
+    return { ...this.exits.site, exit_policy, probed: this.#twins.probed };
+  }
+
   agentSeen(): void {
     this.#agentSeenAt = performance.now();
   }
@@ -206,6 +217,7 @@ export class Dataplane {
     clearInterval(this.#timer);
     clearTimeout(this.#pollTimer);
     this.#guard.stop();
+    this.#twins.stop();
     this.#rotation.stop();
     this.#limits.stop();
     await Promise.all([this.#options.uplinks?.stop(), this.#queue.catch(() => {})]);
@@ -224,10 +236,7 @@ export class Dataplane {
     this.#plan = plan;
     // The interface still needs its address while the client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
-    const report = await this.#applyKernel(
-      plan,
-      startPegasus && (() => startPegasus().then(() => this.#applyPegasus(plan))),
-    );
+    const report = await this.#applyKernel(plan, startPegasus);
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
     this.#pollTunnel();
     const observation = await this.#observationOf(report);
@@ -242,20 +251,19 @@ export class Dataplane {
     return observation;
   }
 
-  async #applyKernel(plan: NetworkPlan, onProtected?: () => Promise<void>): Promise<KernelReport> {
-    const report = await this.#reconciler.apply(plan, onProtected);
-    this.#options.uplinks?.follow(plan, report.hostInfo);
+  async #applyKernel(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<KernelReport> {
+    const report = await this.#reconciler.apply(plan, async ({ site, faults }) => {
+      const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
+      const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
+      Object.assign(this.exits, { site, lostServiceIds });
+      await startPegasus?.();
+      if (!isKnown || startPegasus !== undefined) await this.#applyPegasus(plan);
+    });
+    const { hostInfo, desired } = report;
+    this.#options.uplinks?.follow(plan, hostInfo);
+    this.#twins.follow(desired.routes.networks, hostInfo, this.#options.runner, () => void this.#applyAgain("exits"));
     this.#startDhcp(report);
-    if (this.#updateLostExits(report)) await this.#applyPegasus(plan);
     return report;
-  }
-
-  /** Returns whether other services than before have lost their networks. */
-  #updateLostExits({ desired }: KernelReport): boolean {
-    const before = this.exits.lostServiceIds;
-    const lost = desired.faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : []));
-    this.exits.lostServiceIds = new Set(lost);
-    return before.size !== this.exits.lostServiceIds.size || lost.some((serviceId) => !before.has(serviceId));
   }
 
   /** Sends traffic to other exits or by other uplinks, first TCP. */

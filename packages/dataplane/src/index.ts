@@ -1,5 +1,13 @@
 export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
+export { decide, type Flow, type Verdict } from "./contract/decide.ts";
+export {
+  type GatewayReport,
+  gatewayReportSchema,
+  type HostFacts,
+  hostFactsOf,
+  type ProbedMachines,
+} from "./contract/gateway-report.ts";
 export type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 export {
   type DataplaneIdentity,
@@ -14,6 +22,7 @@ export {
   type PlanService,
   type ServiceObservation,
 } from "./contract/plan.ts";
+export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./contract/route-table.ts";
 export { UPLINK_STATES, type UplinkObservation } from "./contract/uplinks.ts";
 export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";

@@ -10,6 +10,7 @@ import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
 import type { RecentLines } from "./linux/log.ts";
 import type { Runner } from "./linux/runner.ts";
+import { factsOf } from "./pegasus/ends/flow-filter.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
 import { pegasusPlanFrom } from "./pegasus-plan.ts";
 import { allocate } from "./planning/allocation.ts";
@@ -51,12 +52,13 @@ export async function traceHost(
     const stopping = conflicts.filter(({ isClosedPort, part }) => !isClosedPort || (part === "tunnel" && !isProbed));
     return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
   };
+  const routing = pegasusPlanFrom(plan, allocations, dataplane.exits, options);
   const trace = await traceHere(request, {
     ...{ plan, links, routes, chains, observation, hasVeth: !options.host.isInPlace },
-    pegasusPlan: pegasusPlanFrom(plan, allocations, dataplane.exits, options),
+    routing,
     faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
     probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
-    host: createHostAddresses(() => performance.now()),
+    host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
     runner,
   });
   return withUplinks(trace, observation.uplinks);
@@ -108,7 +110,12 @@ export async function checkHost(options: DataplaneOptions): Promise<HostFinding[
 
 async function findingsOf(plan: NetworkPlan, options: DataplaneOptions): Promise<HostFinding[]> {
   const host = await hostState(plan, options);
-  return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
+  const { site, faults } = host.desired;
+  const ofNetworks = site.faults.map(
+    ({ cidr, reason }): HostFinding => ({ part: "exit", text: `network ${cidr}: ${reason}` }),
+  );
+  const others = faults.filter((fault) => !site.faults.some(({ reason }) => reason === fault.reason));
+  return [...ofNetworks, ...others.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
 }
 
 async function hostState(plan: NetworkPlan, options: DataplaneOptions): Promise<HostState> {

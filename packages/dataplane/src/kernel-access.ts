@@ -1,5 +1,6 @@
 import { HERE, type InnerNamespace } from "./linux/namespace.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
+import { kernelConntrack } from "./linux/netlink/conntrack.ts";
 import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
@@ -17,6 +18,7 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
     generation: { read: () => within(generation.read), hasTable: (name) => within(() => generation.hasTable(name)) },
     changeWatch: { hasChanged: () => within(changeWatch.hasChanged) },
     htbCounters: { read: (link) => within(() => htbCounters.read(link)) },
+    deleteFlows: kernelConntrack(within),
     sysctls: procSysctls(within),
     udpGro: { enable: (link, tunnel) => within(() => udpGro.enable(link, tunnel)) },
   };

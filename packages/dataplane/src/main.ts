@@ -133,6 +133,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     observe: () => dataplane.observe().then(withDenials),
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
+    gateway: (twins) => dataplane.gateway(twins),
     trace: (request) => traceHost(request, dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };

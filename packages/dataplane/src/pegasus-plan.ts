@@ -1,7 +1,8 @@
-import { formatCidr, networkOf } from "./addresses/cidr.ts";
-import { type ExitReports, exitStateOf } from "./contract/exit-report.ts";
-import type { NetworkPlan, PlanService } from "./contract/plan.ts";
-import type { PegasusPlan, PegasusService } from "./pegasus/contract.ts";
+import type { ExitReports } from "./contract/exit-report.ts";
+import type { Site } from "./contract/gateway-report.ts";
+import { type Leg, legsOf } from "./contract/legs.ts";
+import type { NetworkPlan } from "./contract/plan.ts";
+import type { PegasusPlan } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 import type { Uplinks } from "./uplinks/uplinks.ts";
@@ -11,7 +12,14 @@ export interface ExitStates {
   reports: ExitReports;
   /** This host's own exit services whose networks it cannot reach. */
   lostServiceIds: ReadonlySet<string>;
+  /** Until the host was read, every address may be in one of its LANs. */
+  site: Site;
 }
+
+export const initialExitStates = (): ExitStates => ({
+  ...{ reports: new Map(), lostServiceIds: new Set() },
+  site: { links: [], lans: ["0.0.0.0/0", "::/0"], port_forwards: [], faults: [] },
+});
 
 interface PegasusSettings {
   readonly host: HostConfig;
@@ -43,12 +51,12 @@ export function pegasusPlanFrom(
             },
           ],
     ),
-    services: plan.services.map((service) => ({
-      ...pegasusService(service, allocations.capture_ports.taken[service.service_id]),
-      ...(service.role === "entry"
-        ? exitStateOf(service, exits.reports)
-        : { isOut: exits.lostServiceIds.has(service.service_id) }),
-    })),
+    services: legsOf(plan, exits.reports).map((leg) =>
+      leg.role === "entry"
+        ? withCapturePort(leg, allocations.capture_ports.taken[leg.serviceId])
+        : { ...leg, isOut: exits.lostServiceIds.has(leg.serviceId) },
+    ),
+    ...{ access: plan.access, site: exits.site, cannotMap: host.isInPlace },
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,
@@ -57,7 +65,6 @@ export function pegasusPlanFrom(
     ...(uplinks === undefined || uplinks.ranking.length === 0
       ? {}
       : { uplinks: uplinks.usable.map(({ name, addresses }) => ({ name, addresses })) }),
-    ...(plan.access === undefined ? {} : { access: plan.access }),
   };
 }
 
@@ -66,30 +73,8 @@ function packetPortOf(peerId: string, allocations: Allocations): { readonly pack
   return peerIndex === undefined ? {} : { packetPort: packetPort(peerIndex) };
 }
 
-function pegasusService(service: PlanService, capturePort: number | undefined): PegasusService {
-  return {
-    serviceId: service.service_id,
-    role: service.role,
-    peerId: service.peer_id,
-    fullyTransparent: service.fully_transparent,
-    limitBps: service.bandwidth_limit_mbps * 1_000_000,
-    routes: service.routes,
-    ...(service.is_filtered === true ? { isFiltered: true } : {}),
-    ...(service.interface === undefined
-      ? {}
-      : {
-          interface: {
-            ...(capturePort === undefined ? {} : { capturePort }),
-            networks: networksOf(service.interface),
-          },
-        }),
-    ...(service.refuse === undefined ? {} : { refuse: service.refuse }),
-  };
-}
-
-function networksOf({ ipv4_cidr, ipv6_cidr }: NonNullable<PlanService["interface"]>): string[] {
-  return [ipv4_cidr, ipv6_cidr].flatMap((cidr) => {
-    const network = cidr === undefined ? undefined : networkOf(cidr);
-    return network === undefined ? [] : [formatCidr(network)];
-  });
+function withCapturePort(leg: Leg, capturePort: number | undefined): Leg {
+  return leg.interface === undefined || capturePort === undefined
+    ? leg
+    : { ...leg, interface: { ...leg.interface, capturePort } };
 }

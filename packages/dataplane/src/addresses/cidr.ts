@@ -38,6 +38,21 @@ export function parseCidr(text: string): Cidr | undefined {
   return cidr?.network === parseAnyAddress(text.replace(/\/.*/, ""))?.value ? cidr : undefined;
 }
 
+/** The network that has only this address. */
+export const single = ({ family, value }: IpAddress): Cidr => ({
+  family,
+  network: value,
+  prefix: family === 4 ? 32 : 128,
+});
+
+export const everything = (family: 4 | 6): Cidr => ({ family, network: 0n, prefix: 0 });
+
+/** The place in `to` of a part of `from`. Both have the same size. */
+export const moved = (part: Cidr, from: Cidr, to: Cidr): Cidr => ({
+  ...part,
+  network: part.network - from.network + to.network,
+});
+
 /** Returns the networks that lie inside no other network of the list, without duplicates. */
 export function outermost(networks: readonly Cidr[]): Cidr[] {
   const prefixes = new Prefixes(networks);
@@ -68,8 +83,8 @@ export class Prefixes {
   }
 
   /** All networks that contain the address, the longest first. */
-  around({ family, value }: IpAddress): Cidr[] {
-    const found = this.longestAround({ family, network: value, prefix: family === 4 ? 32 : 128 });
+  around(address: IpAddress): Cidr[] {
+    const found = this.longestAround(single(address));
     const all: Cidr[] = [];
     for (let next = found; next !== undefined; next = this.longestAround({ ...next, prefix: next.prefix - 1 }))
       all.push(next);

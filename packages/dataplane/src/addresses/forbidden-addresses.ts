@@ -1,4 +1,4 @@
-import { type Cidr, formatCidr, type IpAddress, isInCidr, outermost, parseCidr } from "./cidr.ts";
+import { type Cidr, type IpAddress, isInCidr, outermost, parseCidr } from "./cidr.ts";
 import { OVERLAY_NETWORK } from "./overlay.ts";
 
 /**
@@ -67,16 +67,8 @@ export function forbiddenKindOf(address: IpAddress): string | undefined {
   return FORBIDDEN.find(({ network }) => isInCidr(network, address))?.kind;
 }
 
-/** The networks of each family as text. No network lies inside another. */
-export const FORBIDDEN_NETWORKS: Readonly<Record<4 | 6, readonly string[]>> = {
-  4: textsOf(4),
-  6: textsOf(6),
-};
-
-function textsOf(family: 4 | 6): string[] {
-  const networks = FORBIDDEN.map(({ network }) => network);
-  return outermost(networks.filter((network) => network.family === family)).map(formatCidr);
-}
+/** No network lies inside another. */
+export const FORBIDDEN_NETWORKS: readonly Cidr[] = outermost(FORBIDDEN.map(({ network }) => network));
 
 function read([text, kind]: readonly [network: string, kind: string]): Forbidden {
   const network = parseCidr(text);

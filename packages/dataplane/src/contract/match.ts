@@ -2,10 +2,7 @@ import { type Cidr, type IpAddress, maskAddress, parseCidr } from "../addresses/
 import { slotNumber, slotsOf } from "./client-shares.ts";
 import type { PlanRoute } from "./plan.ts";
 
-/**
- * Finds the service of a packet by its source and destination. The kernel's maps and Pegasus' table are both built from
- * {@link rankRoutes}, so they agree.
- */
+/** Orders routes, and finds those of a packet by its source and destination. */
 
 export interface RoutedService {
   readonly serviceId: string;
@@ -15,7 +12,7 @@ export interface RoutedService {
   /** The path's round-trip time. It decides between exits of equal priority. */
   readonly roundTripMs?: number;
   /** Whether its routes take only what access rules allow. */
-  readonly isFiltered?: boolean;
+  readonly byRules?: boolean;
 }
 
 /** The addresses of a packet or flow. If their families differ, nothing matches. */
@@ -47,41 +44,43 @@ export type RouteClass = "source_and_destination" | "source" | "destination";
 
 const CLASS_ORDER: Readonly<Record<RouteClass, number>> = { source_and_destination: 0, source: 1, destination: 2 };
 
-/** Returns the route of one packet. For many packets, create a matcher once. */
-export function matchRoute<S extends RoutedService>(services: readonly S[], packet: Packet): RouteMatch<S> | undefined {
-  return createMatcher(services)(packet)[0];
+/** What the routes of one hash table have in common. */
+export interface RouteKind {
+  /** Undefined if they do not restrict the destination. */
+  readonly destinationLength: number | undefined;
+  readonly byRules: boolean;
 }
+
+/** Returns the alternatives for a packet, the one to use first. It skips the routes that are not usable. */
+export type Matcher<S extends RoutedService> = (
+  packet: Packet,
+  isUsable?: (kind: RouteKind) => boolean,
+) => readonly RouteMatch<S>[];
 
 /**
  * Sorts all routes that can match, most specific first: source and destination, then source only, then destination only.
  * Inside a class the longer destination wins, then the longer source. Routes between the same networks are alternatives:
  * those with a usable exit go first, then the higher priority, those with a weight, the shorter round trip, the older
- * service and the lower route id. A filtered route ranks by its destination alone, after the others to that destination. Routes without a network, with two families, or not in canonical form never match and
- * are left out.
+ * service and the lower route id. A rule's route ranks by its destination alone, after the services' routes to that
+ * destination. Routes without a network, with two families, or not in canonical form never match and are left out.
  */
 export function rankRoutes<S extends RoutedService>(services: readonly S[]): RankedRoute<S>[] {
   const ranked = services.flatMap((service) =>
     service.routes.flatMap((route): RankedRoute<S>[] => {
-      const networks = networksOf(route, service.isFiltered === true);
+      const networks = networksOf(route, service.byRules === true);
       return networks === undefined ? [] : [{ service, route, ...networks }];
     }),
   );
   return ranked.sort(compareRoutes);
 }
 
-/**
- * Builds one hash table per family, class and prefix lengths, and searches them from the most specific on. The matcher
- * returns the alternatives for a packet, the one to use first. The list is empty if no route matches. It skips filtered routes
- * unless access rules allow the packet.
- */
-export function createMatcher<S extends RoutedService>(
-  services: readonly S[],
-): (packet: Packet, isAllowed?: boolean) => readonly RouteMatch<S>[] {
-  const tables = tablesFrom(rankRoutes(services));
-  return (packet, isAllowed = true) => {
+/** Builds one hash table per family, class and prefix lengths. The matcher searches them from the most specific on. */
+export function matcherOf<S extends RoutedService>(ranked: readonly RankedRoute<S>[]): Matcher<S> {
+  const tables = tablesFrom(ranked);
+  return (packet, isUsable) => {
     if (packet.source.family !== packet.destination.family) return [];
     for (const table of tables) {
-      if (table.family !== packet.source.family || (table.isFiltered && !isAllowed)) continue;
+      if (table.family !== packet.source.family || isUsable?.(table) === false) continue;
       const found = table.alternativesByKey.get(keyOf(packet, table.destinationLength, table.sourceLength));
       if (found !== undefined) return orderFor(packet.source, found);
     }
@@ -134,7 +133,7 @@ function orderFor<S extends RoutedService>(
   return own === undefined || own === all[0] ? all : [own, ...all.filter((one) => one !== own)];
 }
 
-function networksOf(route: PlanRoute, isFiltered: boolean): RouteNetworks | undefined {
+function networksOf(route: PlanRoute, byRules: boolean): RouteNetworks | undefined {
   const source = route.source_cidr === undefined ? undefined : parseCidr(route.source_cidr);
   const destination = route.dest_cidr === undefined ? undefined : parseCidr(route.dest_cidr);
   if (source === undefined && route.source_cidr !== undefined) return undefined;
@@ -143,30 +142,26 @@ function networksOf(route: PlanRoute, isFiltered: boolean): RouteNetworks | unde
   const family = (source ?? destination)?.family;
   if (family === undefined) return undefined;
   const routeClass =
-    source === undefined || isFiltered
-      ? "destination"
-      : destination === undefined
-        ? "source"
-        : "source_and_destination";
+    source === undefined || byRules ? "destination" : destination === undefined ? "source" : "source_and_destination";
   return {
     family,
     class: routeClass,
-    place: placeOf(routeClass, source, destination, isFiltered),
+    place: placeOf(routeClass, source, destination, byRules),
     key: keyText(destination?.network, source?.network),
     source,
     destination,
   };
 }
 
-/** By class, then the longer destination, then not filtered, then the longer source. */
+/** By class, then the longer destination, then services before rules, then the longer source. */
 function placeOf(
   routeClass: RouteClass,
   source: Cidr | undefined,
   destination: Cidr | undefined,
-  isFiltered: boolean,
+  byRules: boolean,
 ): number {
   const shortness = (cidr: Cidr | undefined): number => 128 - (cidr?.prefix ?? -1);
-  return ((CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 2 + Number(isFiltered)) * 256 + shortness(source);
+  return ((CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 2 + Number(byRules)) * 256 + shortness(source);
 }
 
 const keyText = (destination: bigint | undefined, source: bigint | undefined): string => `${destination} ${source}`;
@@ -188,12 +183,9 @@ function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-interface Table<S extends RoutedService> {
+interface Table<S extends RoutedService> extends RouteKind {
   readonly family: 4 | 6;
-  /** Undefined if the routes of this table do not restrict the destination. */
-  readonly destinationLength: number | undefined;
   readonly sourceLength: number | undefined;
-  readonly isFiltered: boolean;
   readonly alternativesByKey: Map<string, Alternatives<S>>;
 }
 
@@ -216,7 +208,7 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
         family,
         destinationLength,
         sourceLength,
-        isFiltered: first.isFiltered === true,
+        byRules: first.byRules === true,
         alternativesByKey: new Map(),
       };
       tablesByPlace[family].set(place, table);

@@ -129,7 +129,11 @@ export type PlanRoute = PlanService["routes"][number];
 /** The host owner's restrictions on what exits may reach. They come from the settings, and no plan overrides them. */
 export interface ExitPolicy {
   /** Own addresses of the host that exits may reach. By default they may reach none. */
-  readonly allowHost: readonly { readonly cidr: string; readonly protocol?: string; readonly port?: number }[];
+  readonly allowHost: readonly {
+    readonly cidr: string;
+    readonly protocol?: string | undefined;
+    readonly port?: number | undefined;
+  }[];
   /** If not empty, the only allowed destinations. */
   readonly allow: readonly string[];
   /** If not empty, the only allowed sources. */

@@ -1,5 +1,6 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
+import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
@@ -16,6 +17,8 @@ export interface DataplaneClient {
   trace(request: TraceRequest): Promise<Trace>;
   /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
+  /** Passes on whom the other gateways reach, and returns what this one knows. A data plane of 0.3 refuses it. */
+  gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -37,6 +40,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     rotateTunnelKey: () => connection.call("rotate_tunnel_key"),
     trace: (request) => connection.call("trace", request),
     inspect: (withTexts) => connection.call("inspect", { with_texts: withTexts }),
+    gateway: (request) => connection.call("gateway", request),
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

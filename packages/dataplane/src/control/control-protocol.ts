@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import * as z from "zod";
+import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
 import { inspectionSchema, inspectRequestSchema, traceRequestSchema, traceSchema } from "../contract/inspection.ts";
 import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
 import { createLineReader } from "./line-reader.ts";
@@ -14,6 +15,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("rotate_tunnel_key") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("trace"), params: traceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("gateway"), params: gatewayRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("apply"), params: z.strictObject({ plan: z.unknown() }) }),
 ]);
 
@@ -37,6 +39,7 @@ export const resultSchemas = {
   rotate_tunnel_key: dataplaneIdentitySchema,
   trace: traceSchema,
   inspect: inspectionSchema,
+  gateway: gatewayReportSchema,
 } as const;
 
 /** A refusal by the data plane, as the client throws it. */

@@ -3,6 +3,7 @@ import { chmod, chown, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
+import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
@@ -26,6 +27,7 @@ export interface ControlHandler {
   trace(request: TraceRequest): Promise<Trace>;
   /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
+  gateway(twins: readonly ProbedMachines[]): GatewayReport;
 }
 
 /** Throws if another data plane answers at the path. Two would undo each other's changes. */
@@ -115,6 +117,8 @@ async function perform(
       return { id, result: await dataplane.trace(request.params) };
     case "inspect":
       return { id, result: await dataplane.inspect(request.params.with_texts) };
+    case "gateway":
+      return { id, result: dataplane.gateway(request.params.twins) };
     case "apply": {
       const checked = checkPlan(request.params.plan);
       if (checked.ok) return { id, result: await dataplane.apply(checked.plan) };

@@ -1,8 +1,7 @@
 import { contains } from "@arctic/core/match";
-import { type Cidr, formatCidr, networkOf } from "../addresses/cidr.ts";
+import { type Cidr, everything, formatCidr, networkOf } from "../addresses/cidr.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
-import { everything } from "../gateway/captures.ts";
 import type { ServiceInterface } from "../planning/desired.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { mayLeadOutward } from "../planning/host-links.ts";

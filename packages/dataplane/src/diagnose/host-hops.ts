@@ -1,4 +1,4 @@
-import { type Cidr, formatAddress, type IpAddress } from "../addresses/cidr.ts";
+import { type Cidr, formatAddress, type IpAddress, single } from "../addresses/cidr.ts";
 import type { Hop, TraceRequest } from "../contract/inspection.ts";
 import type { Runner } from "../linux/runner.ts";
 import { VETH } from "../planning/veth.ts";
@@ -91,7 +91,5 @@ async function routeOf(runner: Runner, packet: readonly string[]): Promise<Route
   const { stdout, stderr } = await runner.run(["ip", "route", "get", ...packet]);
   return { link: / dev (\S+)/.exec(stdout)?.[1], isLocal: stdout.startsWith("local "), error: stderr.trim() };
 }
-
-const single = ({ family, value }: IpAddress): Cidr => ({ family, network: value, prefix: family === 4 ? 32 : 128 });
 
 export const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });

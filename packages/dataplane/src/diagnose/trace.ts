@@ -1,30 +1,29 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { type Carried, decide, routeText, type Verdict } from "../contract/decide.ts";
+import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
-import type { ExitPolicy, NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
-import { atOtherSites, atThisSite } from "../gateway/own-networks.ts";
+import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
+import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
 import type { Runner } from "../linux/runner.ts";
-import type { PegasusPlan, ProbeOutcome } from "../pegasus/contract.ts";
-import { createFlowFilter } from "../pegasus/ends/flow-filter.ts";
-import type { HostAddresses } from "../pegasus/ends/host-addresses.ts";
+import type { ProbeOutcome } from "../pegasus/contract.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
-import { connectedNetworksOf, isForeignLink } from "../planning/host-links.ts";
+import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
 import { type Client, type Connection, entryHop, exitHop, failing, type HostContext } from "./host-hops.ts";
-import { predictService, routeText } from "./predict-service.ts";
 
 /** The host's state and the probes that a trace uses. */
 export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "routes"> {
   readonly plan: NetworkPlan;
-  readonly pegasusPlan: PegasusPlan;
+  readonly routing: RouteTableInput;
   /** Whether the services' traffic crosses the veth. */
   readonly hasVeth: boolean;
   readonly observation: Observation;
   /** The reason why this host cannot carry the service's traffic of this kind. */
   readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
-  readonly host: HostAddresses;
+  readonly host: HostFacts;
 }
 
 /** Any port that a client could use. */
@@ -44,48 +43,46 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     return { hops: [failing("service", `the service ${request.service_id} has no end on this host`)] };
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
-  const connected = connectedNetworksOf(context.links).map(({ network }) => network);
   // A named service is traced although its exit is out of use, so that the trace shows why.
-  const exits = context.pegasusPlan.services.map((one) =>
-    one.serviceId === request.service_id ? { ...one, isOut: false } : one,
+  const services = context.routing.services.map((leg) =>
+    leg.serviceId === request.service_id ? { ...leg, isOut: false } : leg,
   );
-  const ports = { protocol: PROTOCOLS[request.protocol], port: request.port };
-  const predict = (source: IpAddress) =>
-    predictService(plan, { source: atOtherSites(plan, source), destination, ...ports }, connected, exits);
-  const candidates = clientsFor(request, destination, context);
-  const client = candidates.find((one) => predict(one.source).type === "taken") ?? candidates[0];
+  const table = new RouteTable({ ...context.routing, services });
+  const traffic = { destination, protocol: PROTOCOLS[request.protocol], port: request.port };
+  const arrival = named?.role === "exit" ? { from: { serviceId: named.service_id } } : {};
+  const verdictFor = (source: IpAddress) => decide(table, { ...traffic, source, ...arrival }, context.host);
+  const candidates = clientsFor(request, destination, context, named?.role === "exit" ? undefined : table);
+  const client = candidates.find((one) => verdictFor(one.source).type === "carried") ?? candidates[0];
   if (client === undefined)
     return { hops: [failing("service", "this host has no address of that family: give the client's address")] };
   const { source } = client;
   const connection = { ...request, source, destination, port: request.protocol === "icmp" ? undefined : request.port };
-  const from = { source: formatAddress(named?.role === "exit" ? source : atOtherSites(plan, source)) };
+  const verdict = verdictFor(source);
+  const from = { source: formatAddress(verdict.type === "carried" ? verdict.source : source) };
   if (named?.role === "exit")
-    return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, context) };
-  const prediction = predict(source);
-  if (prediction.type === "taken" && (named === undefined || named === prediction.service)) {
-    const { service, route } = prediction;
-    const taken = ok("service", `${service.name} takes it by its route ${routeText(route)}`);
+    return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, verdict, context) };
+  const leg = verdict.type === "carried" ? verdict.legs[0] : verdict.leg;
+  const service = plan.services.find(({ service_id }) => service_id === leg?.serviceId);
+  if (service !== undefined && (named === undefined || named === service)) {
+    const route = verdict.type === "carried" && verdict.route ? ` by its route ${routeText(verdict.route)}` : "";
+    const hops =
+      verdict.type === "carried"
+        ? await entryHops(service, connection, client, verdict, context)
+        : [failing("entry", verdict.reason)];
     return {
       ...from,
       service_id: service.service_id,
-      hops: [taken, ...(await entryHops(service, connection, client, context))],
+      hops: [ok("service", `${service.name} takes it${route}`), ...hops],
     };
   }
   if (named?.interface !== undefined) {
-    const taken = ok(
-      "service",
-      `${named.name} takes it from clients that use the service's own address as their gateway`,
-    );
-    return {
-      ...from,
-      service_id: named.service_id,
-      hops: [
-        taken,
-        ...(await entryHops(named, connection, { ...client, link: serviceLinkName(named.service_id) }, context, true)),
-      ],
-    };
+    const taken = `${named.name} takes it from clients that use the service's own address as their gateway`;
+    const onInterface = { ...client, link: serviceLinkName(named.service_id) };
+    const way = { source, route: undefined, isProxied: request.protocol === "tcp" };
+    const hops = await entryHops(named, connection, onInterface, way, context);
+    return { ...from, service_id: named.service_id, hops: [ok("service", taken), ...hops] };
   }
-  const reason = prediction.type === "ignored" ? prediction.reason : `${prediction.service.name} takes it instead`;
+  const reason = verdict.type === "carried" ? `${leg?.name} takes it instead` : verdict.reason;
   return { ...from, hops: [failing("service", reason)] };
 }
 
@@ -94,9 +91,10 @@ function clientsFor(
   request: TraceRequest,
   destination: IpAddress,
   context: TraceContext,
+  entry: RouteTable | undefined,
 ): (Client & { source: IpAddress })[] {
   const given = request.source === undefined ? undefined : parseAddress(request.source);
-  if (given !== undefined) return [{ source: given }];
+  if (given !== undefined) return [{ source: entry === undefined ? given : atThisSite(entry, given) }];
   const uplinks = uplinksOf(context);
   return context.links
     .filter((link) => link.isUp && isForeignLink(link))
@@ -115,25 +113,26 @@ async function entryHops(
   service: PlanService,
   connection: Connection,
   client: Client,
+  { source, route, isProxied }: Pick<Carried, "source" | "route" | "isProxied">,
   context: TraceContext,
-  byInterface = false,
 ): Promise<Hop[]> {
-  const isTcp = connection.protocol === "tcp";
   if (service.refuse !== undefined) return [failing("entry", service.refuse)];
-  const [fault] = context.faults(service, isTcp ? "tcp" : "tunnel");
+  const [fault] = context.faults(service, isProxied ? "tcp" : "tunnel");
   if (fault !== undefined) return [failing("entry", fault)];
   const captured = context.hasVeth ? await entryHop(connection, client, context) : unknown("entry", IN_PLACE);
   if (captured.status === "failing") return [captured];
-  if (!isTcp) return [captured, tunnelHop(service, context)];
-  const { source, destination, port = ANY_PORT } = connection;
+  const tunnel = isProxied ? undefined : tunnelHop(service, context);
+  if (tunnel !== undefined && (connection.protocol !== "tcp" || tunnel.status !== "ok")) return [captured, tunnel];
+  const { destination, port = ANY_PORT } = connection;
   const outcome = await context.probe(service.peer_id, {
     serviceId: service.service_id,
-    source: { address: atOtherSites(context.plan, source), port: CLIENT_PORT },
+    source: { address: source, port: CLIENT_PORT },
     destination: { address: destination, port },
     transparent: service.fully_transparent,
-    byInterface,
+    byInterface: route === undefined,
   });
-  return [captured, ...hopsOfProbe(outcome, connection, peerName(service, context.plan))];
+  const hops = hopsOfProbe(outcome, connection, peerName(service, context.plan));
+  return [captured, ...hops.map((hop) => (hop.name === "link" && hop.status === "ok" ? (tunnel ?? hop) : hop))];
 }
 
 /** The result of a probe flow for each hop after the entry. Pure. */
@@ -184,47 +183,24 @@ function tunnelHop(service: PlanService, { plan, observation }: TraceContext): H
   return ok("tunnel", `a probe came back from ${peer} ${seconds} s ago; packets of up to ${mtu} bytes pass whole`);
 }
 
-async function exitHops(service: PlanService, connection: Connection, context: TraceContext): Promise<Hop[]> {
-  const { source, destination, port = ANY_PORT, protocol } = connection;
+async function exitHops(
+  service: PlanService,
+  connection: Connection,
+  verdict: Verdict,
+  context: TraceContext,
+): Promise<Hop[]> {
+  const { protocol } = connection;
   const [fault] = context.faults(service, protocol === "tcp" ? "exit" : "tunnel");
   if (fault !== undefined) return [failing("exit", fault)];
-  const { pegasusPlan, host } = context;
-  const policy = pegasusPlan.exitPolicy;
-  const plan = policy === undefined ? pegasusPlan : { ...pegasusPlan, exitPolicy: policyFor(protocol, policy) };
-  const linkFingerprint = plan.peers.find(({ peerId }) => peerId === service.peer_id)?.tlsFingerprint ?? "";
-  const filter = createFlowFilter(plan, host);
-  const check = (byInterface: boolean) =>
-    filter(
-      {
-        serviceId: service.service_id,
-        source: { address: source, port: CLIENT_PORT },
-        destination: { address: destination, port },
-        transparent: service.fully_transparent,
-        byInterface,
-      },
-      linkFingerprint,
-      PROTOCOLS[protocol],
-    );
-  const byRoute = check(false);
-  const verdict = byRoute.type === "denied" && service.interface !== undefined ? check(true) : byRoute;
-  if (verdict.type === "denied")
-    return [failing("exit", `${verdict.reason}: change the service, the access rules or this host's exit policy`)];
-  const server = atThisSite(context.plan, destination);
+  if (verdict.type !== "carried")
+    return [failing("exit", `${verdict.reason}. Change the service, the access rules or this host's exit policy`)];
+  const server = verdict.destination;
   const exit = context.hasVeth
     ? await exitHop({ ...connection, destination: server }, context)
     : unknown("exit", IN_PLACE);
   if (exit.status === "failing" || protocol === "tcp") return [exit];
   if (protocol === "icmp") return [exit, await echoHop(formatAddress(server), context.runner)];
   return [exit, unknown("destination", "not tested: a UDP server answers only the requests of its own protocol")];
-}
-
-/** Pegasus' policy names TCP ports. For another protocol, its own allowances count. */
-function policyFor(protocol: Connection["protocol"], policy: ExitPolicy): ExitPolicy {
-  if (protocol === "tcp") return policy;
-  const allowHost = policy.allowHost.flatMap(({ protocol: allowed, ...rest }) =>
-    allowed === undefined || allowed.includes(protocol) ? [rest] : [],
-  );
-  return { ...policy, allowHost };
 }
 
 async function echoHop(to: string, runner: Runner): Promise<Hop> {

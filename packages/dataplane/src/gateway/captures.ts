@@ -1,16 +1,33 @@
-import { type Cidr, formatCidr, Prefixes, parseAddress, parseCidr } from "../addresses/cidr.ts";
-import { rankRoutes } from "../contract/match.ts";
+import { contains, overlaps } from "@arctic/core/match";
+import {
+  type Cidr,
+  everything,
+  formatAddress,
+  formatCidr,
+  type IpAddress,
+  isInCidr,
+  Prefixes,
+  parseAddress,
+  parseCidr,
+  single,
+} from "../addresses/cidr.ts";
+import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
+import type { RouteTable } from "../contract/route-table.ts";
+import type { Tuple } from "../linux/netlink/conntrack.ts";
 import { LINE_PROBE_PORT, STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
 import { connectedNetworksOf } from "../planning/host-links.ts";
+import { leadsOutward, outwardLinks } from "../planning/site.ts";
 
 /**
- * Which of the host's packets belong to its services. The host needs to know only that; the inner namespace chooses the
- * service. Routing rules and the nftables table are both built from this.
+ * Which of the host's packets must go into the veth, and nowhere else. The inner namespace chooses their route or refuses them.
+ * The two safeguards, the routing rules and the nftables table, are both built from this.
  */
 export interface Captures {
   readonly routes: readonly CapturedRoute[];
+  /** The networks of other sites. */
+  readonly foreign: readonly Cidr[];
   /** Routes of the host that lie inside a captured destination. They win against shorter prefixes. */
   readonly hostRoutes: readonly RivalRoute[];
   /** Endpoints of the cluster that a captured destination contains. They keep their ordinary routes. */
@@ -40,19 +57,27 @@ export interface ExemptEndpoint {
 }
 
 /** Pure. */
-export function capturesFrom(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): Captures {
-  const entries = plan.services.filter(({ role, is_filtered }) => role === "entry" && is_filtered !== true);
-  const ofAccess = plan.access?.captured.map((route) => ({ route_id: 1, priority: 0, ...route })) ?? [];
-  const ranked = rankRoutes([...entries, { routes: ofAccess }].map(({ routes }) => ({ serviceId: "", routes })));
-  const all = ranked.map(({ family, source, destination = everything(family) }) => ({
-    source: source?.prefix === 0 ? undefined : source,
-    destination,
-  }));
+export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: HostInfo, config: HostConfig): Captures {
+  const ofRules = (plan.access?.captured ?? []).flatMap(({ source_cidr = "", dest_cidr }) => {
+    const destination = parseCidr(dest_cidr);
+    return destination === undefined ? [] : { source: parseCidr(source_cidr), destination };
+  });
+  const foreign = ofRules.flatMap(({ source, destination }) => (source === undefined ? destination : []));
+  const ofServices = table.routes("entry").filter(({ service }) => !service.byRules);
+  const all = [
+    ...ofServices.map(({ family, source, destination = everything(family) }) => ({
+      source: source?.prefix === 0 ? undefined : source,
+      destination,
+    })),
+    ...ofRules,
+    ...guardedRoutes(table, foreign, hostInfo),
+  ];
   const routes = [...new Map(all.map((route) => [routeKey(route), route])).values()];
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   const connected = new Set(connectedNetworksOf(hostInfo.links).map(({ network }) => formatCidr(network)));
   return {
     routes,
+    foreign,
     hostRoutes: hostInfo.routes
       .filter(({ network }) => network.prefix > 0 && destinations.longestAround(network) !== undefined)
       .map((route) => ({ ...route, isConnected: connected.has(formatCidr(route.network)) })),
@@ -61,14 +86,53 @@ export function capturesFrom(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   };
 }
 
-export const everything = (family: 4 | 6): Cidr => ({ family, network: 0n, prefix: 0 });
-
-/** The destinations of a service's routes. A route without one leads to all addresses of its family. */
-export function destinationsOf({ routes }: Pick<NetworkPlan["services"][number], "routes">): Cidr[] {
-  return routes.flatMap(
-    ({ source_cidr = "", dest_cidr }) =>
-      (dest_cidr === undefined ? everything(source_cidr.includes(":") ? 6 : 4) : parseCidr(dest_cidr)) ?? [],
+/**
+ * No packet from one of the host's networks to another network leaves by an uplink, whichever addresses it has. This captures
+ * those that no route takes: to a network's other addresses, and to a part that the host routes by an uplink.
+ */
+function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostInfo): CapturedRoute[] {
+  const own = table.networks.map(({ real }) => real);
+  const [named, outward] = [new Prefixes(foreign), outwardLinks(table, host)];
+  const routes = host.routes.filter(({ network, selectors }) => network.prefix > 1 && selectors === undefined);
+  // A network is mapped because others use its addresses, too. They may be in use at this site.
+  const isUnused = (one: Cidr): boolean =>
+    !own.some((real) => overlaps(real, one)) && !routes.some(({ network }) => contains(network, one));
+  const unmapped = table.access?.unmapped?.flatMap((text) => parseCidr(text) ?? []) ?? [];
+  const destinations = [
+    ...[...unmapped, ...table.mapped.map(({ seen }) => seen)].filter(isUnused),
+    ...host.routes
+      .filter((route) => leadsOutward(route, outward) && named.longestAround(route.network) !== undefined)
+      .map(({ network }) => network),
+  ];
+  return own.flatMap((source) =>
+    destinations.filter(({ family }) => family === source.family).map((destination) => ({ source, destination })),
   );
+}
+
+/** Whether the host's routing rules send a packet into the veth. A route that only some packets use counts as unused. */
+export function captureTest(
+  { routes, hostRoutes, exempt, ownPorts }: Captures,
+  isLocal: (address: IpAddress) => boolean,
+  capturesOwnTraffic: boolean,
+): (packet: Tuple) => boolean {
+  const destinations = new Prefixes(routes.map(({ destination }) => destination));
+  const byDestination = Map.groupBy(routes, ({ destination }) => formatCidr(destination));
+  const rivals = hostRoutes.filter(({ selectors }) => selectors === undefined);
+  const longer = new Prefixes(rivals.map(({ network }) => network));
+  const connected = new Prefixes(rivals.filter(({ isConnected }) => isConnected).map(({ network }) => network));
+  return ({ source, destination, port, sourcePort = 0 }) => {
+    const takes = (one: CapturedRoute): boolean => one.source === undefined || isInCidr(one.source, source);
+    const length = destinations
+      .around(destination)
+      .find((one) => byDestination.get(formatCidr(one))?.some(takes))?.prefix;
+    if (length === undefined || isLocal(destination) || forbiddenKindOf(destination) !== undefined) return false;
+    const lengthIn = (networks: Prefixes): number => networks.longestAround(single(destination))?.prefix ?? -1;
+    if (lengthIn(longer) > length || lengthIn(connected) === length) return false;
+    const isOwn = isLocal(source);
+    if (isOwn && (length === 0 || !capturesOwnTraffic || ownPorts.includes(sourcePort))) return false;
+    const address = formatAddress(destination);
+    return !exempt.some((one) => one.address === address && one.port === port && (isOwn || !one.isOwnOnly));
+  };
 }
 
 const routeKey = ({ source, destination }: CapturedRoute): string =>
@@ -84,12 +148,10 @@ function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes): ExemptEndpo
   const captured = [...announced, ...proven].flatMap(({ address: text, port, isOwnOnly }): ExemptEndpoint[] => {
     const address = parseAddress(text);
     if (address === undefined) return [];
-    const { family, value } = address;
-    const single = { family, network: value, prefix: family === 4 ? 32 : 128 };
-    const around = destinations.longestAround(single);
+    const around = destinations.longestAround(single(address));
     // The host's own packets never take a route to all addresses.
     if (around === undefined || (isOwnOnly && around.prefix === 0)) return [];
-    return [{ family, address: formatCidr(single).split("/")[0] ?? "", port, isOwnOnly }];
+    return [{ family: address.family, address: formatAddress(address), port, isOwnOnly }];
   });
   return [...new Map(captured.map((one) => [`${one.address} ${one.port}`, one])).values()];
 }

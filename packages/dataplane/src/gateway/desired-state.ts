@@ -1,21 +1,24 @@
 import { type Cidr, formatCidr, type IpAddress, isInCidr, parseAddress } from "../addresses/cidr.ts";
-import { hasTraffic } from "../contract/access.ts";
+import { hostFactsOf, type Site } from "../contract/gateway-report.ts";
+import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
+import type { RouteTable } from "../contract/route-table.ts";
 import { type Counts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../nftables/pegasus-chains.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
+import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-networks.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { connectedNetworksOf, type HostLink } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
-import { capturesFrom, destinationsOf } from "./captures.ts";
-import { exitNetworksFrom, lostExits } from "./exit-networks.ts";
+import { capturesFrom } from "./captures.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
+import { outdatedFlows } from "./outdated-flows.ts";
 import { ownNetworkParts } from "./own-networks.ts";
 import { strayChains } from "./strays.ts";
 import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
@@ -30,6 +33,10 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly needsWayBack: boolean;
   /** To remember for the next time. */
   readonly exitNetworks: readonly string[];
+  readonly routes: RouteTable;
+  readonly site: Site;
+  /** Builds the tests for the entries of connection tracking that this state makes wrong. */
+  readonly outdatedFlows: () => ReturnType<typeof outdatedFlows>;
   readonly interfaces: DesiredKernel["interfaces"]["made"];
 }
 
@@ -44,10 +51,17 @@ const UNUSED_CIDR = "169.254.77.2/32";
 /** Pure. An impossible requirement becomes a fault of the service. */
 export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredState {
   const kernel = desiredFromPlan(plan, hostInfo, config);
-  const networks = exitNetworksFrom(plan, hostInfo);
+  const routes = kernel.table;
+  const networks = exitNetworksFrom(routes, hostInfo);
+  const losses = lossesOf(routes, networks, hostInfo, config);
+  const site = { ...kernel.site, faults: losses.ofNetworks };
+  const captures = capturesFrom(plan, routes, hostInfo, config);
+  const facts = hostFactsOf({ ...site, exit_policy: config.exitPolicy });
   const shared = {
     ...{ tunnel: kernel.tunnel, limits: kernel.limits, markByService: kernel.markByService },
-    faults: [...kernel.faults, ...lostExits(plan, networks, hostInfo)],
+    faults: [...kernel.faults, ...losses.ofLegs],
+    ...{ routes, site },
+    outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
     needsWayBack: !config.isInPlace && plan.services.some(({ role }) => role === "exit"),
     exitNetworks: networks.map(formatCidr),
     interfaces: kernel.interfaces.made,
@@ -63,7 +77,6 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   const tunnels = config.isInPlace ? kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name) : [];
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
-  const captures = capturesFrom(plan, hostInfo, config);
   const hasExits = shared.needsWayBack;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
@@ -72,11 +85,12 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
   );
-  const [routes, lans] = [hostInfo.routes, lansOf(plan, hostInfo)];
+  const ways = { routes: hostInfo.routes, lans: lansOf(plan, hostInfo), exitNetworks: losses.guarded };
+  const portForwards = kernel.ruleset.access?.portForwards ?? [];
   const table = joined(
-    hostTable({ captures, serviceLinks, openedLinks, hasExits, exitNetworks: networks, routes, lans, config }),
-    { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(plan, uplinksOf(hostInfo)) : [])] },
-    ownNetworkParts(plan.access, hostInfo.links),
+    hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
+    { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(routes.legs, uplinksOf(hostInfo)) : [])] },
+    ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
   );
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
   if (config.isInPlace) {

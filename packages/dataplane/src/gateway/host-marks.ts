@@ -25,6 +25,10 @@ export const LABEL = {
   toVeth: 122,
   /** The connection came from a service's destination by another link, so its replies take the ordinary routes. */
   outside: 123,
+  /** A route took the connection's first packet into the veth. */
+  captured: 124,
+  /** A service's own interface did so. */
+  ofInterface: 125,
 } as const;
 
 /** The conntrack zone of connections that come out of the veth. */

@@ -10,7 +10,7 @@ import type {
 import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
 import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
-import type { CapturedRoute, Captures } from "./captures.ts";
+import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
 
@@ -98,7 +98,9 @@ function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, hasE
         ? []
         : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
       rule("exempt", marked(HOST_MARK.ordinary), "end"),
-      ...(hasNetworks ? [...ownExempt, ...exempt].map((match) => rule("exempt", match, "end")) : []),
+      ...(hasNetworks
+        ? [...ownExempt, ...exempt, ...policyExemptions(family, captures)].map((match) => rule("exempt", match, "end"))
+        : []),
       // A route to all addresses would take the host's own traffic to its peers, its name server and its operator.
       ...(hasNetworks ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
@@ -142,16 +144,26 @@ function tableRoutes(
   { hostRoutes }: Captures,
 ): DesiredRoute[] {
   const prefixes = new Prefixes(destinations);
-  const winners = hostRoutes.filter(({ network, isConnected }) => {
-    const around = prefixes.longestAround(network);
-    return around !== undefined && (around.prefix < network.prefix || isConnected);
-  });
+  const winners = hostRoutes.filter((route) => route.selectors === undefined && wins(route, prefixes));
   const thrown = new Set(winners.map(({ network }) => formatCidr(network)));
   const textOf = (network: Cidr): string => (network.prefix === 0 ? "default" : formatCidr(network));
   return [
     ...[...thrown].map((destination): DesiredRoute => ({ family, table, type: "throw", destination, owner })),
     ...destinations.map(textOf).flatMap((text) => (thrown.has(text) ? [] : intoVeth(family, table, text))),
   ];
+}
+
+function wins({ network, isConnected }: RivalRoute, destinations: Prefixes): boolean {
+  const around = destinations.longestAround(network);
+  return around !== undefined && (around.prefix < network.prefix || isConnected);
+}
+
+/** A route in a policy table wins only for the packets that use this table. The others would take the default route. */
+function policyExemptions(family: 4 | 6, { routes, hostRoutes }: Captures): Match[] {
+  const destinations = new Prefixes(routes.map(({ destination }) => destination));
+  return hostRoutes
+    .filter((route) => route.selectors !== undefined && route.network.family === family && wins(route, destinations))
+    .flatMap(({ network, selectors = [] }) => selectors.map((one) => ({ ...one, destination: ruleNetwork(network) })));
 }
 
 /** All that a service's interface forwards goes to the service's own next hop. Its own address answers through that interface. */

@@ -1,14 +1,25 @@
 import { contains } from "@arctic/core/match";
-import { type Cidr, formatAddress, formatCidr, outermost, Prefixes } from "../addresses/cidr.ts";
+import { type Cidr, formatAddress, Prefixes } from "../addresses/cidr.ts";
 import type { TableParts } from "../nftables/nft.ts";
-import { type Chain, FAMILIES, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../nftables/nft-objects.ts";
+import {
+  addressIn,
+  type Chain,
+  FAMILIES,
+  FAMILY,
+  IS_FIRST,
+  keyExpression,
+  mapName,
+  type NftSet,
+  setOf,
+} from "../nftables/nft-objects.ts";
 import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostRoute } from "../planning/host-info.ts";
-import { VXLAN_PREFIX } from "../planning/names.ts";
+import { SERVICE_LINK_PREFIX, VXLAN_PREFIX } from "../planning/names.ts";
 import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, LABEL } from "./host-marks.ts";
+import { betweenSites, keepSource } from "./own-networks.ts";
 import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK } from "./way-back.ts";
 
 /** The host's nftables table. It accepts nothing that the host's firewall drops. It drops services' packets that would leave in the clear. */
@@ -42,6 +53,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
       ...FAMILIES.map((family) =>
         setOf(circledSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
       ),
+      ...FAMILIES.map((family) => setOf(`servers${family}`, `${FAMILY[family].type}; ${SERVER_EXPIRY}`, [])),
     ],
     chains: [
       ...WAY_BACK,
@@ -49,6 +61,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
       ...outsideChains(ruleset.captures),
       keepSourceChain(lookups, ruleset),
       ...forwardChains(ruleset),
+      ...VETH_CHAINS,
       ...(ruleset.hasExits ? UDP_ANSWER_CHAINS : []),
     ],
   };
@@ -115,19 +128,8 @@ function returnBy<R extends HostRoute>(routes: readonly R[], rankOf: (route: R) 
   return [...groups.values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
     const networks = [first, ...others].map(({ route }) => route.network);
-    return [{ rank: first.rank, rule: `oifname "${first.link}" ${addressIn("daddr", networks)} return` }];
+    return [{ rank: first.rank, rule: `oifname "${first.link}" ${addressIn("daddr", networks).join()} return` }];
   });
-}
-
-/** The networks must be of one family, and none may lie inside another. */
-function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): string {
-  const { ip } = FAMILY[networks[0]?.family ?? 4];
-  return `${ip} ${side} { ${[...new Set(networks.map(formatCidr))].join(", ")} }`;
-}
-
-/** One match for each family of these networks. */
-function addressInAny(side: "saddr" | "daddr", networks: readonly Cidr[]): string[] {
-  return [...Map.groupBy(outermost(networks), ({ family }) => family).values()].map((own) => addressIn(side, own));
 }
 
 /** The safeguard beside the routes: it sees a captured packet that does not go into the veth. */
@@ -177,25 +179,27 @@ function leakChains(lookups: readonly Lookup[], { captures, config }: HostRulese
   ];
 }
 
-/** A connection that reaches the host by another link is answered by that link, as a port forward needs it. */
+/** A connection that reaches the host by another link is answered by that link, as a port forward needs it. Not so between two networks. */
 function outsideChains({ routes }: Captures): Chain[] {
-  const fromDestinations = addressInAny(
+  const fromDestinations = addressIn(
     "saddr",
     routes.map(({ destination }) => destination),
   );
   const answer = `ct direction reply ct label ${LABEL.outside} meta mark 0 ${setMark(HOST_MARK.ordinary)}`;
+  const notBetweenSites = FAMILIES.map((family) => `${betweenSites(family)} return`);
   return [
     {
       name: "outside",
       rules: [
         hook("filter", "prerouting", LAST - 1),
+        ...notBetweenSites,
         ...fromDestinations.map(
           (match) => `ct state new iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
         ),
         `iifname != ${OUR_LINKS} ${answer}`,
       ],
     },
-    { name: "own_outside", rules: [hook("route", "output", LAST - 1), answer] },
+    { name: "own_outside", rules: [hook("route", "output", LAST - 1), ...notBetweenSites, answer] },
   ];
 }
 
@@ -204,14 +208,15 @@ function outsideChains({ routes }: Captures): Chain[] {
  * every link. The first NAT rule that matches decides, so this one translates the source to itself.
  */
 function keepSourceChain(lookups: readonly Lookup[], { serviceLinks }: HostRuleset): Chain {
-  const keep = (family: 4 | 6): string => `snat ${FAMILY[family].ip} to ${FAMILY[family].ip} saddr`;
   return {
     name: "keep_source",
     rules: [
       hook("nat", "postrouting", 90),
       `oifname != ${VETH_NAME} return`,
-      ...lookups.filter(({ hasSource }) => hasSource).map(({ family, match }) => `${match} ${keep(family)}`),
-      ...(serviceLinks.length === 0 ? [] : FAMILIES.map((family) => `iifname ${names(serviceLinks)} ${keep(family)}`)),
+      ...lookups.filter(({ hasSource }) => hasSource).map(({ family, match }) => `${match} ${keepSource(family)}`),
+      ...(serviceLinks.length === 0
+        ? []
+        : FAMILIES.map((family) => `iifname ${names(serviceLinks)} ${keepSource(family)}`)),
     ],
   };
 }
@@ -224,7 +229,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
   const refusals = [...byLength.values()].map((networks) => ({
     rank: networks[0]?.prefix ?? 0,
-    rule: `${addressIn("daddr", networks)} goto lost_network`,
+    rule: `${addressIn("daddr", networks).join()} goto lost_network`,
   }));
   const closed = FAMILIES.flatMap((family) => {
     const isAll = family === 6 && openedLinks.areAll6;
@@ -243,7 +248,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
     {
       // A packet of the host's own LAN that returns from a service and would enter one again runs in a circle.
       name: "circle",
-      rules: addressInAny("saddr", lans).map((match) => `${match} goto circled`),
+      rules: addressIn("saddr", lans).map((match) => `${match} goto circled`),
     },
     // An error to a server in that network would follow the default route, too, and quotes the packet.
     { name: "lost_network", rules: [`iifname ${OUR_LINKS} reject with icmpx type host-unreachable`, "drop"] },
@@ -276,6 +281,38 @@ function withinOne(networks: readonly Cidr[], lans: readonly Cidr[]): string[] {
     return `${keyExpression({ family, sourceLength: prefix, destinationLength: prefix })} { ${pairs.join(", ")} }`;
   });
 }
+
+const SERVER_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1h";
+
+const VETH_CHAINS: readonly Chain[] = [
+  {
+    // These labels tell later which flows are older than their route.
+    name: "entering_veth",
+    rules: [
+      hook("filter", "postrouting", LAST),
+      `oifname != ${OUR_LINKS} return`,
+      `${IS_FIRST} iifname "${SERVICE_LINK_PREFIX}*" ct label set ${LABEL.ofInterface}`,
+      `${IS_FIRST} ct label set ${LABEL.captured}`,
+    ],
+  },
+  {
+    name: "unknown_server",
+    rules: [...FAMILIES.map((family) => `${FAMILY[family].ip} saddr @servers${family} return`), "drop"],
+  },
+  {
+    // Pegasus resets a segment that belongs to no connection. A scanner would take that for a machine, also if there is none.
+    name: "tcp_answers",
+    rules: [
+      hook("filter", "prerouting", -190),
+      `iifname != ${VETH_NAME} return`,
+      ...FAMILIES.map(
+        (family) => `tcp flags & (syn | ack) == syn | ack update @servers${family} { ${FAMILY[family].ip} saddr }`,
+      ),
+      "tcp flags & rst == rst ct state invalid goto unknown_server",
+      "tcp flags & (rst | ack) == rst ct direction reply ct status & assured == 0 goto unknown_server",
+    ],
+  },
+];
 
 /** Sends a server's answer from another port into the veth, to the client that asked. nftables/udp-answers.ts explains why. */
 const UDP_ANSWER_CHAINS: readonly Chain[] = [

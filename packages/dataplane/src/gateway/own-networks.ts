@@ -1,124 +1,110 @@
-import { contains } from "@arctic/core/match";
-import {
-  type Cidr,
-  formatAddress,
-  formatCidr,
-  type IpAddress,
-  isInCidr,
-  parseAddress,
-  parseCidr,
-} from "../addresses/cidr.ts";
-import type { NetworkPlan, PlanAccess } from "../contract/plan.ts";
+import { type Cidr, everything, formatAddress, type IpAddress, isInCidr, single } from "../addresses/cidr.ts";
+import type { RouteTable } from "../contract/route-table.ts";
+import { AddressSets, TO_SERVER } from "../nftables/access-chains.ts";
 import type { TableParts } from "../nftables/nft.ts";
-import { FAMILIES, FAMILY, familyOf, outermostOf, setOf } from "../nftables/nft-objects.ts";
-import type { HostLink } from "../planning/host-links.ts";
-import { hook, VETH_NAME } from "./way-back.ts";
+import { allowedHostMatches } from "../nftables/nft-chains.ts";
+import { addressIn, FAMILIES, FAMILY, intervalSet } from "../nftables/nft-objects.ts";
+import type { HostConfig } from "../planning/host-info.ts";
+import { addressesOn, type HostLink } from "../planning/host-links.ts";
+import { realRules } from "../planning/mapped-addresses.ts";
+import type { Captures } from "./captures.ts";
+import { hook, LAST, VETH_NAME } from "./way-back.ts";
 
-/**
- * The host's NAT for the networks whose gateway it is. Rules need the client's real address, so this NAT comes before that of other
- * programs. It maps a network that other sites know by other addresses, so the inner namespace sees only those, and the host's
- * firewall only the real ones.
- */
+/** The host's chains for the networks whose gateway it is. Rules need a client's real address, so this NAT precedes that of other programs. */
 
-interface OwnNetwork {
-  readonly real: Cidr;
-  readonly seen: Cidr;
+/** The gateway's own programs choose among this many of its addresses. */
+const MAX_OWN_SOURCES = 16;
+
+export const keepSource = (family: 4 | 6): string => `snat ${FAMILY[family].ip} to ${FAMILY[family].ip} saddr`;
+
+/** Matches a packet from one of the host's networks to another site's. `from` is the packet's field for the first. */
+export const betweenSites = (family: 4 | 6, from: "saddr" | "daddr" = "saddr"): string =>
+  `${FAMILY[family].ip} ${from} @own${family} ${FAMILY[family].ip} ${from === "saddr" ? "daddr" : "saddr"} @networks${family}`;
+
+interface OwnNetworksInput {
+  readonly table: RouteTable;
+  readonly captures: Captures;
+  readonly links: readonly HostLink[];
+  readonly portForwards: readonly Cidr[];
+  readonly config: HostConfig;
 }
 
 /** Pure. */
-export function ownNetworkParts(access: PlanAccess | undefined, links: readonly HostLink[]): TableParts {
-  if (access === undefined) return { sets: [], chains: [] };
-  const networks = ownNetworksOf(access);
-  const mapped = networks.filter(({ real, seen }) => real.network !== seen.network);
-  const named = access.captured.flatMap(({ source_cidr, dest_cidr }) => (source_cidr === undefined ? dest_cidr : []));
-  const leaving = [
-    ...networks.flatMap((network) => sourceRules(network, access)),
-    ...networks.flatMap((network) => ownSourceRule(network, links)),
-  ];
-  return {
-    sets: FAMILIES.map((family) => {
-      const own = outermostOf(named.filter((text) => familyOf(text) === family));
-      return setOf(`networks${family}`, `${FAMILY[family].type}; flags interval`, own);
-    }),
-    chains: [
-      { name: "network_source", rules: [hook("nat", "postrouting", 89), `oifname != ${VETH_NAME} return`, ...leaving] },
-      ...(mapped.length === 0 ? [] : mappingChains(mapped)),
-    ],
-  };
-}
-
-/** The address that a destination has at this site. */
-export function atThisSite({ access }: NetworkPlan, address: IpAddress): IpAddress {
-  const own = ownNetworksOf(access).find(({ seen }) => isInCidr(seen, address));
-  return own === undefined ? address : { ...address, value: address.value - own.seen.network + own.real.network };
-}
-
-/** The address that other sites see for a client of this site. */
-export function atOtherSites({ access }: NetworkPlan, address: IpAddress): IpAddress {
-  const own = ownNetworksOf(access).find(({ real }) => isInCidr(real, address));
-  return own === undefined ? address : { ...address, value: address.value - own.real.network + own.seen.network };
-}
-
-function ownNetworksOf(access: PlanAccess | undefined): OwnNetwork[] {
-  return (access?.networks ?? []).flatMap(({ cidr, as = cidr }) => {
-    const [real, seen] = [parseCidr(cidr), parseCidr(as)];
-    return real === undefined || seen === undefined ? [] : { real, seen };
-  });
-}
-
-function sourceRules({ real, seen }: OwnNetwork, { captured }: PlanAccess): string[] {
-  const { ip } = FAMILY[real.family];
-  const translate = `snat ${ip} to ${moved("saddr", seen)}`;
-  const toInternet = captured.flatMap(({ source_cidr = "", dest_cidr }) => {
-    const source = parseCidr(source_cidr);
-    return source !== undefined && contains(real, source) ? `${ip} saddr ${source_cidr} ${ip} daddr ${dest_cidr}` : [];
-  });
-  const toNetworks = `${ip} saddr ${formatCidr(real)} ${ip} daddr @networks${real.family}`;
-  return [toNetworks, ...toInternet].map((match) => `${match} ${translate}`);
-}
-
-/** The gateway's own programs connect from its address in the network, whichever address the kernel chose. */
-function ownSourceRule({ real, seen }: OwnNetwork, links: readonly HostLink[]): string[] {
-  const addresses = links.flatMap((link) =>
-    link.addresses.flatMap(({ cidr }) => parseAddress(cidr.split("/")[0] ?? "") ?? []),
+export function ownNetworkParts({ table, captures, links, portForwards, config }: OwnNetworksInput): TableParts {
+  const own = table.networks.map(({ real }) => real);
+  const addressSets = new AddressSets();
+  const addresses = own.flatMap((real) => links.flatMap(addressesOn).filter((address) => isInCidr(real, address)));
+  const ownSources = FAMILIES.flatMap((family) =>
+    ownSourceRules(table, addresses.filter((one) => one.family === family).slice(0, MAX_OWN_SOURCES), addressSets),
   );
-  const own = addresses.find((address) => isInCidr(real, address));
-  if (own === undefined) return [];
-  const { ip } = FAMILY[real.family];
-  const source = formatAddress({ family: own.family, value: own.value - real.network + seen.network });
-  return [`fib saddr type local ${ip} daddr @networks${real.family} snat ${ip} to ${source}`];
-}
-
-function mappingChains(mapped: readonly OwnNetwork[]): TableParts["chains"] {
-  const rules = (of: (network: OwnNetwork, ip: string) => string) =>
-    mapped.map((network) => `iifname ${VETH_NAME} ${of(network, FAMILY[network.real.family].ip)}`);
-  return [
+  const sets = FAMILIES.flatMap((family) => [
+    intervalSet("own", family, own),
+    intervalSet("networks", family, captures.foreign),
+  ]);
+  const chains = [
+    { name: "own_source", rules: ownSources },
     {
-      name: "network_destination",
+      name: "network_source",
       rules: [
-        hook("nat", "prerouting", -110),
-        ...rules(({ real, seen }, ip) => `${ip} daddr ${formatCidr(seen)} dnat ${ip} to ${moved("daddr", real)}`),
+        hook("nat", "postrouting", 89),
+        `oifname != ${VETH_NAME} return`,
+        ...FAMILIES.flatMap((family) => [
+          `${FAMILY[family].ip} daddr @networks${family} fib saddr type local jump own_source`,
+          `${betweenSites(family)} ${keepSource(family)}`,
+        ]),
       ],
     },
     {
-      // The exit did not recognise this host by its mapped address.
-      name: "network_gateway",
+      // A hub's NAT must not give a service's packet an address that rules allow.
+      name: "network_transit",
       rules: [
-        hook("filter", "input", -10),
-        ...rules(
-          ({ seen }, ip) =>
-            `ct direction original ct original ${ip} daddr ${formatCidr(seen)} reject with icmpx type admin-prohibited`,
+        hook("filter", "postrouting", LAST),
+        ...FAMILIES.map(
+          (family) => `iifname ${VETH_NAME} oifname ${VETH_NAME} ct direction original ${betweenSites(family)} drop`,
         ),
       ],
     },
+    {
+      name: "not_forwarded",
+      rules: [
+        ...allowedHostMatches(config.exitPolicy).map((match) => `${match} return`),
+        "meta l4proto tcp reject with tcp reset",
+        "reject with icmpx type admin-prohibited",
+      ],
+    },
+    {
+      // Clients of the internet reach the uplink's port forwards, but not the host's own programs.
+      name: "port_forwards",
+      rules: [
+        hook("filter", "input", -10),
+        `iifname != ${VETH_NAME} return`,
+        "ct direction reply return",
+        "ct status dnat return",
+        ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
+      ],
+    },
   ];
+  return { sets: [...sets, ...addressSets.all], chains: own.length + portForwards.length === 0 ? [] : chains };
 }
 
-/** The expression for the address that has the packet's host bits in this network. */
-function moved(side: "saddr" | "daddr", { family, network, prefix }: Cidr): string {
-  const { ip, bits } = FAMILY[family];
-  const [hostBits, base] = [(1n << BigInt(bits - prefix)) - 1n, network].map((value) =>
-    formatAddress({ family, value }),
-  );
-  return prefix === bits ? `${base}` : `${ip} ${side} & ${hostBits} | ${base}`;
+/** The gateway's own programs connect from an address that a rule allows, whichever address the kernel chose. */
+function ownSourceRules(table: RouteTable, addresses: readonly IpAddress[], sets: AddressSets): string[] {
+  const [first, second] = addresses;
+  if (first === undefined) return [];
+  const { family } = first;
+  const { ip } = FAMILY[family];
+  const rules = second === undefined ? [] : realRules(table);
+  const allowed = (address: IpAddress, source: Cidr): string[] => {
+    const own = rules.filter(({ sources }) => sources.some((one) => isInCidr(one, address)));
+    return sets.conditionsOf(
+      own.map((rule) => ({ ...rule, sources: [source] })),
+      TO_SERVER,
+    );
+  };
+  const become = (address: IpAddress): string => `snat ${ip} to ${formatAddress(address)}`;
+  return [
+    ...addresses.flatMap((one) => allowed(one, single(one)).map((match) => `${match} ${become(one)}`)),
+    ...addresses.flatMap((one) => allowed(one, everything(family)).map((match) => `${match} ${become(one)}`)),
+    `${ip} saddr != @own${family} ${become(first)}`,
+  ];
 }

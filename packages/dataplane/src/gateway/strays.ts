@@ -1,5 +1,5 @@
 import { formatCidr, parseCidr } from "../addresses/cidr.ts";
-import type { NetworkPlan, PlanService } from "../contract/plan.ts";
+import type { Leg } from "../contract/legs.ts";
 import { type Chain, FAMILY } from "../nftables/nft-objects.ts";
 import { FIRST, hook, VETH_NAME } from "./way-back.ts";
 
@@ -7,13 +7,13 @@ import { FIRST, hook, VETH_NAME } from "./way-back.ts";
  * Replies find their way back into the veth by connection tracking. One that it no longer knows would take the default route with
  * the far client's address. That can happen at a hub and in Transparent Mode, so these chains drop such packets there.
  */
-export function strayChains({ services }: NetworkPlan, uplinks: ReadonlySet<string>): Chain[] {
-  const exits = services.filter(({ role }) => role === "exit");
-  const isHub = exits.length > 0 && exits.length < services.length;
+export function strayChains(legs: readonly Leg[], uplinks: ReadonlySet<string>): Chain[] {
+  const exits = legs.filter(({ role }) => role === "exit");
+  const isHub = exits.length > 0 && exits.length < legs.length;
   const replies = [
     ...(isHub ? [`iifname ${VETH_NAME}`] : []),
-    // The host captures all packets to the clients of filtered services anyway.
-    ...exits.filter(({ fully_transparent, is_filtered }) => fully_transparent && !is_filtered).flatMap(repliesOf),
+    // The host captures all packets to the clients of rules anyway.
+    ...exits.filter(({ fullyTransparent, byRules }) => fullyTransparent && !byRules).flatMap(repliesOf),
   ];
   if (replies.length === 0 || uplinks.size === 0) return [];
   return [
@@ -31,7 +31,7 @@ export function strayChains({ services }: NetworkPlan, uplinks: ReadonlySet<stri
 }
 
 /** Matches the packets from the service's servers to its clients, for each route that names one of them. */
-function repliesOf({ routes }: PlanService): string[] {
+function repliesOf({ routes }: Leg): string[] {
   return routes.flatMap(({ source_cidr = "", dest_cidr = "" }) => {
     const sides = Object.entries({ saddr: parseCidr(dest_cidr), daddr: parseCidr(source_cidr) });
     const matches = sides.flatMap(([side, network]) =>

@@ -1,4 +1,4 @@
-import { type Chain, FAMILIES, FAMILY, ICMPV6 } from "../nftables/nft-objects.ts";
+import { type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST } from "../nftables/nft-objects.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
@@ -37,13 +37,15 @@ export const WAY_BACK: readonly Chain[] = [
       `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)} ct original zone set ${VETH_ZONE}`,
     ],
   },
+  // A masqueraded client must not take over a connection that has the same addresses, but does not lead to it.
+  { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
   {
     name: "veth_return",
     rules: [
       hook("filter", "prerouting", LAST),
       `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
-      `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} drop`,
-      `iifname ${VETH_NAME} ct state new ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
+      `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
+      `iifname ${VETH_NAME} ${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
       ...RETURNING.flatMap((packets) => [
         `${packets} iifname ${VETH_NAME} ${setMark(HOST_MARK.hairpin)} accept`,
         `${packets} ${setMark(HOST_MARK.veth)} accept`,

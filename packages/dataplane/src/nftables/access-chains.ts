@@ -1,16 +1,17 @@
 import { createHash } from "node:crypto";
 import { isWholeProtocol, type Match, type PortRange, PROTOCOLS } from "@arctic/core/match";
 import { type Cidr, formatCidr } from "../addresses/cidr.ts";
+import type { Rule } from "../contract/route-table.ts";
 import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { type Chain, FAMILIES, FAMILY, ICMPV6, type NftSet, setOf } from "./nft-objects.ts";
+import { addressIn, type Chain, FAMILIES, FAMILY, ICMPV6, type NftSet, setOf } from "./nft-objects.ts";
 
 /**
- * Applies access rules to the packets of filtered services. `to_server` and `to_client` set the mark's refuse bit unless a rule
- * allows the packet. They see every packet, so an open flow ends with its rule. A set remembers what they have allowed. Its name
- * changes with the rules, which empties it.
+ * Applies the rules to the packets of their routes. `to_server` and `to_client` set the mark's refuse bit unless a rule allows the
+ * packet. They see every packet, so an open flow ends with its rule. A set remembers what they have allowed. Its name changes with
+ * the rules, which empties it.
  */
 
 /** The set whose elements count the denied packets. */
@@ -23,43 +24,60 @@ const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
 
 /** Where a packet has its client's address, its server's address and its server's port. */
-const DIRECTIONS = {
-  to_server: { client: "saddr", server: "daddr", port: "dport" },
-  to_client: { client: "daddr", server: "saddr", port: "sport" },
-} as const;
-type Direction = (typeof DIRECTIONS)[keyof typeof DIRECTIONS];
+export const TO_SERVER = { client: "saddr", server: "daddr", port: "dport" } as const;
+const TO_CLIENT = { client: "daddr", server: "saddr", port: "sport" } as const;
+type Direction = typeof TO_SERVER | typeof TO_CLIENT;
 
-/** The last rule of `capture`. No service has taken a packet that the host has captured. */
+/** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */
+const SIGNED = ["tcp option 19 exists", "tcp option 29 exists"];
+
+/** The last rule of `capture`. No route has taken a packet that the host has captured. */
 export const denyRest = ({ access }: Ruleset): string[] =>
   access === undefined ? [] : [`iifname "${VETH.inner.name}" jump denied`];
 
 /** Counts a packet that an exit refuses. */
 export const countDenial = ({ access }: Ruleset): string[] => (access === undefined ? [] : ["jump denied"]);
 
-/** The sets, and the chains that others jump to. Empty if the host has no access rules. */
+/** The sets, and the chains that others jump to. */
 export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet[]; chains: Chain[] } {
-  if (access === undefined) return { sets: [], chains: [] };
   const sets = new AddressSets();
-  const rules = (direction: Direction) => access.matches.flatMap((match) => rulesOf(match, direction, sets));
-  const [toServer, toClient] = [rules(DIRECTIONS.to_server), rules(DIRECTIONS.to_client)];
+  const { real = [], mapped = real } = access ?? {};
+  const unproxied = (rules: readonly Rule[], direction: Direction) =>
+    sets.conditionsOf(
+      rules.filter(({ isProxied }) => !isProxied),
+      direction,
+    );
+  const [toServer, toClient] = [unproxied(real, TO_SERVER), unproxied(real, TO_CLIENT)];
+  const tcpChain = (name: string, conditions: readonly string[], verdict: string, ...rest: string[]): Chain => ({
+    name,
+    rules: [...[...SIGNED, ...conditions].map((condition) => `${condition} ${verdict}`), ...rest],
+  });
+  const tcp = [
+    // Other TCP ends at a socket on either side.
+    tcpChain("track_unproxied", [...toServer, ...toClient], "accept", "notrack accept"),
+    tcpChain("enter_unproxied", toServer, "goto to_tunnel"),
+    tcpChain("only_unproxied", unproxied(mapped, TO_SERVER), "return", "drop"),
+  ];
+  if (access === undefined) return { sets: [], chains: tcp };
+  const allowed = sets.conditionsOf(real, TO_SERVER);
+  const edition = digestOf(allowed.join("\n"));
   const cache = (family: 4 | 6) => `allowed${family}_${edition}`;
-  const edition = digestOf(toServer.join("\n"));
   const keyIn = (family: 4 | 6, { client, server, port }: Direction) =>
     `${FAMILY[family].ip} ${client} . ${FAMILY[family].ip} ${server} . meta l4proto . th ${port}`;
-  const deciding = (name: keyof typeof DIRECTIONS, own: readonly string[]): Chain[] => [
+  const deciding = (name: string, direction: Direction, conditions: readonly string[]): Chain[] => [
     {
       name: `${name}_allowed`,
       // In place of a port ICMP has its checksum.
       rules: FAMILIES.map(
-        (family) => `meta l4proto != { icmp, ${ICMPV6} } add @${cache(family)} { ${keyIn(family, DIRECTIONS[name])} }`,
+        (family) => `meta l4proto != { icmp, ${ICMPV6} } add @${cache(family)} { ${keyIn(family, direction)} }`,
       ),
     },
     {
       name,
       rules: [
-        ...FAMILIES.map((family) => `${keyIn(family, DIRECTIONS[name])} @${cache(family)} return`),
+        ...FAMILIES.map((family) => `${keyIn(family, direction)} @${cache(family)} return`),
         "ct state related return",
-        ...own.map((match) => `${match} goto ${name}_allowed`),
+        ...conditions.map((condition) => `${condition} goto ${name}_allowed`),
         `meta mark set meta mark | ${REFUSED}`,
       ],
     },
@@ -68,6 +86,28 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
     denialLogGroup === undefined
       ? []
       : [`limit rate ${LOGGED_PER_SECOND}/second log group ${denialLogGroup} snaplen 64 queue-threshold 1`];
+  const chains = [
+    ...tcp,
+    { name: "denied", rules: [`meta nfproto @${DENIALS}`, ...log] },
+    ...deciding("to_server", TO_SERVER, allowed),
+    ...deciding("to_client", TO_CLIENT, sets.conditionsOf(real, TO_CLIENT)),
+    ...(mapped === real ? [] : deciding("to_mapped_server", TO_SERVER, sets.conditionsOf(mapped, TO_SERVER))),
+    // If no rule allows the packet, the caller tries its other routes.
+    { name: "rule_entry", rules: ["jump to_server", `${IS_ALLOWED} goto captured`, `meta mark set ${markText(0)}`] },
+    {
+      name: "rule_exit",
+      rules: [
+        `jump ${mapped === real ? "to_server" : "to_mapped_server"}`,
+        `${IS_ALLOWED} goto rule_exit_allowed`,
+        `${FORGET_REFUSAL} ct mark set ${markText(0)}`,
+      ],
+    },
+    {
+      name: "rule_exit_allowed",
+      rules: [...addressIn("daddr", access.closed).map((match) => `${match} goto exit_denied`), "goto exit_allowed"],
+    },
+    ...ANSWER_CHAINS,
+  ];
   return {
     sets: [
       ...sets.all,
@@ -75,23 +115,10 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
         const key = `${FAMILY[family].type} . ${FAMILY[family].type} . inet_proto . inet_service`;
         return setOf(cache(family), `${key}; size 65535; flags dynamic,timeout; timeout 1m`, []);
       }),
-      setOf("filtered", "mark", access.marks.map(markText)),
       setOf(DENIALS, "nf_proto; counter", ["ipv4", "ipv6"]),
     ],
-    chains: [
-      { name: "denied", rules: [`meta nfproto @${DENIALS}`, ...log] },
-      ...deciding("to_server", toServer),
-      ...deciding("to_client", toClient),
-      ...ANSWER_CHAINS,
-    ],
+    chains,
   };
-}
-
-/** For a packet that a filtered route takes. If no rule allows it, the caller tries its other routes. */
-export function filteredChains({ access }: Ruleset, name: "entry" | "exit", allowed: string): Chain[] {
-  const forget = name === "entry" ? `meta mark set ${markText(0)}` : `${FORGET_REFUSAL} ct mark set ${markText(0)}`;
-  const rules = ["jump to_server", `${IS_ALLOWED} goto ${allowed}`, forget];
-  return access === undefined ? [] : [{ name: `filtered_${name}`, rules }];
 }
 
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
@@ -99,43 +126,25 @@ const hasRole = (role: number): string => `ct mark & ${markText(role)} != 0`;
 
 /** Checks the packets that the lookups of entry and exit do not see: replies, and flows that a server began (udp-answers.ts). */
 const ANSWER_CHAINS: readonly Chain[] = [
-  { name: "filtered_reply", rules: ["jump to_client", `${IS_ALLOWED} accept`, "jump denied", "drop"] },
+  { name: "rule_reply", rules: ["jump to_client", `${IS_ALLOWED} accept`, "jump denied", "drop"] },
   {
     // The server may have a rule of its own for this flow.
-    name: "filtered_answer",
-    rules: ["jump to_server", `${IS_ALLOWED} accept`, FORGET_REFUSAL, "goto filtered_reply"],
+    name: "rule_answer",
+    rules: ["jump to_server", `${IS_ALLOWED} accept`, FORGET_REFUSAL, "goto rule_reply"],
   },
   {
-    name: "filtered_flows",
+    name: "rule_flows",
     rules: [
       "type filter hook forward priority mangle - 1; policy accept;",
-      "ct mark != @filtered accept",
-      `iifname ${VXLAN_LINKS} ct direction original ${hasRole(ENTRY_ROLE)} goto filtered_answer`,
-      `iifname ${VXLAN_LINKS} ct direction reply ${hasRole(EXIT_ROLE)} goto filtered_answer`,
-      `oifname ${VXLAN_LINKS} ct direction original ${hasRole(EXIT_ROLE)} goto filtered_answer`,
-      `oifname ${VXLAN_LINKS} ct direction reply ${hasRole(ENTRY_ROLE)} goto filtered_answer`,
-      "ct direction reply goto filtered_reply",
+      "ct mark != @by_rules accept",
+      `iifname ${VXLAN_LINKS} ct direction original ${hasRole(ENTRY_ROLE)} goto rule_answer`,
+      `iifname ${VXLAN_LINKS} ct direction reply ${hasRole(EXIT_ROLE)} goto rule_answer`,
+      `oifname ${VXLAN_LINKS} ct direction original ${hasRole(EXIT_ROLE)} goto rule_answer`,
+      `oifname ${VXLAN_LINKS} ct direction reply ${hasRole(ENTRY_ROLE)} goto rule_answer`,
+      "ct direction reply goto rule_reply",
     ],
   },
 ];
-
-/** The conditions of a match: one for each family and protocol. */
-function rulesOf(
-  { sources, destinations, ports }: Match,
-  { client, server, port }: Direction,
-  sets: AddressSets,
-): string[] {
-  return FAMILIES.flatMap((family) => {
-    const [from, to] = [sets.textOf(sources, family), sets.textOf(destinations, family)];
-    if (from === undefined || to === undefined) return [];
-    const addresses = `${FAMILY[family].ip} ${client} ${from} ${FAMILY[family].ip} ${server} ${to}`;
-    if (ports === undefined) return [addresses];
-    return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
-      const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
-      return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `th ${port} ${portsText(ranges)} `}${addresses}`;
-    });
-  });
-}
 
 function portsText(ranges: readonly PortRange[]): string {
   const texts = ranges.map(({ first, last }) => (first === last ? first : `${first}-${last}`));
@@ -143,7 +152,7 @@ function portsText(ranges: readonly PortRange[]): string {
 }
 
 /** Gives each list of several networks a set. It is named by its contents, because nft is slow to change a set of intervals. */
-class AddressSets {
+export class AddressSets {
   readonly #setByName = new Map<string, NftSet>();
   readonly #textsByList = new Map<readonly Cidr[], (string | undefined)[]>();
 
@@ -151,8 +160,25 @@ class AddressSets {
     return [...this.#setByName.values()];
   }
 
+  /** The conditions of the matches: one for each family and protocol. */
+  conditionsOf(matches: readonly Match[], { client, server, port }: Direction): string[] {
+    return matches.flatMap(({ sources, destinations, ports }) =>
+      FAMILIES.flatMap((family) => {
+        const from = this.#textOf(sources, family);
+        const to = from && this.#textOf(destinations, family);
+        if (to === undefined) return [];
+        const addresses = `${FAMILY[family].ip} ${client} ${from} ${FAMILY[family].ip} ${server} ${to}`;
+        if (ports === undefined) return [addresses];
+        return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
+          const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
+          return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `th ${port} ${portsText(ranges)} `}${addresses}`;
+        });
+      }),
+    );
+  }
+
   /** `undefined` if the list has no network of the family. */
-  textOf(list: readonly Cidr[], family: 4 | 6): string | undefined {
+  #textOf(list: readonly Cidr[], family: 4 | 6): string | undefined {
     const texts = this.#textsByList.get(list) ?? FAMILIES.map((one) => this.#add(list, one));
     this.#textsByList.set(list, texts);
     return texts[FAMILIES.indexOf(family)];

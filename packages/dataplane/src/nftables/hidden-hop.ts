@@ -20,7 +20,8 @@ export function hiddenHopChains(): Chain[] {
       rules: [
         "type filter hook prerouting priority filter; policy accept;",
         // Pegasus takes TCP, and passes its hop limit on unchanged.
-        "meta l4proto tcp return",
+        "meta l4proto tcp ct state untracked return",
+        "meta l4proto tcp ct mark 0 return",
         `ip ttl ${byLimit}`,
         `ip6 hoplimit ${byLimit}`,
       ],

@@ -1,5 +1,6 @@
 import { OVERLAY_NETWORK } from "../addresses/overlay.ts";
 import { SHARE_SEED } from "../contract/client-shares.ts";
+import type { ExitPolicy } from "../contract/plan.ts";
 import {
   ENTRY_ROLE,
   EXIT_ROLE,
@@ -12,11 +13,13 @@ import {
   TPROXY_MARK,
 } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
+import type { MatchMap, Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { countDenial, denyRest, filteredChains } from "./access-chains.ts";
+import { countDenial, denyRest } from "./access-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
+import { mappingChains } from "./mapping-chains.ts";
 import {
+  addressIn,
   type Chain,
   entryLookup,
   exitMapsWithPrefix,
@@ -24,6 +27,7 @@ import {
   FAMILY,
   familyOf,
   ICMPV6,
+  IS_FIRST,
   keyExpression,
   mapName,
 } from "./nft-objects.ts";
@@ -36,19 +40,12 @@ import {
   tproxyRules,
   untrackedRules,
 } from "./pegasus-chains.ts";
-import {
-  ACCEPT_ANSWERS,
-  exitAnswerChains,
-  FOLLOW_ANSWER,
-  RECORD_REQUEST,
-  returnAnswers,
-  UDP_ANSWER_CHAIN,
-} from "./udp-answers.ts";
+import { ACCEPT_ANSWERS, ANSWER_CHAINS, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
 
 /**
  * The chains of the inner table. Start reading at `capture`, in the prerouting hook:
  *
- *     entry: capture → captured → to_pegasus (TCP), to_tunnel (other protocols) or refused
+ *     entry: capture → captured → to_pegasus (TCP), to_tunnel (the rest) or refused
  *     exit:  capture → from_tunnel → exit_lookup → exit_allowed or exit_denied
  *
  * `forward` drops a service's packet that would leave outside its tunnel. planning/mark.ts explains the marks.
@@ -60,7 +57,7 @@ const ICMP_ERRORS_PER_SECOND = 20;
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
 const TO_HOST = `{ "${VETH.inner.name}", "${VETH.masqueraded.name}" }`;
 
-/** Returns all chains of the table. A chain precedes those that jump to it. */
+/** Returns all chains of the table. */
 export function chains(ruleset: Ruleset): Chain[] {
   return [
     ...ruleset.tunnels.map((tunnel) => ({
@@ -90,21 +87,19 @@ function entryChains(ruleset: Ruleset): Chain[] {
       name: "captured",
       rules: [
         `meta mark & ${markText(REFUSE_ROLE)} != 0 goto refused`,
+        "meta l4proto tcp jump enter_unproxied",
         "meta l4proto tcp goto to_pegasus",
-        ...(ruleset.sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
         "goto to_tunnel",
       ],
     },
     {
       name: "to_tunnel",
       rules: [
+        ...(ruleset.sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
         "meta mark @without_tunnel reject with icmpx type host-unreachable",
-        RECORD_REQUEST,
         "ct mark set meta mark accept",
       ],
     },
-    UDP_ANSWER_CHAIN,
-    ...filteredChains(ruleset, "entry", "captured"),
   ];
 }
 
@@ -121,10 +116,14 @@ function shareRules({ mark, slots }: SharedMark): string[] {
 /** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
 function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
-  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(
-    ({ map, prefix }) =>
-      `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.isFiltered ? "jump filtered_exit" : "goto exit_allowed"}`,
-  );
+  const lookUp = (map: MatchMap, prefix = "exit"): string =>
+    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.byRules ? "jump rule_exit" : "goto exit_allowed"}`;
+  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
+  const toInternet = ruleset.exitMaps.filter(({ byRules, destinationLength }) => byRules && destinationLength === 0);
+  // The rules of this site's networks do not apply to packets that come from another site.
+  const borrowed = ruleset.entryMaps
+    .filter(({ byRules }) => byRules)
+    .map((map) => `${keyExpression(map)} @${mapName("entry", map)} goto exit_denied`);
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     networks.length === 0
       ? []
@@ -138,35 +137,44 @@ function exitChains(ruleset: Ruleset): Chain[] {
   return [
     ...refusalChains(ruleset),
     {
+      name: "exit_masqueraded",
+      // The mark tells the host across the veth. The label does so if this part runs in place.
+      rules: [`${IS_FIRST} ct label set ${MASQUERADE_LABEL}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
+    },
+    {
       name: "exit_allowed",
       rules: [
-        // A transparent service keeps its clients' addresses. They must not belong to this exit's own networks.
+        "ct mark @masqueraded goto exit_masqueraded",
+        // All other packets keep their source, untracked ones too. It must not belong to this exit's own networks.
         ...(exitPolicy.sources.length > 0
           ? []
-          : FAMILIES.map(
-              (family) => `${FAMILY[family].ip} saddr @connected${family} ct mark != @masqueraded goto exit_denied`,
-            )),
-        // The mark tells the host across the veth. The label does so if this part runs in place.
-        `ct mark @masqueraded meta mark set ${markText(MASQUERADE_MARK)} ct label set ${MASQUERADE_LABEL}`,
+          : FAMILIES.map((family) => `${FAMILY[family].ip} saddr @site${family} goto exit_denied`)),
         "accept",
       ],
     },
-    ...filteredChains(ruleset, "exit", "exit_allowed"),
     {
       name: "exit_lookup",
-      rules: [...only("saddr", exitPolicy.sources), ...lookUps, ...countDenial(ruleset), "goto exit_denied"],
+      rules: [
+        ...only("saddr", exitPolicy.sources),
+        ...borrowed,
+        ...lookUps,
+        ...countDenial(ruleset),
+        "goto exit_denied",
+      ],
+    },
+    {
+      name: "to_port_forward",
+      rules: [
+        ...only("saddr", exitPolicy.sources),
+        ...only("daddr", exitPolicy.allow),
+        ...toInternet.map((map) => lookUp(map)),
+      ],
     },
     {
       name: "to_host",
       rules: [
-        ...exitPolicy.allowHost.map(({ cidr, protocol, port }) =>
-          [
-            `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
-            ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
-            ...(port === undefined ? [] : [`th dport ${port}`]),
-            "goto exit_lookup",
-          ].join(" "),
-        ),
+        ...allowedHostMatches(exitPolicy).map((match) => `${match} goto exit_lookup`),
+        ...addressIn("daddr", ruleset.access?.portForwards ?? []).map((match) => `${match} jump to_port_forward`),
         "goto exit_denied",
       ],
     },
@@ -174,9 +182,11 @@ function exitChains(ruleset: Ruleset): Chain[] {
       name: "from_tunnel",
       rules: [
         "ct direction reply iifname . ct mark @tunnel_flows accept",
+        // Another gateway of the server's network may send the reply.
+        ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
         "ct direction reply drop",
-        "meta l4proto tcp drop",
-        ACCEPT_ANSWERS,
+        "meta l4proto tcp jump only_unproxied",
+        ...ACCEPT_ANSWERS,
         ...FAMILIES.flatMap((family) => [
           `${FAMILY[family].ip} saddr @forbidden${family} drop`,
           `${FAMILY[family].ip} daddr @forbidden${family} goto exit_denied`,
@@ -187,7 +197,8 @@ function exitChains(ruleset: Ruleset): Chain[] {
         ]),
         "fib daddr type local drop",
         ...FAMILIES.map(
-          (family) => `meta l4proto udp ${FAMILY[family].ip} daddr . udp dport @cluster${family} goto exit_denied`,
+          (family) =>
+            `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} goto exit_denied`,
         ),
         ...only("daddr", exitPolicy.allow),
         "goto exit_lookup",
@@ -195,6 +206,20 @@ function exitChains(ruleset: Ruleset): Chain[] {
     },
   ];
 }
+
+/** Matches the packets that exit_allow_host lets reach the host. */
+export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
+  allowHost.map(({ cidr, protocol, port }) =>
+    [
+      `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
+      ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
+      ...(port === undefined ? [] : [`th dport ${port}`]),
+    ].join(" "),
+  );
+
+/** Matches the packets that a gateway sends from its network to one of this host's. */
+const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
+  exitMaps.filter(({ byRules }) => byRules).map((map) => `iifname . ${keyExpression(map)} @${mapName("exit", map)}`);
 
 /**
  * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's
@@ -236,8 +261,9 @@ function prerouting(ruleset: Ruleset): Chain[] {
         "type filter hook prerouting priority raw; policy accept;",
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
         `iifname "${ruleset.tunnelInterface}" notrack accept`,
-        // TCP ends at a socket on either side.
-        `iifname "${VETH.inner.name}" meta l4proto tcp notrack accept`,
+        `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
+        // Networks do not overlap, so a flow keeps its entry when it moves to another gateway.
+        ...fromNetworks(ruleset).map((match) => `${match} accept`),
         // The original direction only: replies arrive on another link, and NAT tells them apart.
         ...(zones.length === 0
           ? []
@@ -266,14 +292,15 @@ function prerouting(ruleset: Ruleset): Chain[] {
         ...(captures.length === 0 ? [] : [`iifname vmap { ${captures.join(", ")} }`]),
         `meta mark & 0x0000000f == ${markText(TPROXY_MARK)} return`,
         "ct direction reply goto replies",
-        ...returnAnswers(ruleset),
+        ...RETURN_ANSWERS,
         ...FAMILIES.map(
           (family) => `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} return`,
         ),
         "fib daddr type { local, broadcast, anycast, multicast } return",
         ...ruleset.entryMaps.map(
-          (map) => `${entryLookup(ruleset, map)} ${map.isFiltered ? "jump filtered_entry" : "goto captured"}`,
+          (map) => `${entryLookup(ruleset, map)} ${map.byRules ? "jump rule_entry" : "goto captured"}`,
         ),
+        "ct mark @exit_flows goto replies",
         ...denyRest(ruleset),
       ],
     },
@@ -329,6 +356,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "enters_tunnel",
       rules: [
         `meta mark & ${markText(PEER_MASK)} == 0 drop`,
+        // TCP-AO signs the options, too.
+        "tcp flags & syn == syn tcp option 29 missing tcp option maxseg size set rt mtu",
         "ct direction . meta mark @counted",
         "meta priority set meta mark map @limited",
         // Routing is done, and VXLAN caches its route to the peer only for packets without a mark.
@@ -368,10 +397,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         "ct direction reply ct mark @exit_flows goto host_replies",
       ],
     },
-    ...exitAnswerChains(ruleset),
-    // With a chain of this type, the kernel changes a client's port if a client of another site has the same address and port.
-    ...(ruleset.exitFlows.length === 0
-      ? []
-      : [{ name: "distinct_ports", rules: ["type nat hook postrouting priority srcnat; policy accept;"] }]),
+    ...ANSWER_CHAINS,
+    ...mappingChains(ruleset),
   ];
 }

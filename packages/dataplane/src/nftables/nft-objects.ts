@@ -1,4 +1,4 @@
-import { formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../addresses/cidr.ts";
 import { markText } from "../planning/mark.ts";
 import type { MatchElement, MatchMap, Ruleset } from "../planning/ruleset.ts";
 
@@ -38,7 +38,19 @@ export const setOf = (name: string, type: string, keys: readonly string[]): NftS
   elements: keys.map((key) => ({ key })),
 });
 
-type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength" | "isFiltered">;
+/** The set `NAME4` or `NAME6` of those networks that have the family. */
+export function intervalSet(name: string, family: 4 | 6, networks: readonly Cidr[]): NftSet {
+  const own = outermost(networks.filter((network) => network.family === family));
+  return setOf(`${name}${family}`, `${FAMILY[family].type}; flags interval`, own.map(formatCidr));
+}
+
+/** One match for each family of these networks. */
+export function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): string[] {
+  const byFamily = Map.groupBy(outermost(networks), ({ family }) => family);
+  return [...byFamily].map(([family, own]) => `${FAMILY[family].ip} ${side} { ${own.map(formatCidr).join(", ")} }`);
+}
+
+type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength" | "byRules">;
 
 /**
  * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
@@ -98,7 +110,7 @@ function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): 
 export function mapName(prefix: string, map: MapShape): string {
   const source = map.sourceLength === undefined ? "" : `_s${map.sourceLength}`;
   const destination = map.destinationLength === undefined ? "" : `_d${map.destinationLength}`;
-  return `${prefix}${map.family}${source}${destination}${map.isFiltered ? "_filtered" : ""}`;
+  return `${prefix}${map.family}${source}${destination}${map.byRules ? "_by_rules" : ""}`;
 }
 
 /** An interface's network can have the same prefix lengths as a route. This gives the second map another name. */
@@ -122,10 +134,13 @@ export function elementsText(elements: readonly NftElement[]): string {
 }
 
 /** Removes networks that lie inside another one, because nft rejects overlapping intervals. */
-export const outermostOf = (networks: readonly string[]): string[] =>
+const outermostOf = (networks: readonly string[]): string[] =>
   outermost(networks.flatMap((text) => parseCidr(text) ?? [])).map(formatCidr);
 
 export const familyOf = (cidr: string): 4 | 6 => (cidr.includes(":") ? 6 : 4);
 
 /** By its number, because nft knows its name only from /etc/protocols, which small systems lack. */
 export const ICMPV6 = 58;
+
+/** Matches the packet that creates a connection's entry. Later ones have the state `new`, too, until a reply comes. */
+export const IS_FIRST = "ct status & confirmed == 0";

@@ -1,4 +1,3 @@
-import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
@@ -9,11 +8,10 @@ import {
   exitMapsWithPrefix,
   FAMILIES,
   FAMILY,
-  familyOf,
+  intervalSet,
   matchMap,
   type NftElement,
   type NftSet,
-  outermostOf,
   setOf as set,
   setText,
 } from "./nft-objects.ts";
@@ -115,6 +113,8 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
     set("without_tunnel", "mark", ruleset.marksWithoutTunnel.map(markText)),
     set("exit_flows", "mark", ruleset.exitFlows.map(markText)),
     set("masqueraded", "mark", ruleset.masqueraded.map(markText)),
+    set("by_rules", "mark", ruleset.ruleMarks.map(markText)),
+    set("mapping", "mark", ruleset.mappingMarks.map(markText)),
     map(
       "limited",
       "mark : classid",
@@ -128,20 +128,12 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
           .filter((endpoint) => endpoint.family === family)
           .map((at) => `${at.address} . ${at.port}`),
       ),
-      set(`forbidden${family}`, `${FAMILY[family].type}; flags interval`, FORBIDDEN_NETWORKS[family]),
-      set(
-        `connected${family}`,
-        `${FAMILY[family].type}; flags interval`,
-        outermostOf(ruleset.connectedNetworks[family]),
-      ),
+      intervalSet("forbidden", family, ruleset.forbidden),
+      intervalSet("site", family, ruleset.siteNetworks),
       ...(ruleset.packetLogGroup === undefined
         ? []
         : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_EXPIRY}`, [])]),
-      set(
-        `host${family}`,
-        `${FAMILY[family].type}; flags interval`,
-        outermostOf(ruleset.hostAddresses.filter((network) => familyOf(network) === family)),
-      ),
+      intervalSet("host", family, ruleset.hostAddresses),
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
     ]),
     ...ANSWER_MAPS,

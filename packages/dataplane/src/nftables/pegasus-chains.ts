@@ -86,7 +86,7 @@ export function serviceLinkRules(mark: number, port: number, capture: Capture): 
   const taken =
     (mark & REFUSE_ROLE) === 0
       ? [
-          `meta l4proto tcp meta mark set ${markText(mark)}`,
+          `meta l4proto tcp meta mark set ${markText(mark)} jump enter_unproxied`,
           ...tproxyRules(port, capture),
           `meta mark set ${markText(mark)} goto to_tunnel`,
         ]

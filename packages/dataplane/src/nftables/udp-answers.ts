@@ -1,6 +1,5 @@
 import { ENTRY_ROLE, markText } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
-import type { Ruleset } from "../planning/ruleset.ts";
 import type { Chain, NftSet } from "./nft-objects.ts";
 
 /**
@@ -10,16 +9,17 @@ import type { Chain, NftSet } from "./nft-objects.ts";
  * Debian 12's nft cannot write such rules for IPv6.
  */
 
-export const requestMap = (name: string, valueType: string): NftSet => ({
+export const requestMap = (name: string, valueType: string, key = "ipv4_addr . ipv4_addr . inet_service"): NftSet => ({
   kind: "map",
   name,
-  type: `type ipv4_addr . ipv4_addr . inet_service : ${valueType}; size 65535; flags dynamic,timeout; timeout 2m`,
+  type: `type ${key} : ${valueType}; size 65535; flags dynamic,timeout; timeout 2m`,
   elements: [],
 });
 
 export const ANSWER_MAPS: readonly NftSet[] = [
   // At the entry.
   requestMap("udp_sent", "mark"),
+  requestMap("udp_own", "mark", "ipv4_addr . inet_service"),
   // At the exit.
   requestMap("udp_requests", "mark"),
 ];
@@ -28,34 +28,35 @@ export const ANSWER_MAPS: readonly NftSet[] = [
 export const REQUEST_KEY = "ip saddr . ip daddr . udp sport";
 export const ANSWER_KEY = "ip daddr . ip saddr . udp dport";
 
-/** At the entry, for packets that go into a tunnel. */
-export const RECORD_REQUEST = `ct state new meta l4proto udp update @udp_sent { ${REQUEST_KEY} : meta mark }`;
-
-/** At the entry, for new flows out of a tunnel. */
-export const ACCEPT_ANSWERS = `meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_sent goto udp_answer`;
-export const UDP_ANSWER_CHAIN: Chain = {
-  name: "udp_answer",
-  rules: ["iifname . ct mark @tunnel_flows accept", "drop"],
-};
+/** At the entry, for new flows out of a tunnel. A server may answer the gateway at another of its addresses, as DHCP does. */
+export const ACCEPT_ANSWERS = [
+  `meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_sent jump udp_answer`,
+  "meta l4proto udp ip daddr @host4 ct mark set ip saddr . udp dport map @udp_own jump udp_answer",
+];
 
 /** At the entry, for the client's packets to the port that has answered. */
 export const FOLLOW_ANSWER = `ct mark & ${markText(ENTRY_ROLE)} != 0 meta mark set ct mark accept`;
 
-/** At the exit, for packets from a server. */
-export const returnAnswers = ({ exitFlows }: Pick<Ruleset, "exitFlows">): string[] =>
-  exitFlows.length === 0
-    ? []
-    : [
-        "ct mark @exit_flows goto replies",
-        `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests goto replies`,
-      ];
+/** At the exit, for packets from a server. Under rules, a route of the server's own comes first. */
+export const RETURN_ANSWERS = [
+  `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests`,
+  "ct mark @exit_flows ct mark != @by_rules goto replies",
+];
 
-/** At the exit. Records requests with the port that they leave with. */
-export function exitAnswerChains({ exitFlows }: Pick<Ruleset, "exitFlows">): Chain[] {
-  if (exitFlows.length === 0) return [];
-  const rules = [
-    "type filter hook postrouting priority srcnat + 1; policy accept;",
-    `oifname != "${VXLAN_PREFIX}*" ct state new meta l4proto udp ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,
-  ];
-  return [{ name: "record_udp_requests", rules }];
-}
+export const ANSWER_CHAINS: readonly Chain[] = [
+  // The request may have taken a leg that is gone, or another gateway. The packet then needs a route of its own.
+  { name: "udp_answer", rules: ["iifname . ct mark @tunnel_flows accept"] },
+  {
+    // Records requests with the address and the port that they leave with.
+    name: "record_udp_requests",
+    rules: [
+      "type filter hook postrouting priority srcnat + 1; policy accept;",
+      "meta l4proto != udp return",
+      "ct state != new return",
+      `oifname != "${VXLAN_PREFIX}*" ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,
+      `oifname != "${VXLAN_PREFIX}*" return`,
+      `ct mark & ${markText(ENTRY_ROLE)} != 0 update @udp_sent { ${REQUEST_KEY} : ct mark }`,
+      `ct mark & ${markText(ENTRY_ROLE)} != 0 ct mark @by_rules ip saddr @host4 update @udp_own { ip daddr . udp sport : ct mark }`,
+    ],
+  },
+];

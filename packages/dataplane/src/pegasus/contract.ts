@@ -1,6 +1,9 @@
 import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
-import type { ExitPolicy, PlanAccess, PlanRoute } from "../contract/plan.ts";
+import type { Site } from "../contract/gateway-report.ts";
+import type { Leg } from "../contract/legs.ts";
+import type { ExitPolicy } from "../contract/plan.ts";
+import type { RouteTableInput } from "../contract/route-table.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
 import type { OpenRequest, ResetCode } from "./flows/frame.ts";
 
@@ -26,34 +29,8 @@ export interface PegasusPeer {
   readonly tunnelPort?: number;
 }
 
-export interface PegasusService {
-  readonly serviceId: string;
-  readonly role: "entry" | "exit";
-  /** The peer at the other end: the target of an entry, the source of an exit. */
-  readonly peerId: string;
-  readonly fullyTransparent: boolean;
-  /**
-   * Bits per second; 0 means no limit. It applies to the bytes that enter links on this host: client to server at the
-   * entry, server to client at the exit.
-   */
-  readonly limitBps: number;
-  readonly routes: readonly PlanRoute[];
-  /** Whether it carries only the flows that the plan's `access` allows. */
-  readonly isFiltered?: boolean;
-  /** At an entry: whether its exit cannot be used now. At an exit: whether this host cannot reach the service's networks. */
-  readonly isOut?: boolean;
-  /** Entry only: the round-trip time to its exit, as reported. */
-  readonly roundTripMs?: number;
-  /** Set if the service has an interface of its own. */
-  readonly interface?: {
-    /** Entry only: the loopback port that receives the connections captured on this interface. */
-    readonly capturePort?: number;
-    /** CIDRs of the interface's networks. The exit allows only sources in them, or any source if the list is empty. */
-    readonly networks: readonly string[];
-  };
-  /** If set, Pegasus refuses all flows of this service and reports this text as the reason. */
-  readonly refuse?: string;
-}
+/** At an exit, `isOut` says that this host cannot reach the leg's networks. */
+export type PegasusService = Leg;
 
 /** One end of a service. Counters and rate limits belong to it. */
 export type ServiceEnd = Pick<PegasusService, "serviceId" | "role">;
@@ -72,11 +49,10 @@ export interface PegasusUplink {
   readonly addresses: readonly string[];
 }
 
-export interface PegasusPlan {
+export interface PegasusPlan extends RouteTableInput {
   /** The lines that TCP may use now, the best one first. Without any, links follow the host's routes. */
   readonly uplinks?: readonly PegasusUplink[];
   readonly peers: readonly PegasusPeer[];
-  readonly services: readonly PegasusService[];
   /** Ports of the cluster on this host. They only make the reason of a refusal more specific. */
   readonly clusterPorts: readonly number[];
   /** Whether this host relays for the peers in the plan. */
@@ -87,7 +63,7 @@ export interface PegasusPlan {
   readonly stunPort?: number;
   /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
-  readonly access?: PlanAccess;
+  readonly site?: Site;
 }
 
 export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };

@@ -1,7 +1,9 @@
-import { formatCidr, parseAddress } from "../addresses/cidr.ts";
-import { matchesOf } from "../contract/access.ts";
-import { exitStateOf } from "../contract/exit-report.ts";
+import { without } from "@arctic/core/match";
+import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addresses/cidr.ts";
+import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
+import type { Leg } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
+import { atOtherSites, type RouteTable, routeTableOf } from "../contract/route-table.ts";
 import type { Allocations } from "./allocation.ts";
 import type { ServiceInterface } from "./desired.ts";
 import {
@@ -17,14 +19,18 @@ import { routeFaults, tcpFaults } from "./faults.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
 import { interfacesFrom, usesDhcp } from "./macvlan.ts";
+import { realRules, withMapped } from "./mapped-addresses.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
-import { type MarkedService, matchMaps } from "./matching.ts";
+import { type LegMarks, matchMaps } from "./matching.ts";
 import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable, vxlanName } from "./names.ts";
-import type { Ruleset } from "./ruleset.ts";
+import type { AccessRuleset, Ruleset } from "./ruleset.ts";
+import { siteOf } from "./site.ts";
 import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
 /** Computes the inner part of the kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
 export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredKernel {
+  const table = routeTableOf(plan, hostInfo.exitReports, config.isInPlace);
+  const site = siteOf(table, hostInfo, config);
   const numbered = numberServices(plan, hostInfo.allocations);
   const services = numbered.services;
   const tunnelled = tunnelledPeers(plan, hostInfo, config);
@@ -35,8 +41,8 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   return {
     ...merged(tproxy, refusingParts(plan, hostInfo), tunnel, { limits: limitsFrom(services, tunnelled.peers) }),
     tunnel: tunnel.tunnel,
-    interfaces,
-    ruleset: rulesetFrom(plan, services, tunnelled.peers, interfaces.made, hostInfo, config),
+    ...{ interfaces, table, site },
+    ruleset: rulesetFrom({ plan, table, site }, services, tunnelled.peers, interfaces.made, hostInfo, config),
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
       ...numbered.faults,
@@ -130,7 +136,7 @@ function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: Desired
 }
 
 function rulesetFrom(
-  plan: NetworkPlan,
+  { plan, table, site }: Pick<DesiredKernel, "table" | "site"> & { readonly plan: NetworkPlan },
   services: readonly NumberedService[],
   tunnelled: readonly TunnelledPeer[],
   interfaces: readonly ServiceInterface[],
@@ -142,13 +148,23 @@ function rulesetFrom(
   const exits = services.filter(({ service }) => service.role === "exit" && service.refuse === undefined);
   const carriedExits = exits.filter(({ service }) => linksByPeer.has(service.peer_id));
   const liveEntries = entries.filter(({ service }) => service.refuse === undefined);
-  const entryMaps = matchMaps(entries.map((entry) => markedEntry(entry, hostInfo)));
-  const filtered = services.filter(({ service }) => service.is_filtered === true);
+  const legById = new Map(table.legs.map((leg) => [leg.serviceId, leg]));
+  const byLeg = (own: readonly NumberedService[], marksOf: (one: NumberedService) => LegMarks) =>
+    new Map(own.map((one) => [legById.get(one.service.service_id) as Leg, marksOf(one)]));
+  const marksWhere = (isWanted: (leg: Leg) => boolean | undefined): number[] =>
+    [...byLeg(services, (one) => one)].flatMap(([leg, { mark }]) => (isWanted(leg) ? mark : []));
+  const entryMaps = matchMaps(
+    table.routes("entry"),
+    byLeg(entries, ({ mark }) => ({ mark })),
+  );
+  const allowHost = config.exitPolicy.allowHost.flatMap((one) =>
+    withMapped(table, parsed([one.cidr])).map((network) => ({ ...one, cidr: formatCidr(network) })),
+  );
   return {
     countedMarks: services.filter(({ service }) => service.refuse === undefined).map(({ mark }) => mark),
     entryMaps: entryMaps.maps,
     sharedMarks: entryMaps.sharedMarks,
-    exitMaps: matchMaps(carriedExits.map(markedExit)).maps,
+    exitMaps: matchMaps(table.routes("exit"), byLeg(carriedExits, exitMarks)).maps,
     serviceLinks: interfaces.map(({ numbered, link, capturePort }) => ({
       link,
       serviceIndex: numbered.serviceIndex,
@@ -165,16 +181,21 @@ function rulesetFrom(
     exitFlows: carriedExits.map(({ mark }) => mark),
     masqueraded: carriedExits.filter(({ service }) => !service.fully_transparent).map(({ mark }) => mark),
     clusterEndpoints: plan.cluster_endpoints.flatMap(({ address, port }) => {
-      const parsed = parseAddress(address);
-      return parsed === undefined ? [] : [{ family: parsed.family, address, port }];
+      const family = parseAddress(address)?.family;
+      return family === undefined ? [] : [{ family, address, port }];
     }),
     connectedNetworks: networksByFamily(hostInfo),
-    hostAddresses: hostInfo.localNetworks,
-    exitPolicy: config.exitPolicy,
-    access:
-      plan.access === undefined && filtered.length === 0
-        ? undefined
-        : { matches: matchesOf(plan.access), marks: filtered.map(({ mark }) => mark) },
+    hostAddresses: withMapped(table, parsed(hostInfo.localNetworks)),
+    forbidden: withMapped(table, FORBIDDEN_NETWORKS),
+    siteNetworks: [
+      ...connectedNetworksOf(hostInfo.links).map(({ network }) => network),
+      ...table.networks.map(({ real }) => real),
+    ],
+    exitPolicy: { ...config.exitPolicy, allowHost },
+    access: plan.access === undefined && !table.legs.some(({ byRules }) => byRules) ? undefined : accessOf(table, site),
+    ruleMarks: marksWhere(({ byRules }) => byRules),
+    mapped: config.isInPlace ? [] : table.mapped,
+    mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
     denialLogGroup: config.denialLogGroup,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
@@ -182,6 +203,22 @@ function rulesetFrom(
     hidesHop: !config.isInPlace && config.cannotRewritePorts !== true,
   };
 }
+
+function accessOf(table: RouteTable, { lans, port_forwards }: DesiredKernel["site"]): AccessRuleset {
+  const addressesIn = (texts: readonly string[] = []) => texts.flatMap((text) => parseAddress(text) ?? []);
+  const twins = table.networks.flatMap((one) => addressesIn(one.twins)).map((one) => single(atOtherSites(table, one)));
+  const isToInternet = table
+    .routes("exit")
+    .some(({ service, destination }) => service.byRules && destination?.prefix === 0);
+  const named = table.networks.map(({ seen }) => seen);
+  return {
+    ...{ real: realRules(table), mapped: table.rules },
+    closed: [...twins, ...(isToInternet ? parsed(lans).flatMap((lan) => without(lan, named)) : [])],
+    portForwards: isToInternet ? addressesIn(port_forwards).map(single) : [],
+  };
+}
+
+const parsed = (texts: readonly string[]): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);
 
 function networksByFamily({ links }: HostInfo): Ruleset["connectedNetworks"] {
   const networks = connectedNetworksOf(links).map(({ network }) => network);
@@ -200,28 +237,10 @@ function limitsFrom(services: readonly NumberedService[], tunnelled: readonly Tu
   });
 }
 
-function markedEntry({ service, mark }: NumberedService, { exitReports }: HostInfo): MarkedService {
-  const isFiltered = service.is_filtered === true;
-  return {
-    serviceId: service.service_id,
-    routes: service.routes,
-    isFiltered,
-    mark,
-    ...exitStateOf(service, exitReports),
-  };
-}
-
-function markedExit({ service, mark }: NumberedService): MarkedService {
+function exitMarks({ service, mark }: NumberedService): LegMarks {
   // Only the entry knows the address from DHCP.
   const networks = usesDhcp(service)
     ? ["0.0.0.0/0"]
     : [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr].filter((cidr) => cidr !== undefined);
-  return {
-    serviceId: service.service_id,
-    routes: service.routes,
-    isFiltered: service.is_filtered === true,
-    mark,
-    link: vxlanName(service.peer_id),
-    interfaceNetworks: networks,
-  };
+  return { mark, link: vxlanName(service.peer_id), interfaceNetworks: networks };
 }

@@ -1,3 +1,5 @@
+import type { Site } from "../contract/gateway-report.ts";
+import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
 import type { Ruleset } from "./ruleset.ts";
 
@@ -32,6 +34,8 @@ export function merged(...parts: readonly Partial<DesiredObjects>[]): DesiredObj
 export interface DesiredKernel extends DesiredObjects {
   /** The WireGuard interface. Absent if no peer has a tunnel. */
   readonly tunnel?: DesiredTunnel | undefined;
+  readonly table: RouteTable;
+  readonly site: Omit<Site, "faults">;
   readonly ruleset: Ruleset;
   /** The services' own addresses. These objects belong to the host's namespace. */
   readonly interfaces: InterfaceParts;

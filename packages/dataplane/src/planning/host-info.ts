@@ -53,10 +53,20 @@ export interface HostInfo {
   readonly addressOwners: ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: ExitReports;
+  /** The networks that this host leaves to their other gateways. */
+  readonly yieldedNetworks?: ReadonlySet<string> | undefined;
   /** The links that the setting names as uplinks, the best one first. */
   readonly uplinks?: readonly string[] | undefined;
   /** Reads a setting below /proc/sys as it would be without the data plane. Undefined if this kernel has no such setting. */
   baseSysctl(path: string): string | undefined;
+}
+
+/** What a routing rule of another program matches. */
+export interface RuleSelector {
+  readonly source?: string | undefined;
+  readonly inLink?: string | undefined;
+  readonly mark?: number | undefined;
+  readonly mask?: number | undefined;
 }
 
 export interface HostRoute {
@@ -65,6 +75,8 @@ export interface HostRoute {
   readonly links: readonly string[];
   /** The next hop by link. Absent if it has none. */
   readonly gateways?: Readonly<Record<string, string>>;
+  /** Present if only some packets use its table. Each item describes packets that do; there may be others. */
+  readonly selectors?: readonly RuleSelector[];
 }
 
 /** The links of the host's default routes. */

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { type Cidr, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { type Cidr, type IpAddress, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
 import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import { ALIAS_PREFIX } from "./names.ts";
 
@@ -74,9 +74,17 @@ export const isPlainName = (name: string): boolean => /^[^\s"'\\*#]+$/.test(name
 /** The names that container engines and libvirt give to their own bridges and links. */
 const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
 
+export const isContainerLink = ({ name }: HostLink): boolean => CONTAINER_LINKS.test(name);
+
+/** The link's addresses, without link-local ones. */
+export const addressesOn = ({ addresses }: HostLink): IpAddress[] =>
+  addresses.flatMap(({ cidr }) =>
+    /^(fe80:|169\.254\.)/.test(cidr) ? [] : (parseAddress(cidr.replace(/\/.*/, "")) ?? []),
+  );
+
 /** Whether other machines may be behind the link. A port of a bridge forwards nothing itself. */
 export const mayLeadOutward = (link: HostLink): boolean =>
-  mayBringTraffic(link) && link.master === undefined && !CONTAINER_LINKS.test(link.name);
+  mayBringTraffic(link) && link.master === undefined && !isContainerLink(link);
 
 /** Whether the link belongs to the host's own networking: it is neither loopback nor created by the data plane. */
 export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.isLoopback;

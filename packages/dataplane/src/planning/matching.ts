@@ -1,10 +1,10 @@
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
-import { alternativesIn, type RankedRoute, type RoutedService, rankRoutes, sharedSlots } from "../contract/match.ts";
+import { alternativesIn, type RankedRoute, type RoutedService, sharedSlots } from "../contract/match.ts";
 import { sharedMark } from "./mark.ts";
 import type { MatchElement, MatchMap, SharedMark } from "./ruleset.ts";
 
-/** A service with the values of its map elements. */
-export interface MarkedService extends RoutedService {
+/** The values of a leg's map elements. */
+export interface LegMarks {
   readonly mark: number;
   /** At an exit: the VXLAN device on which its packets arrive. */
   readonly link?: string;
@@ -24,22 +24,25 @@ export interface MatchMaps {
  * came from the service's interface or by a route. So the interface's networks come after the routes with source and
  * destination, which are more specific.
  */
-export function matchMaps(services: readonly MarkedService[]): MatchMaps {
-  const ranked = rankRoutes(services);
+export function matchMaps<S extends RoutedService>(
+  table: readonly RankedRoute<S>[],
+  marksByLeg: ReadonlyMap<S, LegMarks>,
+): MatchMaps {
+  const ranked = table.filter(({ service }) => marksByLeg.has(service));
+  const marksOf = ({ service }: { readonly service: S }): LegMarks => marksByLeg.get(service) ?? { mark: 0 };
   // An exit has no choice: the entry has made it. Its keys contain the tunnel.
-  const isExit = services.some(({ link }) => link !== undefined);
+  const isExit = [...marksByLeg.values()].some(({ link }) => link !== undefined);
   const alternatives = isExit ? ranked.map((route) => [route] as const) : alternativesIn(ranked);
   const shared = new Map<string, SharedMark>();
   const routes = alternatives.map((all): Candidate => {
-    const slots = sharedSlots(all).map(({ service }) => service.mark);
-    return { ...all[0], mark: new Set(slots).size < 2 ? (slots[0] ?? all[0].service.mark) : markFor(slots, shared) };
+    const slots = sharedSlots(all).map((one) => marksOf(one).mark);
+    const { mark, link } = marksOf(all[0]);
+    return { ...all[0], link, mark: new Set(slots).size < 2 ? (slots[0] ?? mark) : markFor(slots, shared) };
   });
-  const interfaceNetworks = services.flatMap((service) =>
-    (service.interfaceNetworks ?? []).flatMap((text): Candidate[] => {
-      const network = networkOf(text);
-      if (network === undefined) return [];
-      return [{ service, mark: service.mark, family: network.family, class: "source", source: network }];
-    }),
+  const interfaceNetworks = [...marksByLeg].flatMap(([service, { mark, link, interfaceNetworks: texts = [] }]) =>
+    texts
+      .flatMap((text) => networkOf(text) ?? [])
+      .map((source): Candidate => ({ service, mark, link, family: source.family, class: "source", source })),
   );
   const builders = new Map<string, Builder>();
   for (const route of routes) if (route.class === "source_and_destination") add(builders, "route", route);
@@ -65,29 +68,30 @@ interface Builder {
   readonly elementsByKey: Map<string, MatchElement>;
 }
 
-type Candidate = Pick<RankedRoute<MarkedService>, "service" | "family" | "class" | "source" | "destination"> & {
+type Candidate = Pick<RankedRoute<RoutedService>, "service" | "family" | "class" | "source" | "destination"> & {
   readonly mark: number;
+  readonly link: string | undefined;
 };
 
 /** Adds the candidate to the map for its prefix lengths, unless that map already has an element with the same key. */
 function add(builders: Map<string, Builder>, group: "route" | "interface", candidate: Candidate): void {
-  const { service, family, source, destination, mark } = candidate;
+  const { service, family, source, destination, mark, link } = candidate;
   const lengths = { sourceLength: source?.prefix, destinationLength: destination?.prefix };
-  const name = [group, family, lengths.destinationLength, lengths.sourceLength, service.isFiltered === true].join(" ");
+  const name = [group, family, lengths.destinationLength, lengths.sourceLength, service.byRules === true].join(" ");
   const builder = builders.get(name) ?? {
     head: {
       family,
       class: candidate.class,
       ...lengths,
-      ...(service.isFiltered === true ? { isFiltered: true as const } : {}),
+      ...(service.byRules === true ? { byRules: true as const } : {}),
     },
     elementsByKey: new Map<string, MatchElement>(),
   };
   builders.set(name, builder);
-  const key = [service.link, source?.network, destination?.network].join(" ");
+  const key = [link, source?.network, destination?.network].join(" ");
   if (builder.elementsByKey.has(key)) return;
   builder.elementsByKey.set(key, {
-    link: service.link,
+    link,
     source: source && formatCidr(source),
     destination: destination && formatCidr(destination),
     mark,

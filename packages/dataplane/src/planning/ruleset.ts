@@ -1,6 +1,7 @@
-import type { Match } from "@arctic/core/match";
+import type { Cidr } from "../addresses/cidr.ts";
 import type { RouteClass } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
+import type { OwnNetwork, Rule } from "../contract/route-table.ts";
 
 /** The contents of the inner nftables table, as data. `nft.ts` converts it to text. */
 export interface Ruleset {
@@ -25,12 +26,21 @@ export interface Ruleset {
   readonly limited: readonly { readonly mark: number; readonly serviceIndex: number }[];
   readonly clusterEndpoints: readonly { readonly family: 4 | 6; readonly address: string; readonly port: number }[];
   /** The networks that the host takes for its own addresses, with its broadcast addresses. */
-  readonly hostAddresses: readonly string[];
-  /** Networks of this host's own links. Exit services may not use addresses from them, and entries do not capture traffic to them. */
+  readonly hostAddresses: readonly Cidr[];
+  /** Addresses that no exit leads to. These and the host's include their mapped form. */
+  readonly forbidden: readonly Cidr[];
+  /** Addresses that a transparent exit does not take as sources. */
+  readonly siteNetworks: readonly Cidr[];
+  /** Networks of this host's own links. Entries do not capture traffic to them. */
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
   readonly exitPolicy: ExitPolicy;
-  /** What access rules allow, and the marks of the services that they apply to. Undefined if the host is no network's gateway. */
-  readonly access: { readonly matches: readonly Match[]; readonly marks: readonly number[] } | undefined;
+  /** Undefined if the host is no network's gateway. */
+  readonly access: AccessRuleset | undefined;
+  /** The marks of the legs that rules apply to. */
+  readonly ruleMarks: readonly number[];
+  readonly mapped: readonly OwnNetwork[];
+  /** The marks of the legs that map this site's addresses. */
+  readonly mappingMarks: readonly number[];
   /** The group that gets denied packets. */
   readonly denialLogGroup: number | undefined;
   readonly capturePort: number;
@@ -41,13 +51,23 @@ export interface Ruleset {
   readonly hidesHop: boolean;
 }
 
+export interface AccessRuleset {
+  /** The rules for packets with this site's real addresses, and for those in tunnels. */
+  readonly real: readonly Rule[];
+  readonly mapped: readonly Rule[];
+  /** Destinations that no rule opens: other gateways, and the LANs of an exit to the internet. */
+  readonly closed: readonly Cidr[];
+  /** The host's addresses whose port forwards belong to the internet. */
+  readonly portForwards: readonly Cidr[];
+}
+
 export interface MatchMap {
   readonly family: 4 | 6;
   readonly class: RouteClass;
   readonly sourceLength: number | undefined;
   readonly destinationLength: number | undefined;
   /** Whether its elements count only for packets that access rules allow. */
-  readonly isFiltered?: true;
+  readonly byRules?: true;
   readonly elements: readonly MatchElement[];
 }
 

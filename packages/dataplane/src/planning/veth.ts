@@ -82,6 +82,8 @@ function innerSysctls(links: readonly string[], { baseSysctl }: HostInfo): Desir
     "net/ipv4/ip_unprivileged_port_start": "0",
     "net/ipv4/tcp_tw_reuse": "1",
     "net/ipv4/tcp_mtu_probing": "1",
+    // TCP in the tunnel may come from another gateway in mid-stream.
+    "net/netfilter/nf_conntrack_tcp_be_liberal": "1",
     // The workers of a new data plane accept the connections that came to the former one.
     "net/ipv4/tcp_migrate_req": "1",
     [UDP_TIMEOUT]: UDP_TIMEOUT_S,

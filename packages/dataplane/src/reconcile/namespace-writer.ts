@@ -1,6 +1,7 @@
 import type { DesiredNamespace } from "../gateway/desired-state.ts";
 import { type Log, logCommand } from "../linux/log.ts";
 import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
+import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
@@ -18,6 +19,7 @@ export interface KernelAccess {
   readonly generation: NftGeneration;
   readonly changeWatch: ChangeWatch;
   readonly htbCounters: HtbCounters;
+  readonly deleteFlows: DeleteFlows;
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
 }
@@ -30,6 +32,14 @@ export interface JournalStore {
 
 /** Kernel state that is missing, with the error of the program, if any. */
 export type Pending = Change & { readonly error?: string };
+
+export interface Applied {
+  /** The lines that were missing. */
+  readonly added: string[];
+  /** Those that another program had removed or changed. */
+  readonly lostTables: string[];
+  readonly hasChanged: boolean;
+}
 
 /** wireguard-go listens to the events of all the host's links, and exits if a burst of them overflows its netlink socket. */
 const LINK_CHANGES_AT_ONCE = 16;
@@ -56,8 +66,8 @@ export class NamespaceWriter {
     this.#isInner = store === undefined;
   }
 
-  /** @returns the lines that were missing, and whether another program had removed or changed the table. */
-  async apply(desired: DesiredNamespace): Promise<{ readonly added: string[]; readonly lostTables: string[] }> {
+  async apply(desired: DesiredNamespace): Promise<Applied> {
+    const writes = this.table.writes;
     this.#errorsByLine.clear();
     const changes = changesBetween(desired, await this.observe());
     await this.#runIp([
@@ -74,13 +84,15 @@ export class NamespaceWriter {
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
     // The kernel does not report all changes, for example of aliases and neighbours.
-    if (Object.values(changes).some((lines) => lines.length > 0)) this.forget();
+    const hasLines = Object.values(changes).some((lines) => lines.length > 0);
+    if (hasLines) this.forget();
     // Until here the changes were our own. Continue if something is missing although no program reported an error.
     const pending = await this.pending(desired);
     this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
     return {
       added: [...changes.creations, ...changes.foundations, ...changes.additions].map(({ line }) => line),
       lostTables: isTableLost ? [`table inet ${NFT_TABLE}`] : [],
+      hasChanged: hasLines || this.table.writes !== writes,
     };
   }
 

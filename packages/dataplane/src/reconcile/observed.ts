@@ -5,7 +5,7 @@ import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";
-import type { HostRoute } from "../planning/host-info.ts";
+import type { HostRoute, RuleSelector } from "../planning/host-info.ts";
 import { type HostLink, isPlainName, linksFromIp } from "../planning/host-links.ts";
 import { NFT_TABLE, ROUTE_PROTOCOL } from "../planning/names.ts";
 
@@ -235,6 +235,7 @@ const ruleSchema = z.object({
   priority: z.int(),
   ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
   ...{ sport: number, dport: number, ipproto: text, table: text, goto: number, action: text, protocol: text },
+  ...{ not: z.null().optional(), oif: text, uid_start: number },
 });
 
 interface Routing {
@@ -259,6 +260,10 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
       : networkOf(route.dst === "default" ? any : withLength(family, route.dst));
     return network === undefined ? [] : [{ ...route, network }];
   });
+  const selectorsByTable = selectorsOf(
+    family,
+    rules.filter((rule) => !isOurs(rule)),
+  );
   return {
     routes: routes.filter(isOurs).map(({ table, type, dst, metric, ...hop }) => ({
       ...{ family, table, type, link: hop.dev, gateway: gatewayOf(hop), metric },
@@ -267,13 +272,15 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
     rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),
     foreignRoutes: foreign
       .filter(({ table, type }) => table !== "local" && ROUTE_TYPES.has(type))
-      .map(({ network, type, nexthops, ...first }) => {
+      .map(({ network, type, nexthops, table, ...first }) => {
+        const selectors = selectorsByTable.get(table) ?? [];
         const hops = [first, ...entriesOf(hopSchema, nexthops)].map((hop) => ({ dev: hop.dev, via: gatewayOf(hop) }));
         const gateways = hops.flatMap(({ dev, via }) => (dev && via ? [[dev, via] as const] : []));
         return {
           network,
           links: hops.flatMap(({ dev: link }) => (type === "unicast" && link && isPlainName(link) ? link : [])),
           ...(gateways.length === 0 ? {} : { gateways: Object.fromEntries(gateways) }),
+          ...(table === "main" || selectors.some(isAnyPacket) ? {} : { selectors }),
         };
       }),
     localNetworks: foreign
@@ -282,6 +289,23 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
     rulePriorities: rules.filter((rule) => !isOurs(rule)).map(({ priority }) => priority),
   };
 }
+
+/** The packets that look up each table. An inverted rule, as VPNs have it, stands for all packets. */
+function selectorsOf(family: 4 | 6, rules: readonly z.infer<typeof ruleSchema>[]): Map<string, RuleSelector[]> {
+  const simple = rules.filter(
+    (one) => (one.oif ?? one.uid_start ?? one.ipproto ?? one.sport ?? one.dport) === undefined,
+  );
+  const selectorOf = (rule: (typeof rules)[number]): RuleSelector => {
+    const { source, inLink, mark, mask } = ruleFrom(family, rule);
+    return rule.not === null ? {} : { source, inLink, mark, mask };
+  };
+  return new Map(
+    [...Map.groupBy(simple, ({ table = "" }) => table)].map(([table, own]) => [table, own.map(selectorOf)]),
+  );
+}
+
+const isAnyPacket = ({ source, inLink, mark = 0 }: RuleSelector): boolean =>
+  (source ?? inLink) === undefined && mark === 0;
 
 function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule {
   const { priority, sport, dport, fwmark } = rule;

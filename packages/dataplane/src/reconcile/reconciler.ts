@@ -1,7 +1,8 @@
 import type { ExitReports } from "../contract/exit-report.ts";
+import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type DesiredNamespace, type DesiredState, desiredState } from "../gateway/desired-state.ts";
-import type { Log } from "../linux/log.ts";
+import { type Log, messageOf } from "../linux/log.ts";
 import type { InnerNamespace } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { SysctlFailure } from "../linux/sysctl.ts";
@@ -45,6 +46,7 @@ export interface ReconcilerOptions extends HostAccess {
   readonly leasedCidrs: () => ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
+  readonly yieldedNetworks?: () => ReadonlySet<string>;
   readonly hasWorkersInPlace: () => Promise<boolean>;
   /** The names of the uplinks, the best one first. */
   readonly uplinks?: { readonly ranking: readonly string[] };
@@ -106,7 +108,7 @@ export class Reconciler {
    * Makes the kernel match the plan. The report's counters are those of the last {@link report}.
    * @param onProtected runs when the host has its safeguards. Until the inner namespace follows, clients wait.
    */
-  async apply(plan: NetworkPlan, onProtected?: () => Promise<void>): Promise<KernelReport> {
+  async apply(plan: NetworkPlan, onProtected?: (desired: DesiredState) => Promise<void>): Promise<KernelReport> {
     const { runner, state, inner, wayBack, tunnel } = this.#options;
     const before = this.#last;
     inner?.keep();
@@ -121,7 +123,7 @@ export class Reconciler {
       for (const priority of FORMER_POLICIES)
         await runner.run(["ip", "xfrm", "policy", "deleteall", "dir", "fwd", "action", "block", "priority", priority]);
     await saveForBoot(state, desired.host);
-    await onProtected?.();
+    await onProtected?.(desired);
     if (desired.inner !== undefined) {
       await tunnel.start(desired.tunnel);
       applied.push(await this.#inner.apply(this.#withClassRates(desired.inner)));
@@ -130,6 +132,8 @@ export class Reconciler {
       if (kind === "vxlan") this.#inner.access.udpGro.enable(name, this.#options.host.tunnelInterface);
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (!desired.needsWayBack) await wayBack.set(false);
+    const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
+    if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) await this.#deleteOutdatedFlows(desired);
     this.#isOutdated = hasHostChanged(hostInfo, await this.#host.observe());
     announceAddresses(runner, desired.host, hostInfo);
     const restored = applied.flatMap(({ added, lostTables }) => [
@@ -185,6 +189,7 @@ export class Reconciler {
       missingWireguard: options.missingWireguard,
       leasedCidrs: options.leasedCidrs(),
       exitReports: options.exitReports(),
+      yieldedNetworks: options.yieldedNetworks?.(),
       addressOwners: new Map(),
       uplinks: options.uplinks?.ranking,
     };
@@ -192,6 +197,19 @@ export class Reconciler {
     const addressOwners = await findAddressOwners(runner, desired.host, hostInfo);
     if (addressOwners.size === 0) return { desired, hostInfo };
     return { desired: desiredState(plan, { ...hostInfo, addressOwners }, config), hostInfo };
+  }
+
+  /** The inner namespace comes first, because its entries decide what the host's new ones get. */
+  async #deleteOutdatedFlows(desired: DesiredState): Promise<void> {
+    const { inner, deleteFlows, log } = this.#options;
+    const tests = desired.outdatedFlows();
+    try {
+      const count =
+        ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.inPlace));
+      if (count > 0) log.info({ count }, "outdated_flows_deleted");
+    } catch (error) {
+      log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");
+    }
   }
 
   /** Deletes a veth whose other end is in a namespace that this data plane could not take over. */

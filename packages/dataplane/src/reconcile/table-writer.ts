@@ -23,6 +23,8 @@ interface Written {
 
 /** Writes the nftables table, and detects changes by other programs. */
 export class TableWriter {
+  /** The number of transactions so far. */
+  writes = 0;
   readonly #options: TableWriterOptions;
   #written: Written | undefined;
   /** The kernel's counter when there was no table. */
@@ -132,6 +134,7 @@ export class TableWriter {
 
   async #run(text: string): Promise<void> {
     const { runner, log } = this.#options;
+    this.writes += 1;
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
     logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
     if (code !== 0) throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${stderr.trim()}`);

@@ -37,6 +37,7 @@ const HANDLER: ControlHandler = {
   rotateTunnelKey: async () => ROTATED,
   apply: async () => OBSERVATION,
   trace: async ({ source }) => ({ ...TRACE, ...(source === undefined ? {} : { source }) }),
+  gateway: () => expect.fail("no test asks for it"),
   inspect: async (withTexts) => (withTexts ? { ...INSPECTION, texts: [{ name: "plan", text: "{}" }] } : INSPECTION),
 };
 

@@ -2,10 +2,15 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
 import { slotNumber } from "../../src/contract/client-shares.ts";
-import { matchRoute } from "../../src/contract/match.ts";
+import { type RoutedService, rankRoutes } from "../../src/contract/match.ts";
 import { allocate, NO_ALLOCATIONS } from "../../src/planning/allocation.ts";
-import { type MarkedService, type MatchMaps, matchMaps } from "../../src/planning/matching.ts";
+import { type MatchMaps, matchMaps } from "../../src/planning/matching.ts";
+import { matchRoute } from "../support/routes.ts";
 import { plan, service } from "../unit/support/example.ts";
+
+type MarkedService = RoutedService & { readonly mark: number };
+
+const mapsOf = (all: readonly MarkedService[]) => matchMaps(rankRoutes(all), new Map(all.map((one) => [one, one])));
 
 /** Few bits, so that networks overlap all the time. */
 const ipv4 = fc
@@ -40,7 +45,7 @@ test("the kernel's maps and Pegasus select the same service", () => {
   fc.assert(
     fc.property(services, ipv4, ipv4, (all, source, destination) => {
       const expected = matchRoute(all, { source, destination })?.service.mark;
-      expect(lookUp(matchMaps(all), source, destination)).toBe(expected);
+      expect(lookUp(mapsOf(all), source, destination)).toBe(expected);
     }),
     { numRuns: 2_000 },
   );
@@ -49,7 +54,7 @@ test("the kernel's maps and Pegasus select the same service", () => {
 test("the elements of a map never overlap, and no two maps of one kind have the same prefix lengths", () => {
   fc.assert(
     fc.property(services, (all) => {
-      const { maps } = matchMaps(all);
+      const { maps } = mapsOf(all);
       const names = maps.map((map) => `${map.family} ${map.sourceLength} ${map.destinationLength}`);
       expect(new Set(names).size).toBe(names.length);
       for (const { elements } of maps) {

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
-import { matchRoute, type Packet, type RoutedService, rankRoutes } from "../../src/contract/match.ts";
+import { type Packet, type RoutedService, rankRoutes } from "../../src/contract/match.ts";
 import type { PlanRoute } from "../../src/contract/plan.ts";
+import { matchRoute } from "../support/routes.ts";
 
 /** Few bits vary, so that many networks contain each other or are equal. */
 const address = (family: 4 | 6): fc.Arbitrary<IpAddress> =>

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
-import { createMatcher } from "../../src/contract/match.ts";
+import { createMatcher } from "../support/routes.ts";
 import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, service } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";

@@ -29,7 +29,7 @@ const NLA_F_NESTED = 0x8000;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
-/** Limits a dump, in case the kernel never sends DONE. Notifications beyond it count as lost. */
+/** Notifications beyond this count as lost. */
 const MAX_DATAGRAMS = 1000;
 
 /** Sends one request on a new socket. Returns undefined if the kernel refuses or does not answer within a second. */
@@ -135,18 +135,23 @@ const aligned = (length: number): number => (length + 3) & ~3;
 
 function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   const all: NetlinkMessage[] = [];
-  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
-    const buffer = Buffer.alloc(RECEIVE_BYTES);
-    const length = Number(libc().recv(fd, buffer, buffer.length, 0));
-    if (length <= 0) return undefined;
-    for (const message of messagesFrom(buffer.subarray(0, length))) {
-      if (message.type === NLMSG_DONE) return all;
-      if (message.type === NLMSG_ERROR) return undefined;
-      all.push(message);
-    }
-    if (!isDump) return all;
+  for (const messages of datagramsOn(fd)) {
+    if (messages === undefined) return undefined;
+    all.push(...messages);
+    if (!isDump) break;
   }
-  return undefined;
+  return all;
+}
+
+/** The messages of each datagram of an answer, until its end. The last item is undefined if the kernel refuses or stays silent. */
+export function* datagramsOn(fd: number): Generator<NetlinkMessage[] | undefined> {
+  for (;;) {
+    const buffer = Buffer.allocUnsafe(RECEIVE_BYTES);
+    const messages = messagesFrom(buffer.subarray(0, Math.max(0, Number(libc().recv(fd, buffer, buffer.length, 0)))));
+    const isFailed = messages.length === 0 || messages.some(({ type }) => type === NLMSG_ERROR);
+    yield isFailed ? undefined : messages.filter(({ type }) => type !== NLMSG_DONE);
+    if (isFailed || messages.at(-1)?.type === NLMSG_DONE) return;
+  }
 }
 
 const AF_NETLINK = 16;

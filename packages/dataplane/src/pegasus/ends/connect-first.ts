@@ -216,8 +216,7 @@ class PendingConnection {
     if (exit === undefined) return;
     this.#options.failed(exit.service, exit.request, code, performance.now() - exit.startedAt);
     const [next, ...others] = exit.others;
-    // The destination itself has refused, so another exit would change nothing.
-    if (code !== "connect_refused" && !this.#isAnswered && next !== undefined) {
+    if (!isFinal(code, exit.service) && !this.#isAnswered && next !== undefined) {
       this.connectVia(next, others);
       return;
     }
@@ -234,6 +233,15 @@ class PendingConnection {
     this.#client.onOver();
   }
 }
+
+/**
+ * A refusal by the destination or by the exit is final. A network's gateway may also be silent or unreachable because of its
+ * firewall, which another gateway must not get round.
+ */
+const isFinal = (code: ResetCode, { byRules }: PegasusService): boolean =>
+  code === "connect_refused" ||
+  code === "not_admitted" ||
+  (byRules === true && (code === "connect_timeout" || code === "connect_unreachable"));
 
 const keyOf = ({ source, destination }: Opening): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");

@@ -1,11 +1,12 @@
 import type net from "node:net";
 import { PROTOCOLS } from "@arctic/core/match";
+import type { IpAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import { createAccessCheck } from "../../contract/access.ts";
-import { createMatcher, matchRoute, type RouteMatch } from "../../contract/match.ts";
+import { decide, type Verdict } from "../../contract/decide.ts";
+import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table.ts";
 import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
-import type { PegasusPlan, PegasusService, ServiceEnd } from "../contract.ts";
+import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
@@ -14,9 +15,10 @@ import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
-import { FTP_PORT, refusingActiveFtp } from "./active-ftp.ts";
 import { openCaptureServers, type Take } from "./capture-server.ts";
 import { ConnectFirst } from "./connect-first.ts";
+import { factsOf } from "./flow-filter.ts";
+import { FTP_PORT, mappingFtp, refusingActiveFtp } from "./ftp.ts";
 import { LoopDetector } from "./loop-detector.ts";
 import type { Opening } from "./syn-packet.ts";
 
@@ -63,10 +65,8 @@ export class Entry {
   readonly #flows = new Set<EntryFlow>();
   #servicesByPort = new Map<number, PegasusService>();
   #isStopped = false;
-  /** The services that end on this host. */
-  #exits: readonly PegasusService[] = [];
-  #match: (opening: Opening) => readonly RouteMatch<PegasusService>[] = () => [];
-  #isAllowed: (opening: Opening) => boolean = () => false;
+  #table = new RouteTable(NO_PLAN);
+  #host = factsOf(NO_PLAN);
   /** The timers of services whose exits are down. */
   readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
@@ -112,21 +112,17 @@ export class Entry {
    * transparency, and the flows that no access rule allows any more.
    */
   async apply(plan: PegasusPlan): Promise<void> {
-    const services = plan.services.filter(({ role }) => role === "entry");
-    const [match, allows] = [createMatcher(services), createAccessCheck(plan.access)];
-    this.#isAllowed = ({ source, destination: { address, port } }) =>
-      plan.access !== undefined &&
-      allows({ source: source.address, destination: address, protocol: PROTOCOLS.tcp, port });
-    this.#match = (ends) =>
-      match({ source: ends.source.address, destination: ends.destination.address }, this.#isAllowed(ends));
-    this.#exits = plan.services.filter(({ role }) => role === "exit");
+    const before = this.#table;
+    this.#table = new RouteTable(plan);
+    this.#host = factsOf(plan);
+    const services = this.#table.legsBy("entry");
     this.#servicesByPort = new Map(
       services.flatMap((service) => {
         const port = service.interface?.capturePort;
         return port === undefined ? [] : [[port, service] as const];
       }),
     );
-    this.#resetStale(services);
+    this.#resetStale(services, before);
     this.#failOver(services);
     // Without a service, a connection belongs to another process on this port.
     const ports = services.length === 0 ? [] : [this.#options.capturePort, ...this.#servicesByPort.keys()];
@@ -180,19 +176,22 @@ export class Entry {
   #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
     for (const flow of [...this.#flows]) {
       if (flow.service.serviceId !== serviceId || flow.request.byInterface || !isDue(flow)) continue;
-      const [next] = this.#match(flow.request);
-      if (next !== undefined && next.service.isOut !== true) flow.reset("link_lost");
+      const verdict = this.#decide(flow.request, atThisSite(this.#table, flow.request.source.address));
+      if (verdict.type === "carried" && verdict.legs[0].isOut !== true) flow.reset("link_lost");
     }
   }
 
-  #resetStale(services: readonly PegasusService[]): void {
+  #resetStale(services: readonly PegasusService[], before: RouteTable): void {
     const servicesById = new Map(services.map((service) => [service.serviceId, service]));
     for (const flow of [...this.#flows]) {
       const now = servicesById.get(flow.service.serviceId);
+      const { source, destination } = flow.request;
+      const traffic = { source: source.address, destination: destination.address, port: destination.port };
       const isUnchanged =
         now?.peerId === flow.service.peerId &&
         now.refuse === undefined &&
-        (now.isFiltered !== true || this.#isAllowed(flow.request)) &&
+        (!now.byRules || this.#table.rulesFor({ ...traffic, protocol: PROTOCOLS.tcp }).length > 0) &&
+        atThisSite(before, source.address).value === atThisSite(this.#table, source.address).value &&
         now.fullyTransparent === flow.service.fullyTransparent;
       if (!isUnchanged) flow.reset("cancelled");
     }
@@ -254,8 +253,10 @@ export class Entry {
     });
   }
 
-  #requestFor(service: PegasusService, { source, destination, header }: Opening, port: number): OpenRequest {
+  #requestFor(service: PegasusService, { source: client, destination, header }: Opening, port: number): OpenRequest {
     const { serviceId, fullyTransparent: transparent } = service;
+    const isMapping = this.#table.mappingLegs.has(service);
+    const source = isMapping ? { ...client, address: atOtherSites(this.#table, client.address) } : client;
     const { capturePort, isInside, metrics } = this.#options;
     const request = { serviceId, source, destination, transparent, byInterface: port !== capturePort };
     if (header === undefined) return request;
@@ -273,12 +274,17 @@ export class Entry {
       const service = this.#servicesByPort.get(port);
       return service === undefined ? "its service was removed" : [service];
     }
-    const services = this.#match(opening).map(({ service }) => service);
-    if (services.length === 0) return "no route of any service matches";
+    const verdict = this.#decide(opening, opening.source.address);
+    if (verdict.type !== "carried") return verdict.leg?.refuse === undefined ? verdict.reason : [verdict.leg];
+    const services = verdict.legs;
     // The first exit is the best one, unless it has just lost its link.
     const isLinked = ({ refuse, peerId }: PegasusService) =>
       refuse === undefined && this.#options.linksOf(peerId)?.mux !== undefined;
     return [...services.filter(isLinked), ...services.filter((service) => !isLinked(service))];
+  }
+
+  #decide({ destination: { address, port } }: Opening, source: IpAddress): Verdict {
+    return decide(this.#table, { source, destination: address, protocol: PROTOCOLS.tcp, port }, this.#host);
   }
 
   /** Calls `take` once: at once if a link is up, or when one is, or after some seconds with the reason why none is. */
@@ -305,7 +311,7 @@ export class Entry {
     });
     const splice = new Splice({
       end: { type: "accepted", socket },
-      flow: this.#isFtpWithoutReturnRoute(request) ? refusingActiveFtp(open) : open,
+      flow: request.destination.port === FTP_PORT ? this.#asFtp(open) : open,
       limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
@@ -314,10 +320,11 @@ export class Entry {
     return splice;
   }
 
-  /** Whether this is a connection to an FTP server that no service lets connect to the client. */
-  #isFtpWithoutReturnRoute({ source, destination }: OpenRequest): boolean {
-    const answer = { source: destination.address, destination: source.address };
-    return destination.port === FTP_PORT && matchRoute(this.#exits, answer) === undefined;
+  /** Active FTP needs a route from the server to the client. */
+  #asFtp(flow: Flow<OpenRequest>): Flow {
+    const [client, server] = [flow.request.source.address, flow.request.destination.address];
+    const hasReturnRoute = this.#table.matcher("exit")({ source: server, destination: client }).length > 0;
+    return hasReturnRoute ? mappingFtp(flow, atThisSite(this.#table, client), client) : refusingActiveFtp(flow);
   }
 }
 

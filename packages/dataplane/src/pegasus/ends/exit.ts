@@ -1,7 +1,8 @@
 import { formatAddress } from "../../addresses/cidr.ts";
+import type { Carried } from "../../contract/decide.ts";
 import { takeInnerSocket } from "../../linux/inner-sockets.ts";
 import { MASQUERADE_MARK } from "../../planning/mark.ts";
-import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
+import { NO_PLAN, type PegasusPlan, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
@@ -11,6 +12,7 @@ import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { type DialSource, Splice, type SpliceEnd } from "../splice/splice.ts";
 import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
+import { FTP_PORT, mappingFtp } from "./ftp.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
 /** Connects the flows that arrive from other hosts to their destinations. */
@@ -52,7 +54,7 @@ export class Exit {
   apply(plan: PegasusPlan): void {
     this.#filter = createFlowFilter(plan, this.#options.host);
     for (const flow of [...this.#flows]) {
-      if (this.#filter(flow.request, flow.linkFingerprint).type === "denied") flow.splice.reset("not_admitted");
+      if (this.#filter(flow.request, flow.linkFingerprint).type !== "carried") flow.splice.reset("not_admitted");
     }
   }
 
@@ -79,20 +81,22 @@ export class Exit {
       return;
     }
     const verdict = this.#filter(request, linkFingerprint);
-    if (verdict.type === "allowed") {
-      this.#splice(flow, request, linkFingerprint, verdict.service);
+    if (verdict.type === "carried") {
+      this.#splice(flow, request, linkFingerprint, verdict);
       return;
     }
     const { metrics } = this.#options;
-    if (verdict.service === undefined) metrics.refuseUnmatched(verdict.reason);
+    if (verdict.leg === undefined) metrics.refuseUnmatched(verdict.reason);
     else {
-      metrics.refuse(verdict.service, verdict.reason);
-      metrics.countConnect(verdict.service, "not_admitted");
+      metrics.refuse(verdict.leg, verdict.reason);
+      metrics.countConnect(verdict.leg, "not_admitted");
     }
     flow.reset("not_admitted");
   }
 
-  #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, service: PegasusService): void {
+  #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, verdict: Carried): void {
+    const [service] = verdict.legs;
+    const server = { ...request.destination, address: verdict.destination };
     if (request.hopLimit !== undefined && request.hopLimit <= 1) {
       this.#options.metrics.refuse(service, `the hop limit to ${describeEndpoint(request.destination)} has run out`);
       this.#options.metrics.countConnect(service, "unreachable");
@@ -101,8 +105,8 @@ export class Exit {
     }
     let open: ExitFlow | undefined;
     const splice = new Splice({
-      end: dialFor(request, this.#options.isInside),
-      flow,
+      end: dialFor({ ...request, destination: server }, this.#options.isInside),
+      flow: server.port === FTP_PORT ? mappingFtp(flow, server.address, request.destination.address) : flow,
       limit: this.#options.limitOf(service),
       watcher: this.#options.metrics.countFlow(service, {
         connected: () => {},

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { basename, join } from "node:path";
+import { forFormerWorker } from "../../contract/legs.ts";
 import { createLineReader } from "../../control/line-reader.ts";
 import { HUNG, watchForHang } from "../../linux/hangs.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
@@ -73,7 +74,7 @@ export class FormerWorkers {
 
   /** Call it when the workers of this data plane have applied the plan: the former ones then leave new flows to them. */
   apply(plan: PegasusPlan): void {
-    this.#send({ type: "plan", plan });
+    if (this.isServing) this.#send({ type: "plan", plan: { ...plan, services: plan.services.map(forFormerWorker) } });
   }
 
   /** Resets all flows. Resolves when the workers have exited. */

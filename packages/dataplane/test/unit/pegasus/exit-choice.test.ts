@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import type { ExitReport } from "../../../src/contract/exit-report.ts";
-import { createMatcher, type RoutedService } from "../../../src/contract/match.ts";
+import type { RoutedService } from "../../../src/contract/match.ts";
 import { desiredState } from "../../../src/gateway/desired-state.ts";
 import { ExitWatch } from "../../../src/pegasus/paths/exit-watch.ts";
+import { createMatcher } from "../../support/routes.ts";
 import { CONFIG, hostInfoFor, LINKS, link, plan, service } from "../support/example.ts";
 
 const to = (

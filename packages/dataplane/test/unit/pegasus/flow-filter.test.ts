@@ -65,7 +65,7 @@ const context = (services: PegasusService[], changes: Partial<Context> = {}): Co
 const reasonFor = (request: OpenRequest, service = exit(), changes: Partial<Context> = {}) => {
   const { plan, host, linkFingerprint } = context([service], changes);
   const verdict = createFlowFilter(plan, host)(request, linkFingerprint);
-  return verdict.type === "allowed" ? "allowed" : verdict.reason;
+  return verdict.type === "carried" ? "allowed" : verdict.reason;
 };
 
 describe("the exit allows", () => {

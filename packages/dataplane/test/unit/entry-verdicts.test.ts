@@ -1,10 +1,13 @@
 import { expect, test } from "vitest";
-import { networkOf, parseAddress } from "../../src/addresses/cidr.ts";
-import type { PlanRoute } from "../../src/contract/plan.ts";
-import { predictService, routeText } from "../../src/diagnose/predict-service.ts";
+import { parseAddress } from "../../src/addresses/cidr.ts";
+import { decide, routeText } from "../../src/contract/decide.ts";
+import type { ExitReports } from "../../src/contract/exit-report.ts";
+import { hostFactsOf } from "../../src/contract/gateway-report.ts";
+import type { NetworkPlan, PlanRoute } from "../../src/contract/plan.ts";
+import { routeTableOf } from "../../src/contract/route-table.ts";
 import { hopsOfProbe } from "../../src/diagnose/trace.ts";
 import type { ProbeOutcome } from "../../src/pegasus/contract.ts";
-import { plan, service } from "./support/example.ts";
+import { PEER_B, plan, service } from "./support/example.ts";
 
 const addressOf = (text: string) => {
   const address = parseAddress(text);
@@ -29,7 +32,13 @@ const PLAN = plan([
   service(LATER, "entry", { name: "later", routes: [route("10.0.0.0/8"), route("10.9.0.0/16", "10.71.9.0/24")] }),
   service(ARRIVING, "exit", { name: "arriving", routes: [route("192.0.2.0/24")] }),
 ]);
-const CONNECTED = ["10.71.1.1/24", "10.71.2.1/24"].flatMap((cidr) => networkOf(cidr) ?? []);
+const CONNECTED = ["10.71.1.1/24", "10.71.2.1/24"];
+
+function verdictOf(of: NetworkPlan, source: string, destination: string, addresses: string[], reports?: ExitReports) {
+  const host = hostFactsOf({ links: [{ name: "lan0", is_uplink: false, addresses }] });
+  const flow = { source: addressOf(source), destination: addressOf(destination), protocol: 6, port: 443 };
+  return decide(routeTableOf(of, reports), flow, host);
+}
 
 test.each([
   ["the route with source and destination wins", "10.71.1.9", "10.71.3.5", "office: 10.71.1.0/24 → 10.71.3.0/24"],
@@ -37,13 +46,9 @@ test.each([
   ["of equal routes the older service's wins", "10.71.1.9", "10.200.0.1", "wide: any → 10.0.0.0/8"],
   ["IPv6 has its own routes", "fd71:1::9", "fd71:3::5", "wide: any → fd71::/16"],
 ])("%s", (_, source, destination, expected) => {
-  const prediction = predictService(
-    PLAN,
-    { source: addressOf(source), destination: addressOf(destination) },
-    CONNECTED,
-  );
-  if (prediction.type === "ignored") throw new Error(prediction.reason);
-  expect(`${prediction.service.name}: ${routeText(prediction.route)}`).toBe(expected);
+  const verdict = verdictOf(PLAN, source, destination, CONNECTED);
+  if (verdict.type !== "carried") throw new Error(verdict.reason);
+  expect(`${verdict.legs[0].name}: ${verdict.route && routeText(verdict.route)}`).toBe(expected);
 });
 
 test.each([
@@ -52,18 +57,12 @@ test.each([
   ["10.71.1.9", "169.254.169.254", /is a metadata address, and no service carries/],
   ["fd71:1::9", "10.71.3.5", /belong to two families/],
 ])("no service matches from %s to %s, and the reason says why", (source, destination, reason) => {
-  const prediction = predictService(
-    PLAN,
-    { source: addressOf(source), destination: addressOf(destination) },
-    CONNECTED,
-  );
-  expect(prediction).toEqual({ type: "ignored", reason: expect.stringMatching(reason) });
+  expect(verdictOf(PLAN, source, destination, CONNECTED)).toMatchObject({ reason: expect.stringMatching(reason) });
 });
 
 test("a service that leads there for other clients is named", () => {
   const only = plan([service(OFFICE, "entry", { name: "office", routes: [route("10.71.3.0/24", "10.71.1.0/24")] })]);
-  const packet = { source: addressOf("10.71.8.9"), destination: addressOf("10.71.3.5") };
-  expect(predictService(only, packet, [])).toEqual({
+  expect(verdictOf(only, "10.71.8.9", "10.71.3.5", [])).toEqual({
     type: "ignored",
     reason: expect.stringMatching(/^office leads to 10\.71\.3\.5, but .* does not cover the client 10\.71\.8\.9/),
   });
@@ -88,21 +87,17 @@ test.each<[ProbeOutcome, string]>([
 });
 
 test("an exit that is out of use is not predicted while another one serves its networks", () => {
-  const packet = { source: addressOf("10.71.1.9"), destination: addressOf("10.200.0.1") };
-  const prediction = predictService(PLAN, packet, CONNECTED, [{ serviceId: WIDE, isOut: true }]);
-  expect(prediction).toMatchObject({ service: { name: "later" } });
+  const reports = new Map([[PEER_B, { peerId: PEER_B, isAnswering: true, roundTripMs: 0, lostServiceIds: [WIDE] }]]);
+  const verdict = verdictOf(PLAN, "10.71.1.9", "10.200.0.1", CONNECTED, reports);
+  expect(verdict).toMatchObject({ legs: [{ name: "later" }, { name: "wide" }] });
 });
 
 test("exits with weights are predicted for different clients", () => {
   const routes = [{ ...route("10.0.0.0/8"), weight: 1 }];
   const shared = plan([service(WIDE, "entry", { routes }), service(LATER, "entry", { routes })]);
   const predicted = Array.from({ length: 50 }, (_, host) => {
-    const prediction = predictService(
-      shared,
-      { source: addressOf(`192.0.2.${host}`), destination: addressOf("10.0.0.1") },
-      [],
-    );
-    return prediction.type === "taken" && prediction.service.service_id;
+    const verdict = verdictOf(shared, `192.0.2.${host}`, "10.0.0.1", []);
+    return verdict.type === "carried" && verdict.legs[0].serviceId;
   });
   expect(new Set(predicted)).toEqual(new Set([WIDE, LATER]));
 });

@@ -1,0 +1,203 @@
+import { formatPorts, hasPorts, ICMPV6, PROTOCOLS, type Traffic } from "@arctic/core/match";
+import {
+  type Cidr,
+  formatAddress,
+  formatCidr,
+  type IpAddress,
+  isInCidr,
+  parseCidr,
+  single,
+} from "../addresses/cidr.ts";
+import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
+import type { HostFacts } from "./gateway-report.ts";
+import type { Leg } from "./legs.ts";
+import type { RouteMatch } from "./match.ts";
+import type { PlanRoute } from "./plan.ts";
+import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
+
+/** The one decision about a flow. Pegasus at both ends, `access check`, `trace` and the deletion of outdated flows ask it. */
+
+/** A connection as this host gets it: from its own site with real addresses, or from a peer with mapped ones. */
+export interface Flow extends Traffic {
+  /** Present at an exit. Each field narrows the legs that may take the flow. */
+  readonly from?: { readonly peerId?: string; readonly serviceId?: string; readonly byInterface?: boolean };
+}
+
+export type Verdict =
+  | Carried
+  /** `refused`: Arctic stops it. `ignored`: the host's own routes take it. The reason says what to do, for a person. */
+  | { readonly type: "refused" | "ignored"; readonly reason: string; readonly leg?: Leg | undefined };
+
+export interface Carried {
+  readonly type: "carried";
+  /** The leg to use comes first. The others lead to the same networks. */
+  readonly legs: readonly [Leg, ...Leg[]];
+  /** Undefined for a flow through a service's own interface. */
+  readonly route: PlanRoute | undefined;
+  /** The addresses with which the flow goes on. */
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+  /** Whether Pegasus carries it, unless its segments are signed. */
+  readonly isProxied: boolean;
+}
+
+/** Pure. */
+export function decide(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
+  const { source, destination } = flow;
+  if (source.family !== destination.family)
+    return refused(`${text(source)} and ${text(destination)} belong to two families: give a source of the same family`);
+  return flow.from === undefined ? atEntry(table, flow, host) : atExit(table, flow, flow.from, host);
+}
+
+function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
+  const { source, destination } = flow;
+  const seen = { ...flow, source: atOtherSites(table, source) };
+  const rules = table.rulesFor(seen);
+  // As in a routing table, a connected network wins unless the route is more specific.
+  const own = host.connected.longestAround(single(destination));
+  const [first, ...others] = table.matcher("entry")(
+    flow,
+    ({ byRules, destinationLength = 0 }) => (!byRules || rules.length > 0) && (own?.prefix ?? -1) < destinationLength,
+  );
+  if (first === undefined) return missAtEntry(table, flow, own, host);
+  const leg = first.service;
+  const reason = leg.refuse ?? (leg.byRules ? faultAt(source, host) : undefined);
+  if (reason !== undefined) return refused(reason, leg);
+  return carried([leg, ...others.map(legOf)], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
+}
+
+function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host: HostFacts): Verdict {
+  const [from, to] = [text(atOtherSites(table, flow.source)), text(flow.destination)];
+  const ignored = (reason: string): Verdict => ({ type: "ignored", reason });
+  const kind = forbiddenKindOf(flow.destination);
+  if (kind !== undefined) return ignored(`${to} is ${kind}, and no service carries such traffic`);
+  if (own !== undefined)
+    return ignored(
+      `this host is in the network ${formatCidr(own)} itself, so it sends packets for ${to} there directly: no service is needed, or the route must be more specific`,
+    );
+  const { captured = [], unmapped = [] } = table.access ?? {};
+  if (captured.some((one) => isIn(one.dest_cidr, flow.destination) && isIn(one.source_cidr, flow.source))) {
+    const advice = `arctic access allow --from ${from} --to ${to} --ports ${portsOf(flow)}`;
+    const denial = `no access rule lets ${from} reach ${portsOf(flow)} of ${to} from this host: ${advice}`;
+    return refused(faultAt(flow.source, host) ?? denial);
+  }
+  if (unmapped.some((cidr) => isIn(cidr, flow.destination)))
+    return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
+  const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
+  if (near === undefined)
+    return ignored(
+      `no service has a route to ${to}: arctic services create --target-peer PEER --dest-cidr NETWORK, or arctic routes add`,
+    );
+  const { name } = near.service;
+  return ignored(
+    `${name} leads to ${to}, but its route ${routeText(near.route)} does not cover the client ${from}: arctic routes add --service ${name} --source-cidr NETWORK --dest-cidr NETWORK`,
+  );
+}
+
+function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, host: HostFacts): Verdict {
+  const key = from.serviceId ?? from.peerId ?? "exit";
+  const rules = table.rulesFor(flow);
+  const real = { ...flow, destination: atThisSite(table, flow.destination) };
+  const routed = from.byInterface ? [] : table.matcher(key)(flow, ({ byRules }) => !byRules || rules.length > 0);
+  const isOnInterface = ({ interface: own }: Leg): boolean =>
+    own !== undefined && (own.networks.length === 0 || own.networks.some((cidr) => isIn(cidr, flow.source)));
+  const mayUseInterface = routed.length === 0 && from.byInterface !== false;
+  const [leg, ...others] = mayUseInterface ? table.legsBy(key).filter(isOnInterface) : routed.map(legOf);
+  if (leg === undefined) {
+    const [named] = from.serviceId === undefined ? [] : table.legsBy(key);
+    const fault = faultAt(real.destination, host);
+    return refused(named?.refuse ?? fault ?? missAtExit(table, flow, key, named), named);
+  }
+  const reason =
+    leg.refuse ??
+    checkSource(table, flow, leg, host) ??
+    checkDestination(table, flow, real, leg, host) ??
+    (leg.byRules ? checkNetwork(table, real.destination, host) : undefined);
+  return reason === undefined ? carried([leg, ...others], routed[0]?.route, real, rules) : refused(reason, leg);
+}
+
+function missAtExit(table: RouteTable, flow: Flow, key: string, named: Leg | undefined): string {
+  const [from, to] = [text(flow.source), text(flow.destination)];
+  if (flow.from?.byInterface === true)
+    return named?.interface === undefined
+      ? `${key} has no interface of its own`
+      : `${from} is in no network of the interface of ${key}`;
+  if (table.matcher(key)(flow).length > 0) return `no access rule lets ${from} reach ${portsOf(flow)} of ${to}`;
+  return `no route of ${key} leads from ${from} to ${to}`;
+}
+
+/** Returns the reason to refuse the flow, or undefined. So do the checks below. */
+function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): string | undefined {
+  const { source } = flow;
+  const { sources } = host.policy;
+  const kind = forbiddenKindOf(source) ?? (host.isHostAddress(source) ? "this host itself" : undefined);
+  if (kind !== undefined) return `the source ${text(source)} is ${kind}`;
+  if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)))
+    return `this host's exit_sources does not name ${text(source)}`;
+  const isOwn = table.networks.some(({ real }) => isInCidr(real, source));
+  if (sources.length === 0 && leg.fullyTransparent && (isOwn || host.isNeighbour(source)))
+    return `${text(source)} lies in a network of this host, and exit_sources does not name it`;
+  if (isOwn && table.matcher("entry")(flow, ({ byRules }) => byRules).length > 0)
+    return `${text(source)} lies in a network of this host, whose rules do not apply to traffic from other sites`;
+  return undefined;
+}
+
+function checkDestination(table: RouteTable, flow: Flow, real: Flow, leg: Leg, host: HostFacts): string | undefined {
+  const { destination } = flow;
+  const { allow, allowHost } = host.policy;
+  const kind = forbiddenKindOf(destination) ?? forbiddenKindOf(real.destination);
+  if (kind !== undefined) return `the destination ${text(destination)} is ${kind}`;
+  if (host.isHostAddress(real.destination)) {
+    const protocol = flow.protocol === ICMPV6 ? PROTOCOLS.icmp : flow.protocol;
+    const isOpen = allowHost.some(
+      (one) =>
+        (isIn(one.cidr, destination) || isIn(one.cidr, real.destination)) &&
+        (one.protocol === undefined || PROTOCOL_BY_NAME[one.protocol] === protocol) &&
+        (one.port === undefined || one.port === flow.port),
+    );
+    if (isOpen) return undefined;
+    const cluster = host.clusterPorts?.includes(flow.port ?? 0) ? `, port ${flow.port} the cluster's own` : "";
+    if (!leg.byRules || !host.portForwards.includes(text(destination)))
+      return `the destination ${text(destination)} is this host itself${cluster}: exit_allow_host there opens it`;
+  } else if (leg.byRules && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
+    return `${text(destination)} is another gateway of this network, which decides about its own addresses`;
+  const isAllowed = allow.length === 0 || allow.some((cidr) => isIn(cidr, destination));
+  return isAllowed ? undefined : `this host's exit_allow does not name ${text(destination)}`;
+}
+
+const PROTOCOL_BY_NAME: Readonly<Record<string, number>> = { ...PROTOCOLS, "ipv6-icmp": PROTOCOLS.icmp };
+
+/** A rule leads into a network of this host, or else to the internet. */
+function checkNetwork({ networks }: RouteTable, server: IpAddress, host: HostFacts): string | undefined {
+  if (networks.some(({ real }) => isInCidr(real, server))) return faultAt(server, host);
+  const lan = host.lans.longestAround(single(server));
+  return lan && `${text(server)} is in the exit's LAN ${formatCidr(lan)}, not on the internet: name it as a network`;
+}
+
+const faultAt = (address: IpAddress, { refusals }: HostFacts): string | undefined =>
+  refusals.find(({ cidr }) => isIn(cidr, address))?.reason;
+
+function carried(legs: Carried["legs"], route: Carried["route"], next: Traffic, rules: readonly Rule[]): Carried {
+  const isProxied = next.protocol === PROTOCOLS.tcp && rules.every((rule) => rule.isProxied);
+  return { type: "carried", legs, route, source: next.source, destination: next.destination, isProxied };
+}
+
+const refused = (reason: string, leg?: Leg): Verdict => ({ type: "refused", reason, leg });
+
+/** `10.1.0.0/16 → 10.2.0.0/16`. */
+export const routeText = ({ source_cidr, dest_cidr }: PlanRoute): string =>
+  `${source_cidr ?? "any"} → ${dest_cidr ?? "any"}`;
+
+function portsOf({ protocol, port }: Traffic): string {
+  const one = hasPorts(protocol) ? port : undefined;
+  return formatPorts({ protocol, first: one ?? 0, last: one ?? 65_535 });
+}
+
+/** A missing CIDR covers every address; a malformed one covers none. */
+function isIn(cidr: string | undefined, address: IpAddress): boolean {
+  const parsed = parseCidr(cidr ?? "");
+  return parsed === undefined ? cidr === undefined : isInCidr(parsed, address);
+}
+
+const legOf = ({ service }: RouteMatch<Leg>): Leg => service;
+const text = formatAddress;

@@ -1,0 +1,155 @@
+import { contains, isMatch, type Match, overlaps, type Traffic } from "@arctic/core/match";
+import { type Cidr, formatCidr, type IpAddress, isInCidr, moved, Prefixes, parseCidr } from "../addresses/cidr.ts";
+import type { ExitReports } from "./exit-report.ts";
+import { type Leg, legsOf, rulesOf } from "./legs.ts";
+import { type Matcher, matcherOf, type RankedRoute, rankRoutes } from "./match.ts";
+import type { NetworkPlan, PlanAccess, PlanRoute } from "./plan.ts";
+
+/**
+ * The ordered routes of one host, from services and rules alike. A route has a match and a leg, and the leg has the exit, the
+ * translation and the limit. `decide` reads this table, and the kernel's ruleset is generated from it.
+ *
+ * Packets from this site have their real addresses, and packets in tunnels and links have the mapped ones.
+ */
+
+/** Connections that a rule allows, in mapped addresses. */
+export interface Rule extends Match {
+  readonly isProxied: boolean;
+}
+
+/** A network whose gateway this host is. */
+export interface OwnNetwork {
+  readonly real: Cidr;
+  /** Its addresses for other sites. The same object as `real` unless it is mapped. */
+  readonly seen: Cidr;
+  /** Present if it has other gateways: their real addresses. */
+  readonly twins?: readonly string[] | undefined;
+}
+
+export interface RouteTableInput {
+  readonly services: readonly Leg[];
+  readonly access?: PlanAccess | undefined;
+  /** Whether the host lacks the namespace that maps addresses. Mapped networks then get no routes. */
+  readonly cannotMap?: boolean;
+}
+
+export const routeTableOf = (plan: NetworkPlan, reports?: ExitReports, cannotMap = false): RouteTable =>
+  new RouteTable({ services: legsOf(plan, reports), access: plan.access, cannotMap });
+
+/** Pure. It builds each part at its first use, because other peers decide how large a plan is. */
+export class RouteTable {
+  readonly access: PlanAccess | undefined;
+  readonly networks: readonly OwnNetwork[];
+  readonly mapped: readonly OwnNetwork[];
+  readonly rules: readonly Rule[];
+  /** The routes of entries name the clients' real addresses. */
+  readonly legs: readonly Leg[];
+  /** The legs whose packets from this site get mapped addresses. */
+  readonly mappingLegs = new Set<Leg>();
+  readonly #routesByKey = new Map<string, RankedRoute<Leg>[]>();
+  readonly #matcherByKey = new Map<string, Matcher<Leg>>();
+  #legsByKey: Map<string, { leg: Leg }[]> | undefined;
+  #rulesFor: ((traffic: Traffic) => Rule[]) | undefined;
+
+  constructor({ services, access, cannotMap = false }: RouteTableInput) {
+    this.access = access;
+    this.rules = rulesOf({ access });
+    this.networks = (access?.networks ?? []).flatMap(({ cidr, as = "", twin_addresses: twins }) => {
+      const real = parseCidr(cidr);
+      return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };
+    });
+    this.mapped = this.networks.filter(({ real, seen }) => real !== seen);
+    this.legs = this.mapped.length === 0 ? services : services.map((leg) => this.#withMapping(leg, cannotMap));
+  }
+
+  /** The routes in the order to try them. @param key a role, or the id of an exit's leg or of its peer. */
+  routes(key: string): readonly RankedRoute<Leg>[] {
+    const routes = this.#routesByKey.get(key) ?? rankRoutes(this.legsBy(key));
+    this.#routesByKey.set(key, routes);
+    return routes;
+  }
+
+  legsBy(key: string): Leg[] {
+    const keysOf = ({ role, peerId, serviceId }: Leg) => (role === "exit" ? [role, peerId, serviceId] : [role]);
+    const keyed = () => this.legs.flatMap((leg) => keysOf(leg).map((own) => ({ own, leg })));
+    this.#legsByKey ??= Map.groupBy(keyed(), ({ own }) => own);
+    return this.#legsByKey.get(key)?.map(({ leg }) => leg) ?? [];
+  }
+
+  matcher(key: string): Matcher<Leg> {
+    const matcher = this.#matcherByKey.get(key) ?? matcherOf(this.routes(key));
+    this.#matcherByKey.set(key, matcher);
+    return matcher;
+  }
+
+  /** The rules that allow a connection, given in mapped addresses. */
+  rulesFor(traffic: Traffic): Rule[] {
+    if (this.rules.length === 0) return [];
+    this.#rulesFor ??= ruleIndex(this.rules);
+    return this.#rulesFor(traffic);
+  }
+
+  #withMapping(leg: Leg, cannotMap: boolean): Leg {
+    const side = leg.role === "entry" ? "source_cidr" : "dest_cidr";
+    const around = (route: PlanRoute, of: "real" | "seen"): OwnNetwork | undefined => {
+      const cidr = parseCidr(route[side] ?? "");
+      return cidr && this.mapped.find((network) => contains(network[of], cidr));
+    };
+    if (cannotMap) return { ...leg, routes: leg.routes.filter((route) => around(route, "seen") === undefined) };
+    const routes = leg.routes.map((route) => {
+      const [network, cidr] = [around(route, "seen"), parseCidr(route.source_cidr ?? "")];
+      if (leg.role === "exit" || network === undefined || cidr === undefined) return route;
+      return { ...route, source_cidr: formatCidr(moved(cidr, network.seen, network.real)) };
+    });
+    const result = { ...leg, routes };
+    // A service that names real addresses, or leads outside the networks, keeps the real ones.
+    const isMapping = (route: PlanRoute) => around(route, "real") === undefined && this.#leadsIntoNetwork(route);
+    const isIntoMapped = leg.role === "exit" && routes.some((route) => around(route, "seen") !== undefined);
+    if (leg.byRules || isIntoMapped || (leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping)))
+      this.mappingLegs.add(result);
+    return result;
+  }
+
+  #leadsIntoNetwork({ dest_cidr = "" }: PlanRoute): boolean {
+    const foreign = this.access?.captured.flatMap((one) => (one.source_cidr ? [] : (parseCidr(one.dest_cidr) ?? [])));
+    const destination = parseCidr(dest_cidr);
+    const named = [...(foreign ?? []), ...this.mapped.map(({ seen }) => seen)];
+    return destination !== undefined && destination.prefix > 0 && named.some((one) => overlaps(one, destination));
+  }
+}
+
+/** The address that a machine of this site has here. */
+export const atThisSite = ({ mapped }: Pick<RouteTable, "mapped">, address: IpAddress): IpAddress =>
+  translated(mapped, address, "seen", "real");
+
+/** The address that other sites know a machine of this site by. */
+export const atOtherSites = ({ mapped }: Pick<RouteTable, "mapped">, address: IpAddress): IpAddress =>
+  translated(mapped, address, "real", "seen");
+
+function translated(mapped: readonly OwnNetwork[], address: IpAddress, from: Side, to: Side): IpAddress {
+  const own = mapped.find((network) => isInCidr(network[from], address));
+  return own === undefined ? address : { ...address, value: address.value - own[from].network + own[to].network };
+}
+
+type Side = "real" | "seen";
+
+/** Looks up the two addresses first, so that large sets cost no more than small ones. */
+function ruleIndex(rules: readonly Rule[]): (traffic: Traffic) => Rule[] {
+  const bySources = Map.groupBy(rules, ({ sources }) => sources);
+  const sets = new Set(rules.flatMap(({ sources, destinations }) => [sources, destinations]));
+  const members = [...sets].flatMap((set) => set.map((network) => ({ set, network })));
+  const prefixes = new Prefixes(members.map(({ network }) => network));
+  const membersByKey = Map.groupBy(members, ({ network }) => keyOf(network));
+  const setsWith = (address: IpAddress) =>
+    prefixes.around(address).flatMap((one) => membersByKey.get(keyOf(one)) ?? []);
+  return (traffic) => {
+    const destinations = new Map(setsWith(traffic.destination).map(({ set, network }) => [set, [network]]));
+    return setsWith(traffic.source).flatMap(({ set, network }) =>
+      (bySources.get(set) ?? []).filter(({ destinations: wanted, ports }) =>
+        isMatch({ sources: [network], destinations: destinations.get(wanted) ?? [], ports }, traffic),
+      ),
+    );
+  };
+}
+
+const keyOf = ({ family, network, prefix }: Cidr): string => `${family} ${network} ${prefix}`;

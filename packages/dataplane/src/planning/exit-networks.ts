@@ -1,0 +1,118 @@
+import { overlaps } from "@arctic/core/match";
+import { type Cidr, everything, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
+import type { Site } from "../contract/gateway-report.ts";
+import type { Leg } from "../contract/legs.ts";
+import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
+import type { ServiceFault } from "./desired.ts";
+import type { HostConfig, HostInfo } from "./host-info.ts";
+import { connectedNetworksOf, type HostLink } from "./host-links.ts";
+import { unroutedNetworks } from "./site.ts";
+
+/**
+ * The host's own networks that its exits lead into. If the route to one disappears, the exit's traffic would take the default
+ * route, unencrypted. So the data plane remembers these networks as long as a leg leads there.
+ */
+
+const MAX_REMEMBERED = 4096;
+
+/** Adds the host's present networks to those that it had before, and leaves out those that no exit leads into. Pure. */
+export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetworks }: HostInfo): Cidr[] {
+  const present = [...connectedNetworksOf(links), ...routes.filter((route) => route.links.length > 0)];
+  const all = [...present.map(({ network }) => network), ...exitNetworks.flatMap((text) => parseCidr(text) ?? [])];
+  const known = distinct(all.filter(({ prefix }) => prefix > 0));
+  const destinations = table
+    .legsBy("exit")
+    .flatMap((leg) => [...realDestinations(leg, table), ...(leg.interface ? [everything(4), everything(6)] : [])]);
+  const [served, own] = [new Prefixes(destinations), new Prefixes(known)];
+  const around = new Set(destinations.flatMap((one) => own.longestAround(one) ?? []).map(formatCidr));
+  return known
+    .filter((network) => served.longestAround(network) !== undefined || around.has(formatCidr(network)))
+    .slice(0, MAX_REMEMBERED)
+    .sort((a, b) => a.family - b.family || Number(a.network - b.network) || a.prefix - b.prefix);
+}
+
+export interface Losses {
+  /** The networks that no packet from another site may reach by a default route. */
+  readonly guarded: readonly Cidr[];
+  readonly ofNetworks: Site["faults"];
+  /** Pegasus reports the exits among these legs to their entries, which then use other exits. */
+  readonly ofLegs: readonly ServiceFault[];
+}
+
+type Loss = Omit<Site["faults"][number], "cidr">;
+
+/** The networks that this host cannot serve. @param remembered from {@link exitNetworksFrom}. */
+export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: HostInfo, config: HostConfig): Losses {
+  const unrouted = unroutedNetworks(table, host);
+  const guarded = distinct([...remembered, ...unrouted]);
+  const own = new Prefixes(guarded);
+  const connected = Map.groupBy(connectedNetworksOf(host.links), ({ network }) => formatCidr(network));
+  const routes = host.routes.filter(({ network, selectors }) => network.prefix > 0 && selectors?.length !== 0);
+  const routed = new Set(routes.map(({ network }) => formatCidr(network)));
+  const lossOf = (destination: Cidr): Loss | undefined => {
+    const network = own.longestAround(destination);
+    if (network === undefined) return undefined;
+    const text = formatCidr(network);
+    const links = connected.get(text)?.map(({ link }) => link) ?? [];
+    if (links.length > 0) return linkLoss(links);
+    const isPartlyRouted = unrouted.includes(destination) && routes.some((one) => overlaps(one.network, network));
+    if (routed.has(text) || isPartlyRouted) return undefined;
+    const what = remembered.some((one) => formatCidr(one) === text) ? "has lost its route" : "has no route";
+    const reason = `this host ${what} to ${text}, and the default route would send the traffic out unencrypted: correct the network's addresses, give the host an address there, or run ip route add ${text} via GATEWAY`;
+    return { code: "no_route", reason };
+  };
+  const faultOf = ({ real, seen }: OwnNetwork): Loss | undefined => {
+    if (config.isInPlace && real !== seen) return NO_NAMESPACE;
+    return lossOf(real) ?? (host.yieldedNetworks?.has(formatCidr(real)) ? YIELDED : undefined);
+  };
+  const faults = new Map(table.networks.map((network) => [formatCidr(network.real), faultOf(network)]));
+  const ofLegs = table.legs.flatMap((leg): ServiceFault[] => {
+    const { serviceId, role, routes: all } = leg;
+    if (leg.byRules && all.length === 0) return [{ serviceId, part: "exit", reason: NO_NAMESPACE.reason }];
+    if (role === "entry") return [];
+    const named = (one: Cidr) => table.networks.find(({ real }) => overlaps(real, one) && real.prefix <= one.prefix);
+    const losses = realDestinations(leg, table).map((one) => {
+      const network = leg.byRules ? named(one) : undefined;
+      return network === undefined ? lossOf(one) : faults.get(formatCidr(network.real));
+    });
+    const reason = losses.includes(undefined) ? undefined : losses[0]?.reason;
+    return reason === undefined ? [] : [{ serviceId, part: "exit", reason }];
+  });
+  return { guarded, ofLegs, ofNetworks: [...faults].flatMap(([cidr, loss]) => (loss ? { cidr, ...loss } : [])) };
+}
+
+const NO_NAMESPACE: Loss = {
+  code: "no_namespace",
+  reason:
+    "the data plane has no network namespace of its own, so it cannot map addresses: give it CAP_SYS_ADMIN, or remove --as from the network",
+};
+
+const YIELDED: Loss = {
+  code: "twin_reaches_more",
+  reason: "another gateway reaches machines of this network that this host cannot: check its port at the switch",
+};
+
+/** A route without a destination leads to all addresses of its family. */
+export function destinationsOf({ routes }: Pick<Leg, "routes">): Cidr[] {
+  return routes.flatMap(
+    ({ source_cidr = "", dest_cidr }) =>
+      (dest_cidr === undefined ? everything(source_cidr.includes(":") ? 6 : 4) : parseCidr(dest_cidr)) ?? [],
+  );
+}
+
+const realDestinations = (leg: Leg, table: RouteTable): Cidr[] =>
+  destinationsOf(leg).map((one) => ({
+    ...one,
+    network: atThisSite(table, { family: one.family, value: one.network }).value,
+  }));
+
+const distinct = (networks: readonly Cidr[]): Cidr[] => [
+  ...new Map(networks.map((one) => [formatCidr(one), one])).values(),
+];
+
+function linkLoss(links: readonly HostLink[]): Loss | undefined {
+  const [first] = links;
+  if (first === undefined || links.some(({ isUp, hasCarrier }) => isUp && hasCarrier)) return undefined;
+  const remedy = first.isUp ? "has no carrier: check its cable or switch" : `is down: ip link set ${first.name} up`;
+  return { code: "link_down", reason: `${first.name}, the link into its network, ${remedy}` };
+}

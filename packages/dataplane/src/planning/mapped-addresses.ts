@@ -1,0 +1,36 @@
+import { contains, overlaps, without } from "@arctic/core/match";
+import { type Cidr, moved, outermost } from "../addresses/cidr.ts";
+import type { RouteTable, Rule } from "../contract/route-table.ts";
+
+/** Rewrites lists of addresses for packets on one side of the mapping. */
+
+/** Adds the mapped addresses of those parts that lie in a mapped network. */
+export function withMapped({ mapped }: RouteTable, networks: readonly Cidr[]): Cidr[] {
+  const parts = mapped.flatMap(({ real, seen }) => partsIn(real, networks).map((part) => moved(part, real, seen)));
+  return [...networks, ...parts];
+}
+
+/** The rules for packets that have this site's real addresses. The table's own list if nothing is mapped. */
+export function realRules({ mapped, rules }: RouteTable): readonly Rule[] {
+  if (mapped.length === 0) return rules;
+  const reals = mapped.map(({ real }) => real);
+  const own = (list: readonly Cidr[]): Cidr[] =>
+    mapped.flatMap(({ real, seen }) => partsIn(seen, list).map((part) => moved(part, seen, real)));
+  const holes = mapped.flatMap(({ real, seen }) => [real, seen]);
+  const lists = new Set(rules.flatMap(({ sources, destinations }) => [sources, destinations]));
+  const here = new Map(
+    [...lists].map((list) => [list, outermost([...list.flatMap((one) => without(one, holes)), ...own(list)])]),
+  );
+  return rules.flatMap((rule) => {
+    const { sources, destinations } = rule;
+    // Another site may have this one's real addresses. Its clients come here, but this site's never go there.
+    const lookalikes = reals.flatMap((real) => partsIn(real, sources));
+    return [
+      { ...rule, sources: here.get(sources) ?? [], destinations: here.get(destinations) ?? [] },
+      { ...rule, sources: outermost(lookalikes), destinations: outermost(own(destinations)) },
+    ];
+  });
+}
+
+const partsIn = (whole: Cidr, networks: readonly Cidr[]): Cidr[] =>
+  networks.filter((one) => overlaps(whole, one)).map((one) => (contains(one, whole) ? whole : one));

@@ -1,0 +1,65 @@
+import { contains, overlaps } from "@arctic/core/match";
+import { type Cidr, formatAddress, formatCidr, type IpAddress, isInCidr, outermost } from "../addresses/cidr.ts";
+import type { Site } from "../contract/gateway-report.ts";
+import type { RouteTable } from "../contract/route-table.ts";
+import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./host-info.ts";
+import { addressesOn, connectedNetworksOf, isContainerLink, isForeignLink, isTunnelLink } from "./host-links.ts";
+
+/** Which of the host's links lead into its site, and which lead out of it. */
+
+type Host = Pick<HostInfo, "links" | "routes">;
+type Networks = Pick<RouteTable, "networks">;
+
+/** The links that have a default route, and no address in one of the host's networks. A one-armed host has none. */
+export function outwardLinks({ networks }: Networks, host: Host): ReadonlySet<string> {
+  const isInside = (address: IpAddress): boolean => networks.some(({ real }) => isInCidr(real, address));
+  const inward = new Set(host.links.filter((link) => addressesOn(link).some(isInside)).map(({ name }) => name));
+  return new Set([...uplinksOf(host)].filter((name) => !inward.has(name)));
+}
+
+export const leadsOutward = ({ links }: HostRoute, outward: ReadonlySet<string>): boolean =>
+  links.length > 0 && links.every((link) => outward.has(link));
+
+/** The host's networks that a default route would send out of the site. A host without another LAN may reach them that way. */
+export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
+  const uplinks = uplinksOf(host);
+  const outward = outwardLinks(table, host);
+  const hasLan = host.links.some(
+    (link) =>
+      isForeignLink(link) &&
+      !(uplinks.has(link.name) || isContainerLink(link) || isTunnelLink(link)) &&
+      addressesOn(link).length > 0,
+  );
+  const isRouted = (real: Cidr): boolean =>
+    host.routes.some(({ network, links, selectors }) => {
+      const isUsable = selectors?.length !== 0 && (network.prefix > 0 || links.some((link) => !outward.has(link)));
+      return isUsable && contains(network, real);
+    });
+  return hasLan ? table.networks.map(({ real }) => real).filter((real) => !isRouted(real)) : [];
+}
+
+/** Pure. */
+export function siteOf(table: Networks, host: Host, { isInPlace }: HostConfig): Omit<Site, "faults"> {
+  const outward = outwardLinks(table, host);
+  const links = host.links.filter((link) => addressesOn(link).length > 0 && !link.isLoopback);
+  const lans = [
+    ...connectedNetworksOf(host.links).filter(({ link }) => !outward.has(link.name)),
+    // Two halves of all addresses are a VPN's way to replace the default route.
+    ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some((link) => !outward.has(link))),
+  ].map(({ network }) => network);
+  return {
+    links: links.map(({ name, addresses }) => ({
+      ...{ name, is_uplink: outward.has(name) },
+      addresses: addresses.map(({ cidr }) => cidr).filter((cidr) => !cidr.startsWith("fe80:")),
+    })),
+    lans: outermost(lans.filter((lan) => !overlaps(LINK_LOCAL, lan))).map(formatCidr),
+    port_forwards: isInPlace
+      ? []
+      : links
+          .filter(({ name }) => outward.has(name))
+          .flatMap(addressesOn)
+          .map(formatAddress),
+  };
+}
+
+const LINK_LOCAL: Cidr = { family: 6, network: 0xfe80n << 112n, prefix: 10 };
