@@ -18,15 +18,44 @@ export {
   type Verdict,
 } from "./access/access.ts";
 export { approvedRoutes } from "./access/approval.ts";
+export {
+  type Followed,
+  followConnection,
+  type Hop,
+  type HopLeg,
+  type HopVerdict,
+  type Topology,
+} from "./access/follow.ts";
+export {
+  faultsOf,
+  type Gateway,
+  type GatewayRecords,
+  type Gateways,
+  gatewaysFrom,
+  hasFeature,
+  hostRoutesInto,
+  rulesAsCarried,
+  twinAddresses,
+} from "./access/gateways.ts";
 export * from "./access/match.ts";
+export {
+  atItsSite,
+  matchesAt,
+  type Pair,
+  pairsOf,
+  type SelectedMatch,
+} from "./access/matches-at-gateway.ts";
+export { obstaclesTo } from "./access/obstacles.ts";
 export {
   APPROVALS_REQUIRED,
   type Authored,
   foundClosedCluster,
+  noProxyValue,
   Policy,
   type PolicySource,
   policyBody,
   type Subject,
+  signNoProxy,
   signPolicy,
 } from "./access/policy.ts";
 export { readName, readPorts, readSelector } from "./access/readers.ts";

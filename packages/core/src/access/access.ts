@@ -34,6 +34,8 @@ export interface ResolvedRule {
   readonly from: readonly Selection[];
   readonly to: readonly Selection[];
   readonly ports: Match["ports"];
+  /** False if its TCP takes the tunnel unchanged. */
+  readonly proxy?: false;
 }
 
 /** Clients in one network, or in a part of it, may connect to servers in another. */
@@ -81,12 +83,13 @@ export class Access {
   }
 
   /** The rule with its names resolved. Clients on the internet never connect. */
-  resolve({ name, from, to, ports }: Rule): ResolvedRule {
+  resolve({ name, from, to, ports, proxy }: Rule): ResolvedRule {
     return {
       name,
       from: from.map((selector) => this.select(selector)).filter(({ networks }) => !networks[0]?.isInternet),
       to: to.map((selector) => this.select(selector)),
       ports: joinPorts([ports?.flatMap((text) => parsePorts(text) ?? [])]),
+      ...(proxy === false && { proxy }),
     };
   }
 

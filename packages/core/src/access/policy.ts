@@ -1,5 +1,6 @@
 /** From operators' policy records to what is in force: for each subject, the latest record that counts. */
 import { type Millis, rfc3339FromMs } from "../base/time.ts";
+import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
 import { type ClientId, type ClusterId, founderOf, type PeerId, ulidOf } from "../identity/id.ts";
@@ -11,7 +12,7 @@ import { Access } from "./access.ts";
 import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
 
 /** What a policy record is about. An approval is named by its service's id. */
-export type Subject = `${"network" | "rule" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
+export type Subject = `${"network" | "rule" | "proxy" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
 
 /** Once a record of this subject counts, every service needs an approval. */
 export const APPROVALS_REQUIRED = "setting:approvals";
@@ -52,7 +53,9 @@ export class Policy {
       this.#latestBySubject.set(policySubjectOf(record.id), { record, author });
     }
     this.networks = this.#valuesOf("network:", networkShape);
-    this.rules = this.#valuesOf("rule:", ruleShape).sort((a, b) => (a.name < b.name ? -1 : 1));
+    this.rules = this.#valuesOf("rule:", ruleShape)
+      .map((rule) => (this.#isUnproxied(rule.name) ? { ...rule, proxy: false } : rule))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
     const founder = founderOf(cluster.id);
     const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
     this.requiresApproval = founding?.body.requires_approval === true || this.#latestBySubject.has(APPROVALS_REQUIRED);
@@ -73,6 +76,14 @@ export class Policy {
   /** The date of a subject's latest record, or 0. The next one must be later. */
   changedAt(subject: Subject): Millis {
     return versionAt(this.#latestBySubject.get(subject)?.record.version ?? 0);
+  }
+
+  #isUnproxied(name: string): boolean {
+    const [rule, proxy] = [`rule:${name}`, `proxy:${name}`].map(
+      (subject) => this.#latestBySubject.get(subject)?.record,
+    );
+    if (rule === undefined || proxy === undefined) return false;
+    return canonicalJson(proxy.body) === canonicalJson(policyBody(noProxyValue(rule)));
   }
 
   #valuesOf<T>(prefix: string, shape: Shape<T>): (T & Authored & { name: string })[] {
@@ -102,6 +113,20 @@ export function signPolicy(by: Decider, subject: Subject, value: object | undefi
   // Peers of 0.2 keep the 256 lowest ids of an owner. With a falling stamp these are the latest records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
   return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, { body: policyBody(value) });
+}
+
+/**
+ * Signs that the TCP of a rule takes the tunnel. Peers of 0.3 discard a rule with an unknown field, so this is a record of its own.
+ * It names the rule's record by its signature, so no other record of that rule's name inherits it.
+ */
+export function signNoProxy(by: Decider, rule: SignedRecord): SignedRecord {
+  const name = policySubjectOf(rule.id).slice("rule:".length);
+  return signPolicy({ ...by, now: versionAt(rule.version), after: 0 }, `proxy:${name}`, noProxyValue(rule));
+}
+
+/** The value that {@link signNoProxy} signs. */
+export function noProxyValue({ signature }: SignedRecord): object {
+  return { proxy: false, rule_signature: signature };
 }
 
 /** The body of the record that {@link signPolicy} signs. */

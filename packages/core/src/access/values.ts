@@ -37,6 +37,8 @@ export interface Rule {
   readonly to: readonly string[];
   /** Absent: every protocol. */
   readonly ports?: readonly string[] | undefined;
+  /** False if its TCP takes the tunnel unchanged, even if other rules allow it too. */
+  readonly proxy?: boolean | undefined;
 }
 
 /** As a side of a rule: every network except the internet. */

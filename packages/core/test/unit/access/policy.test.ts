@@ -1,5 +1,6 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Policy, type Subject, signPolicy } from "../../../src/access.ts";
+import { Policy, type Subject, signNoProxy, signPolicy } from "../../../src/access.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import type { OperatorKey } from "../../../src/identity/identity.ts";
 import type { LiveRecord, SignedRecord } from "../../../src/registry/record.ts";
@@ -41,6 +42,32 @@ describe("policy records", () => {
     expect(seen).toEqual([["tcp/1"], ["tcp/2"], [], ["tcp/3"]]);
     network.advance(MINUTE_MS);
     expect(portsAt(bob)).toEqual(["tcp/3"]);
+  });
+
+  it("take the proxy from one record of a rule only, whichever records have arrived and in whatever order", () => {
+    const { network, alice } = cluster();
+    const edit = fc.record({ byAnn: fc.boolean(), at: fc.nat(3), kind: fc.constantFrom("delete", "proxy", "direct") });
+    const edits = fc.uniqueArray(edit, { selector: ({ byAnn, at }) => `${byAnn} ${at}`, minLength: 2 });
+    const arrivals = edits.chain((all) => {
+      const records = all.flatMap(({ byAnn, at, kind }) => {
+        const signer = by(byAnn ? ann : alice.operator, network.now + at);
+        const rule = signPolicy(signer, "rule:web", kind === "delete" ? undefined : web(kind === "direct" ? 23 : 80));
+        return kind === "direct" ? [rule, signNoProxy(signer, rule)] : [rule];
+      }) as LiveRecord[];
+      return fc.shuffledSubarray(records).map((some) => ({ some, records }));
+    });
+    const ruleFrom = (records: readonly LiveRecord[]) => {
+      const registry = { live: (kind: string) => (kind === "policy" ? records : []) };
+      const [rule] = new Policy({ registry, cluster: alice.node.cluster }).rules;
+      return rule === undefined ? "none" : `${rule.ports} ${rule.proxy}`;
+    };
+    fc.assert(
+      fc.property(arrivals, ({ some, records }) => {
+        expect(ruleFrom(some)).not.toBe("tcp/80 false");
+        expect(["none", "tcp/80 undefined", "tcp/23 false"]).toContain(ruleFrom(records));
+      }),
+      { numRuns: 40 },
+    );
   });
 
   it("need the scope of their subject, and no peer writes one", () => {

@@ -1,0 +1,181 @@
+/** Follows a connection from gateway to gateway, and puts the result into words. Each verdict on the way is the data plane's. */
+import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
+import type { PeerId } from "../identity/id.ts";
+import { type Access, isCarried, type Site } from "./access.ts";
+import { faultsOf, type Gateways } from "./gateways.ts";
+import type { Traffic } from "./match.ts";
+
+/** A way from one host to another, for a service or into a network. */
+export interface HopLeg {
+  readonly serviceId: string;
+  readonly name?: string;
+  readonly peerId: string;
+  /** True if it carries what rules allow, and false for a service. */
+  readonly byRules?: boolean | undefined;
+  readonly refuse?: string;
+}
+
+/** What one host does with a connection. `ignored`: the host's own routes take it. */
+export type HopVerdict =
+  | { readonly type: "refused" | "ignored"; readonly reason: string; readonly leg?: HopLeg | undefined }
+  | {
+      readonly type: "carried";
+      /** The alternatives, in the order of their priority. */
+      readonly legs: readonly [HopLeg, ...HopLeg[]];
+      readonly source: IpAddress;
+      readonly destination: IpAddress;
+    };
+
+/** A host on a connection's way. */
+export interface Hop {
+  /** Decides a connection from its own site, or one that arrives by the leg with this id. */
+  decide(traffic: Traffic, serviceId?: string): HopVerdict;
+  /** The address that a machine has at this host's site. */
+  atItsSite(address: IpAddress): IpAddress;
+  isHostAddress(address: IpAddress): boolean;
+  /** False if its verdicts lack some of its addresses or settings. */
+  readonly isFullyKnown: boolean;
+}
+
+/** The cluster that a connection crosses. */
+export interface Topology {
+  readonly access: Access;
+  readonly gateways: Gateways;
+  /** The source peers of all services. */
+  readonly serviceSources: readonly PeerId[];
+  hopAt(peer: PeerId): Hop;
+  isDown(peer: PeerId): boolean;
+}
+
+/** Whether a connection passes. */
+export interface Followed {
+  readonly is_allowed: boolean;
+  /** The networks of its two ends. */
+  readonly from: string | undefined;
+  readonly to: string | undefined;
+  readonly rules: string[];
+  readonly services: string[];
+  /** The verdict for a person, with what to do. */
+  readonly reason: string;
+}
+
+/** Follows a connection whose addresses are those that other sites use. Pure. */
+export function followConnection(traffic: Traffic, topology: Topology): Followed {
+  const { from, to, rules: allowing } = topology.access.check(traffic);
+  const lan = from?.isInternet ? undefined : from;
+  const outcomes = entriesFor(traffic, lan, topology).map((entry) =>
+    outcomeFrom(entry, { traffic, lan, to }, topology),
+  );
+  // The clients of a network use its first gateway that works. Any other client may be behind the source of any service.
+  const first = lan
+    ? outcomes[0]
+    : (outcomes.find(({ type }) => type === "carried") ?? outcomes.find(({ type }) => type === "refused"));
+  const ends = { from: from?.name, to: to?.name };
+  const notes = [...new Set(first?.notes)];
+  if (first?.type !== "carried") {
+    const refusal = first?.type === "refused" ? first.reason : whyIgnored({ traffic, lan, to }, first?.reason);
+    return {
+      is_allowed: false,
+      ...ends,
+      rules: [],
+      services: [],
+      reason: [`not allowed: ${refusal}`, ...notes].join("; "),
+    };
+  }
+  const rules = lan && to && isCarried(lan, to) ? [...allowing] : [];
+  const by = [...rules.map((name) => `the rule ${name}`), ...first.services.map((name) => `the service ${name}`)];
+  const others = outcomes.flatMap(({ type, reason }) => (lan && type !== "carried" ? `but ${reason}` : []));
+  const reason = [`allowed by ${by.join(", ")}`, ...others, ...notes].join("; ");
+  return { is_allowed: true, ...ends, rules, services: first.services, reason };
+}
+
+/** The hosts that may get the client's packets. A gateway's own programs use only that gateway. */
+function entriesFor({ source }: Traffic, lan: Site | undefined, topology: Topology): PeerId[] {
+  const entries = inOrderOfUse([...new Set(lan?.peer_ids ?? topology.serviceSources)], lan, topology);
+  const own = entries.find((peer) => {
+    const hop = topology.hopAt(peer);
+    return hop.isHostAddress(hop.atItsSite(source));
+  });
+  return own === undefined ? entries : [own];
+}
+
+/** Hosts that are down, or that refuse the network, give way to the others. */
+function inOrderOfUse(peers: readonly PeerId[], network: Site | undefined, { gateways, isDown }: Topology): PeerId[] {
+  const isFaulty = (peer: PeerId) => network && (gateways(peer).problem ?? faultsOf(network, gateways(peer))[0]);
+  const rank = (peer: PeerId) => (isFaulty(peer) ? 2 : Number(isDown(peer)));
+  return peers.toSorted((a, b) => rank(a) - rank(b));
+}
+
+interface Asked {
+  readonly traffic: Traffic;
+  /** The client's network. */
+  readonly lan: Site | undefined;
+  readonly to: Site | undefined;
+}
+
+interface Outcome {
+  readonly type: HopVerdict["type"];
+  readonly reason: string;
+  readonly services: string[];
+  /** What makes the verdict less than certain. */
+  readonly notes: readonly string[];
+}
+
+/** A service's exit may pass a connection on to another site's network. */
+const MAX_HOPS = 8;
+
+function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topology): Outcome {
+  const { gateways, hopAt } = topology;
+  const [services, visited]: [string[], PeerId[]] = [[], [first]];
+  const ended = (type: Outcome["type"], reason = ""): Outcome => ({
+    ...{ type, services, notes: visited.flatMap((peer) => notesOn(peer, topology)) },
+    reason: `at ${gateways(visited.at(-1) ?? first).name}, ${reason}`,
+  });
+  let [entry, flow] = [first, { ...traffic, source: hopAt(first).atItsSite(traffic.source) }];
+  while (visited.length <= MAX_HOPS) {
+    const near = hopAt(entry).decide(flow);
+    const isByService = near.type === "carried" && near.legs[0].byRules !== true;
+    if (near.type === "ignored" && services.length > 0) return ended("carried");
+    // Rules do not apply to a client outside the networks.
+    const isByRules = near.type === "refused" ? near.leg?.byRules !== false : !isByService;
+    if (isByRules && services.length === 0 && lan === undefined) return ended("ignored");
+    const { problem } = gateways(entry);
+    if (!isByService && problem !== undefined) return ended("refused", problem);
+    if (near.type !== "carried") return ended(near.type, near.reason);
+    const usable = near.legs.flatMap(({ peerId, refuse }) => (refuse === undefined ? (peerId as PeerId) : []));
+    const [chosen] = inOrderOfUse(usable, isByService ? undefined : to, topology);
+    const leg = near.legs.find(({ peerId, refuse }) => peerId === chosen && refuse === undefined) ?? near.legs[0];
+    const exit = leg.peerId as PeerId;
+    visited.push(exit);
+    if (isByService) services.push(leg.name ?? leg.serviceId);
+    const far = hopAt(exit).decide({ ...flow, source: near.source }, leg.serviceId);
+    if (far.type !== "carried") return ended("refused", far.reason);
+    if (!isByService || to === undefined || to.isInternet || to.peer_ids.includes(exit)) return ended("carried");
+    [entry, flow] = [exit, { ...flow, source: far.source, destination: far.destination }];
+  }
+  return ended("refused", "the services form a loop: see arctic services list");
+}
+
+function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] {
+  const { name, problem } = gateways(peer);
+  if (isDown(peer)) return [`${name} is down`];
+  if (problem !== undefined || hopAt(peer).isFullyKnown) return [];
+  return [
+    `${name} has not reported all its addresses and exit settings, so its own verdict may differ: arctic trace tries the connection`,
+  ];
+}
+
+/** Why no gateway takes a connection, in the terms of networks. `said` is the entry's own reason. */
+function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
+  const [source, destination] = [traffic.source, traffic.destination].map(formatAddress);
+  if (from === undefined)
+    return `${source} is in no network of the cluster, and no service takes it: see arctic networks list, and give the mapped address if its network has one`;
+  if (to === undefined) return `${destination} is in no network of the cluster; ${said}`;
+  if (!isCarried(from, to))
+    return "both addresses are at one site, whose gateway routes and filters this traffic by itself";
+  if (to.isInternet)
+    return `no rule sends ${source} in ${from.name} to ${destination} in ${to.name}, or its gateway is in that network itself: arctic access allow --from ${from.name} --to ${to.name}`;
+  if (isInCidr(parseCidr(from.cidr) ?? from.addresses, traffic.destination))
+    return `${destination} is also an address at the site of ${from.name}, so it stays there: map ${to.name} too, with arctic networks update ${to.name} --as CIDR`;
+  return said;
+}

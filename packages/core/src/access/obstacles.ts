@@ -1,0 +1,161 @@
+/** Finds what keeps a valid rule from taking effect, and says what to do about it. */
+import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
+import { type Access, isCarried, type ResolvedRule, type Selection, type Site } from "./access.ts";
+import { faultsOf, type Gateway, type Gateways, ownAddressesIn } from "./gateways.ts";
+import { contains, formatPorts, overlaps } from "./match.ts";
+import type { Rule } from "./values.ts";
+
+/** The global unicast addresses of IPv6 (RFC 4291). */
+const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };
+
+const MAX_LISTED = 3;
+
+/** Why the rule, or a part of it, has no effect. Each text is a sentence for a person, in which "it" is the rule. */
+export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
+  const invalid = access.problemOfRule(given);
+  if (invalid !== undefined) return [`it ${invalid}`];
+  const rule = access.resolve(given);
+  const [from, to] = [networksOf(rule.from), networksOf(rule.to)];
+  if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
+    return ["it has only IPv4 on one side and only IPv6 on the other: name networks of one family on both sides"];
+  const clients = from.filter((client) => to.some((server) => isCarried(client, server)));
+  const servers = to.filter((server) => from.some((client) => isCarried(client, server)));
+  if (clients.length === 0)
+    return [
+      "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site",
+    ];
+  const obstacles = [
+    ...[clients, servers].flatMap((side) => unusable(side, gateways)),
+    ...hiddenTargets(rule, clients, access),
+    ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
+    ...ipv6Bypasses(rule, clients, access, gateways),
+  ];
+  const texts = [...new Set(obstacles)];
+  return texts.length > MAX_LISTED ? [...texts.slice(0, MAX_LISTED), `and ${texts.length - MAX_LISTED} more`] : texts;
+}
+
+function networksOf(side: readonly Selection[]): Site[] {
+  return [...new Set(side.flatMap(({ networks }) => networks))];
+}
+
+/** The networks that no gateway carries. An invited site is no obstacle while the side has other networks. */
+function unusable(side: readonly Site[], gateways: Gateways): string[] {
+  const joined = side.filter(({ peer_ids }) => !peer_ids.every((peer) => gateways(peer).isAwaited));
+  return (joined.length > 0 ? joined : side).flatMap((network) => {
+    const reasons = network.peer_ids.map(gateways).map((one) => one.problem ?? faultsOf(network, one)[0]);
+    return reasons.includes(undefined) ? [] : `it has no effect for ${network.name}, because ${reasons[0]}`;
+  });
+}
+
+/** A site's own addresses stay at that site, so its clients cannot reach another network that has them. */
+function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Access): string[] {
+  return namesakesIn(access).flatMap(({ lan, real, target }) => {
+    const client = clients.find(
+      (one) => isCarried(one, target) && one.peer_ids.some((id) => lan.peer_ids.includes(id)),
+    );
+    const isNamed = rule.to.some(
+      ({ networks, addresses }) => networks.includes(target) && addresses.some((part) => overlaps(part, real)),
+    );
+    if (client === undefined || !isNamed) return [];
+    return `it cannot lead from ${client.name} to ${target.name}, because ${lan.cidr} is also at the clients' own site: map ${target.name} too, with arctic networks update ${target.name} --as CIDR`;
+  });
+}
+
+/** A mapped network, and a network that other sites know by the real addresses of the first. */
+interface Namesakes {
+  readonly lan: Site;
+  readonly real: Cidr;
+  readonly target: Site;
+}
+
+/** The search compares all pairs of networks, and every rule needs its result. */
+const namesakesByAccess = new WeakMap<Access, Namesakes[]>();
+
+function namesakesIn(access: Access): Namesakes[] {
+  const found =
+    namesakesByAccess.get(access) ??
+    access.networks.flatMap((lan) => {
+      const real = lan.as === undefined ? undefined : parseCidr(lan.cidr);
+      if (real === undefined) return [];
+      return access.networks
+        .filter((target) => !target.isInternet && overlaps(target.addresses, real))
+        .map((target) => ({ lan, real, target }));
+    });
+  namesakesByAccess.set(access, found);
+  return found;
+}
+
+function keptProxy(networks: readonly Site[], gateways: Gateways): string[] {
+  const outdated = networks.flatMap(({ peer_ids }) => peer_ids.map(gateways)).filter((one) => one.needsProxy);
+  const names = [...new Set(outdated.map(({ name }) => name))].join(", ");
+  return names === ""
+    ? []
+    : [`its TCP still takes the proxy to and from ${names}: upgrade Arctic there, both agent and data plane`];
+}
+
+/** Clients prefer IPv6. If their link has a global prefix that no rule sends to `::/0`, they keep their site's own way out. */
+function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Access, gateways: Gateways): string[] {
+  const internets = rule.to.filter(isWholeInternet).flatMap(({ networks }) => networks);
+  return clients.flatMap((lan) => {
+    const internet = internets.find((one) => isCarried(lan, one));
+    if (internet === undefined) return [];
+    const prefixes = lan.peer_ids.flatMap((peer) => globalPrefixesBeside(lan, gateways(peer)));
+    return prefixes
+      .filter((prefix) => !isSentToInternet(prefix, lan, access))
+      .map((prefix) => {
+        const commands = commandsForIpv6({ rule, lan, prefix, internet }, access, gateways).join(" && ");
+        return `the IPv6 traffic of ${lan.name} (${formatCidr(prefix)}) goes round it, by the site's own uplink. To send that through ${internet.name}'s gateway too: ${commands}`;
+      });
+  });
+}
+
+function isWholeInternet({ selector, networks }: Selection): boolean {
+  return networks[0]?.isInternet === true && (parseCidr(selector)?.prefix ?? 0) === 0;
+}
+
+/** The global IPv6 prefixes of the gateway's links into a network. */
+function globalPrefixesBeside(lan: Site, gateway: Gateway): Cidr[] {
+  return gateway.links
+    .filter((link) => ownAddressesIn(lan, { ...gateway, links: [link] }).length > 0)
+    .flatMap(({ addresses }) => addresses.flatMap((text) => networkOf(text) ?? []))
+    .filter((prefix) => prefix.prefix < 128 && contains(GLOBAL_IPV6, prefix));
+}
+
+/** The network that a prefix belongs to at the site of `lan`. */
+function networkWith(prefix: Cidr, lan: Site, { networks }: Access): Site | undefined {
+  return networks.find(
+    ({ cidr, addresses, isInternet, peer_ids }) =>
+      !isInternet && peer_ids.some((id) => lan.peer_ids.includes(id)) && overlaps(parseCidr(cidr) ?? addresses, prefix),
+  );
+}
+
+function isSentToInternet(prefix: Cidr, lan: Site, access: Access): boolean {
+  const named = networkWith(prefix, lan, access);
+  return access.rules.some(
+    ({ from, to }) =>
+      to.some((side) => isWholeInternet(side) && side.networks[0]?.addresses.family === 6) &&
+      from.some(({ networks }) => named !== undefined && networks.includes(named)),
+  );
+}
+
+interface Bypass {
+  readonly rule: ResolvedRule;
+  readonly lan: Site;
+  readonly prefix: Cidr;
+  readonly internet: Site;
+}
+
+function commandsForIpv6({ rule, lan, prefix, internet }: Bypass, access: Access, gateways: Gateways): string[] {
+  const commands: string[] = [];
+  const add = (cidr: string, like: Site): string => {
+    let name = `${like.name.slice(0, 56)}-v6`;
+    for (let n = 2; access.select(name).networks.length > 0; n += 1) name = `${like.name.slice(0, 56)}-v6-${n}`;
+    const peers = like.peer_ids.map((peer) => (/^[\w.-]+$/.test(gateways(peer).name) ? gateways(peer).name : peer));
+    commands.push(`arctic networks add ${cidr} --peer ${peers.join(",")} --name ${name}`);
+    return name;
+  };
+  const from = networkWith(prefix, lan, access)?.name ?? add(formatCidr(prefix), lan);
+  const to = access.networks.find(({ cidr }) => cidr === "::/0")?.name ?? add("::/0", internet);
+  const ports = rule.ports === undefined ? "" : ` --ports ${rule.ports.map(formatPorts).join(",")}`;
+  return [...commands, `arctic access allow --from ${from} --to ${to}${ports}`];
+}

@@ -1,0 +1,96 @@
+import { describe, expect, it } from "vitest";
+import { Access, type Gateway, type Network, obstaclesTo, type Rule, rulesAsCarried } from "../../../src/access.ts";
+import { formatCidr } from "../../../src/encoding/cidr.ts";
+import type { PeerId } from "../../../src/identity/id.ts";
+
+const network = (name: string, cidr: string, peers: string, as?: string): Network => ({
+  ...{ name, cidr, as, peer_ids: peers.split(",") as PeerId[], groups: [], masquerade: false },
+});
+const NETWORKS = [
+  network("hq", "10.1.0.0/24", "paris"),
+  network("voice", "10.1.1.0/24", "paris"),
+  network("hq6", "fd01::/64", "paris"),
+  network("lyon", "10.2.0.0/24", "l1,l2"),
+  network("nice", "10.3.0.0/24", "n1"),
+  network("internet", "0.0.0.0/0", "paris"),
+];
+const rule = (from: string, to: string, more: Partial<Rule> = {}): Rule => ({
+  name: to,
+  from: [from],
+  to: [to],
+  ...more,
+});
+type Changes = Readonly<Record<string, Partial<Gateway>>>;
+const gatewaysWith = (changes: Changes) => (name: string) => ({
+  name,
+  needsProxy: false,
+  links: [],
+  faults: [],
+  ...changes[name],
+});
+
+function obstacles(rules: readonly Rule[], changes: Changes = {}, more: readonly Network[] = []): string {
+  return obstaclesTo(rules[0] as Rule, new Access([...NETWORKS, ...more], rules), gatewaysWith(changes)).join("; ");
+}
+
+describe("a rule says that it cannot take effect", () => {
+  it.each([
+    ["lyon", "hq6", /one family/],
+    ["hq", "voice", /both sides at one gateway/],
+    ["hq", "internet", /both sides at one gateway/],
+    ["lyon", "hq", /^$/],
+    ["all", "all", /^$/],
+  ])("by its networks: %s to %s", (from, to, text) => expect(obstacles([rule(from, to)])).toMatch(text));
+
+  it("if no gateway of one of its networks works", () => {
+    const old = { problem: "it is old" };
+    expect(obstacles([rule("all", "hq")], { l1: old })).toBe("");
+    expect(obstacles([rule("all", "hq")], { l1: old, l2: old })).toBe("it has no effect for lyon, because it is old");
+    expect(obstacles([rule("nice", "hq")], { l1: old, l2: old })).toBe("");
+  });
+
+  it("for an invited site only if its side has no other", () => {
+    const changes = { n1: { problem: "it has not joined", isAwaited: true } };
+    expect(obstacles([rule("all", "hq")], changes)).toBe("");
+    expect(obstacles([rule("nice", "hq")], changes)).toMatch(/has not joined/);
+  });
+
+  it("towards the addresses of the clients' own site, but not back", () => {
+    const twin = [network("metz", "10.3.0.0/24", "m1", "10.203.0.0/24")];
+    expect(obstacles([rule("metz", "nice")], {}, twin)).toMatch(/networks update nice --as/);
+    expect(obstacles([rule("nice", "metz")], {}, twin)).toBe("");
+  });
+});
+
+describe("a rule to the internet", () => {
+  const linked = (...links: string[][]) => ({ n1: { links: links.map((addresses) => ({ addresses })) } });
+  const dualStack = linked(["10.3.0.1/24", "2001:db8:3::1/64"]);
+  const out = rule("nice", "internet");
+
+  it("names the commands that bring the clients' IPv6 along, until all have run", () => {
+    const six = [network("nice-v6", "2001:db8:3::/64", "n1"), network("internet-v6", "::/0", "paris")];
+    const allow = "arctic access allow --from nice-v6 --to internet-v6";
+    expect(obstacles([out], dualStack)).toContain(
+      `: arctic networks add 2001:db8:3::/64 --peer n1 --name nice-v6 && arctic networks add ::/0 --peer paris --name internet-v6 && ${allow}`,
+    );
+    expect(obstacles([out, rule("nice", "internet-v6")], dualStack, six)).toContain(`: ${allow}`);
+    expect(obstacles([out, rule("nice-v6", "internet-v6")], dualStack, six)).toBe("");
+  });
+
+  it("minds neither private prefixes nor those of other links", () => {
+    expect(obstacles([out], linked(["10.3.0.1/24", "fd03::1/64", "fe80::1/64"], ["2001:db8::1/64"]))).toBe("");
+  });
+});
+
+it("a rule goes without the proxy only between networks whose gateways all can", () => {
+  const rules = [rule("all", "hq", { proxy: false })];
+  const changes = { l2: { needsProxy: true } };
+  const carried = rulesAsCarried(new Access(NETWORKS, rules), gatewaysWith(changes));
+  const hasLyon = carried.map(({ from, proxy }) => [proxy, from[0]?.addresses.map(formatCidr).includes("10.2.0.0/24")]);
+  expect(hasLyon).toEqual([
+    [undefined, true],
+    [false, false],
+  ]);
+  expect(carried[1]?.from[0]?.addresses.map(formatCidr)).toContain("10.3.0.0/24");
+  expect(obstacles(rules, changes)).toMatch(/proxy to and from l2: upgrade/);
+});
