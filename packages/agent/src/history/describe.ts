@@ -7,7 +7,7 @@ export type Settings = Readonly<Record<string, unknown>>;
 export function differencesOf(before: Settings, after: Settings, nameOf: (id: string) => string): string[] {
   const textOf = (value: unknown) => (typeof value === "string" ? nameOf(value) : plainText(value)) || "none";
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((field) => {
-    const [old, next] = [before[field], after[field]];
+    const [old, next] = [before, after].map((settings) => settings[field] ?? (field === "proxy" || undefined));
     if (JSON.stringify(old) === JSON.stringify(next)) return [];
     const label = labelOf(field);
     if (!Array.isArray(old ?? next) || !Array.isArray(next ?? old)) return `${label}: ${textOf(old)} → ${textOf(next)}`;
@@ -23,7 +23,7 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
 /** The settings that say something, such as `target_peer: lyon`. */
 export function settingsText(settings: Settings, nameOf: (id: string) => string): string[] {
   return Object.entries(settings).flatMap(([field, value]) => {
-    const texts = [value].flat().filter(Boolean);
+    const texts = [value].flat().filter((one) => one || (one === false && field === "proxy"));
     if (field === "name" || texts.length === 0) return [];
     const list = texts.map((one) => (typeof one === "string" ? nameOf(one) : plainText(one)));
     return `${labelOf(field)}: ${shortList(list)}`;

@@ -1,27 +1,32 @@
 import type { PeerId } from "@arctic/core";
-import type {
-  DataplaneClient,
-  DataplaneIdentity,
-  NetworkPlan,
-  Observation,
-  ServiceObservation,
-  UplinkObservation,
+import {
+  ControlError,
+  type DataplaneClient,
+  type DataplaneIdentity,
+  type GatewayReport,
+  type NetworkPlan,
+  type Observation,
+  type ProbedMachines,
+  type ServiceObservation,
+  type UplinkObservation,
 } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
+import { planForOldDataplane } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
 
 /** The part of the control socket's client that the rounds use. */
-export type DataplaneLink = Pick<DataplaneClient, "identity" | "apply" | "observe" | "onClose" | "close">;
+export type DataplaneLink = Pick<DataplaneClient, "identity" | "apply" | "observe" | "gateway" | "onClose" | "close">;
 
 export interface DataplaneSyncOptions {
   readonly connect: () => Promise<DataplaneLink>;
   readonly plan: () => NetworkPlan;
+  readonly twins: () => readonly ProbedMachines[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Called with the data plane's public keys after each connect, and when they change. */
-  readonly onIdentity: (identity: DataplaneIdentity) => void;
+  /** Called with the data plane's public keys after each connect, and when they change. `isOld`: it is of 0.3. */
+  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean) => void;
   /** Called when the state of services may have changed. */
   readonly onObserved: () => void;
 }
@@ -53,6 +58,8 @@ const REAPPLY_EVERY_MS = 60_000;
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
   #link: DataplaneLink | undefined;
+  /** The data plane's last report on this site. `unsupported` if it is of 0.3. */
+  #gateway: GatewayReport | "unsupported" | undefined;
   #status: DataplaneStatus = { type: "absent", reason: "the agent has not reached arctic-dataplane yet" };
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
@@ -96,6 +103,10 @@ export class DataplaneSync {
   /** The packets that no access rule allowed. `undefined` if this host is the gateway of no network. */
   get deniedPackets(): number | undefined {
     return this.#deniedPackets;
+  }
+
+  get gateway(): GatewayReport | "unsupported" | undefined {
+    return this.#gateway;
   }
 
   /** The services of the last applied plan, also those that follow from networks and rules. */
@@ -157,7 +168,7 @@ export class DataplaneSync {
     const link = this.#link;
     if (link === undefined) return;
     try {
-      this.#updateObservation(await this.#applyOrObserve(link));
+      this.#updateObservation(await this.#applyOrObserve(link).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
     } catch (error) {
       this.#refused(link, messageOf(error));
@@ -168,6 +179,8 @@ export class DataplaneSync {
   async #connect(): Promise<void> {
     const link = await this.#options.connect();
     const identity = await identityOf(link);
+    this.#gateway = undefined;
+    await this.#askGateway(link);
     if (this.#isStopped) return link.close();
     this.#link = link;
     this.#failures = 0;
@@ -176,7 +189,16 @@ export class DataplaneSync {
     const { version, tunnel_backend, relay_engine } = identity;
     this.#options.log.info("dataplane.connected", { version, tunnel_backend, relay_engine });
     link.onClose(() => this.#lost("the control socket was closed"));
-    this.#options.onIdentity(identity);
+    this.#options.onIdentity(identity, this.#gateway === "unsupported");
+  }
+
+  /** After a failure the last report stands. It must not keep the plan from the data plane. */
+  async #askGateway(link: DataplaneLink): Promise<void> {
+    if (this.#gateway === "unsupported") return;
+    this.#gateway = await link.gateway({ twins: this.#options.twins() }).catch((error: unknown) => {
+      const isUnknownCall = error instanceof ControlError && error.code === "INVALID_REQUEST";
+      return this.#gateway ?? (isUnknownCall ? "unsupported" : undefined);
+    });
   }
 
   #lost(reason: string): void {
@@ -200,7 +222,7 @@ export class DataplaneSync {
 
   async #applyOrObserve(link: DataplaneLink): Promise<Observation> {
     const { clock, log } = this.#options;
-    const plan = this.#options.plan();
+    const plan = this.#gateway === "unsupported" ? planForOldDataplane(this.#options.plan()) : this.#options.plan();
     const text = JSON.stringify(plan);
     const isNew = text !== this.#appliedText;
     const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_MS;
@@ -229,7 +251,7 @@ export class DataplaneSync {
     if (this.#link !== link || status.type !== "connected") return;
     if (JSON.stringify(status.identity) === JSON.stringify(identity)) return;
     this.#status = { ...status, identity };
-    this.#options.onIdentity(identity);
+    this.#options.onIdentity(identity, this.#gateway === "unsupported");
   }
 
   /** The data plane refused the plan. The connection may still be open. */

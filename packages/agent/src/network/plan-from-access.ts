@@ -6,17 +6,23 @@ import { createHash } from "node:crypto";
 import type { PeerId } from "@arctic/core";
 import {
   type Access,
+  atItsSite,
   contains,
   formatPorts,
-  joinPorts,
-  type Match,
+  type Gateways,
+  hostRoutesInto,
+  matchesAt,
   type Network,
   overlaps,
-  type Selection,
+  type Pair,
+  pairsOf,
+  rulesAsCarried,
+  type SelectedMatch,
   type Site,
+  twinAddresses,
 } from "@arctic/core/access";
-import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
-import type { PlanAccess, PlanService } from "@arctic/dataplane";
+import { formatCidr, parseCidr } from "@arctic/core/cidr";
+import type { NetworkPlan, PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
@@ -25,20 +31,39 @@ export interface AccessPlan {
 }
 
 /** The agent computes its plan every second, and rules seldom change. */
-const lastByAccess = new WeakMap<Access, { readonly self: PeerId; readonly plan: AccessPlan }>();
+const lastByAccess = new WeakMap<Access, { readonly key: string; readonly plan: AccessPlan }>();
 
 /** Its time grows with the rules and the networks, not with their pairs. */
-export function planFromAccess(access: Access, self: PeerId): AccessPlan {
-  const last = lastByAccess.get(access);
-  const plan = last?.self === self ? last.plan : derive(access, self);
-  lastByAccess.set(access, { self, plan });
+export function planFromAccess(access: Access, self: PeerId, gateways: Gateways = () => UNREPORTED): AccessPlan {
+  const facts = access.networks.map((network) =>
+    network.peer_ids.map((peer) => [gateways(peer).needsProxy, hostRoutesInto(network, peer, gateways)]),
+  );
+  const [key, last] = [JSON.stringify([self, facts]), lastByAccess.get(access)];
+  const plan = last?.key === key ? last.plan : derive(access, self, gateways);
+  lastByAccess.set(access, { key, plan });
   return plan;
 }
 
-function derive(access: Access, self: PeerId): AccessPlan {
+const UNREPORTED = { name: "", needsProxy: false, links: [], faults: [] };
+
+/** The plan without the fields that a data plane of 0.3 refuses. */
+export function planForOldDataplane({ access, ...plan }: NetworkPlan): NetworkPlan {
+  if (access === undefined) return plan;
+  const { address_sets, captured } = access;
+  const matches = access.matches.map(({ proxy: _, ...match }) => match);
+  const networks = access.networks.map(({ twin_addresses: _, ...network }) => network);
+  return { ...plan, access: { address_sets, matches, captured, networks } };
+}
+
+/** The services by which this host enters other sites' networks. */
+export function networkEntries(services: readonly PlanService[]): PlanService[] {
+  return services.filter(({ is_filtered, role }) => is_filtered && role === "entry");
+}
+
+function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
   const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(self));
   if (own.length === 0) return { services: [] };
-  const matches = matchesAt(access, new Set(own));
+  const matches = matchesAt(rulesAsCarried(access, gateways), new Set(own));
   const selections = [...new Set(matches.flatMap(({ from, to }) => [from, to]))];
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);
@@ -47,20 +72,29 @@ function derive(access: Access, self: PeerId): AccessPlan {
   const foreign = access.networks.filter(
     (network) => !network.isInternet && !own.includes(network) && !isHere(network),
   );
+  const unmapped = new Set(
+    access.networks.flatMap((one) => (one.as === undefined || own.includes(one) ? [] : one.cidr)),
+  );
   return {
-    services: servicesFor(access, pairsOf(matches, own), self),
+    services: servicesFor(access, pairsOf(matches, own), self, gateways),
     access: {
       address_sets: selections.map(({ addresses }) => addresses.map(formatCidr)),
-      matches: matches.map(({ from, to, ports }) => ({
+      matches: matches.map(({ from, to, ports, proxy }) => ({
         sources: indexOf.get(from) ?? 0,
         destinations: indexOf.get(to) ?? 0,
         ...(ports === undefined ? {} : { ports: ports.map(formatPorts) }),
+        ...(proxy === false && { proxy }),
       })),
       captured: [
         ...foreign.map(({ addresses }) => ({ dest_cidr: formatCidr(addresses) })),
         ...internetClients(matches, own),
       ],
-      networks: lans.map(({ cidr, as }) => ({ cidr, ...(as && { as }) })),
+      networks: lans.map((lan) => ({
+        cidr: lan.cidr,
+        ...(lan.as && { as: lan.as }),
+        ...(lan.peer_ids.length > 1 && { twin_addresses: twinAddresses(lan, self, gateways) }),
+      })),
+      ...(unmapped.size > 0 && { unmapped: [...unmapped] }),
     },
   };
 }
@@ -68,46 +102,6 @@ function derive(access: Access, self: PeerId): AccessPlan {
 /** The ids that an entry's services into a network can have. */
 export function serviceIdsInto({ name, peer_ids }: Network, entry: PeerId): string[] {
   return peer_ids.flatMap((exit) => [false, true].map((isMasked) => serviceIdOf({ name, entry, exit, isMasked })));
-}
-
-interface SelectedMatch {
-  readonly from: Selection;
-  readonly to: Selection;
-  readonly ports: Match["ports"];
-}
-
-/** The parts of the rules that have a side at this host. Parts with the same two sides are joined. */
-function matchesAt({ rules }: Access, own: ReadonlySet<Site>): SelectedMatch[] {
-  const selections = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
-  const here = new Set([...selections].filter(({ networks }) => networks.some((network) => own.has(network))));
-  const parts = rules.flatMap(({ from: sources, to: destinations, ports }) =>
-    sources.flatMap((from) =>
-      destinations.filter((to) => here.has(from) || here.has(to)).map((to) => ({ from, to, ports })),
-    ),
-  );
-  const bySides = Map.groupBy(parts, ({ from, to }) => `${from.selector} ${to.selector}`);
-  return [...bySides.values()].flatMap(([first, ...others]) =>
-    first === undefined || first.from.networks.length === 0 || first.to.networks.length === 0
-      ? []
-      : { ...first, ports: joinPorts([first, ...others].map(({ ports }) => ports)) },
-  );
-}
-
-type Pair = readonly [from: Site, to: Site];
-
-/** The pairs of networks that a match connects, of which exactly one is this host's. */
-function pairsOf(matches: readonly SelectedMatch[], own: readonly Site[]): Pair[] {
-  return own.flatMap((network) => {
-    const facing = (near: "from" | "to", far: "from" | "to"): Site[] => {
-      const selections = new Set(matches.filter((one) => one[near].networks.includes(network)).map((one) => one[far]));
-      const found = new Set([...selections].flatMap(({ networks }) => networks));
-      return [...found].filter(({ addresses }) => addresses.family === network.addresses.family);
-    };
-    return [
-      ...facing("from", "to").map((to): Pair => [network, to]),
-      ...facing("to", "from").map((from): Pair => [from, network]),
-    ];
-  });
 }
 
 /** What tells one derived service from another. */
@@ -119,7 +113,7 @@ interface Leg {
   readonly isMasked: boolean;
 }
 
-function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId): PlanService[] {
+function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId, gateways: Gateways): PlanService[] {
   const lansByPeer = Map.groupBy(
     networks.filter(({ isInternet }) => !isInternet).flatMap((lan) => lan.peer_ids.map((peer) => ({ peer, lan }))),
     ({ peer }) => peer,
@@ -128,6 +122,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId)
   const isTakenAt = (exit: PeerId, { addresses }: Site): boolean =>
     lansByPeer.get(exit)?.some(({ lan }) => overlaps(parseCidr(lan.cidr) ?? lan.addresses, addresses)) === true;
   const serviceById = new Map<string, PlanService>();
+  const hostRoutes: { service: PlanService; route: Omit<PlanRoute, "route_id"> }[] = [];
   for (const [from, to] of pairs)
     for (const entry of from.peer_ids.filter((peer) => !to.peer_ids.includes(peer)))
       for (const [rank, exit] of to.peer_ids.entries()) {
@@ -135,10 +130,18 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId)
         const leg = { name: to.name, entry, exit, isMasked: to.masquerade || to.isInternet || isTakenAt(exit, from) };
         const id = serviceIdOf(leg);
         const service = serviceById.get(id) ?? serviceOf(id, leg, self);
-        const route = { source_cidr: formatCidr(from.addresses), dest_cidr: formatCidr(to.addresses) };
-        service.routes.push({ route_id: service.routes.length + 1, priority: to.peer_ids.length - rank, ...route });
+        const route = {
+          priority: to.peer_ids.length - rank,
+          source_cidr: formatCidr(from.addresses),
+          dest_cidr: formatCidr(to.addresses),
+        };
+        service.routes.push({ route_id: service.routes.length + 1, ...route });
         serviceById.set(id, service);
+        for (const dest_cidr of hostRoutesInto(to, exit, gateways))
+          hostRoutes.push({ service, route: { ...route, dest_cidr } });
       }
+  // Each gateway decides about its own addresses. These routes come last, so that the others have the ids that 0.3 gives them.
+  for (const { service, route } of hostRoutes) service.routes.push({ route_id: service.routes.length + 1, ...route });
   return [...serviceById.values()];
 }
 
@@ -176,9 +179,4 @@ function internetClients(matches: readonly SelectedMatch[], own: readonly Site[]
     }));
   });
   return [...new Map(captured.map((one) => [`${one.source_cidr} ${one.dest_cidr}`, one])).values()];
-}
-
-/** A part of a network, in the addresses that its own site uses. */
-function atItsSite(part: Cidr, { cidr, addresses }: Site): Cidr {
-  return { ...part, network: part.network - addresses.network + (parseCidr(cidr) ?? addresses).network };
 }

@@ -10,7 +10,7 @@ import {
   type PeerView,
   type ServiceBody,
 } from "@arctic/core";
-import { approvedRoutes, type Policy } from "@arctic/core/access";
+import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type Policy } from "@arctic/core/access";
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
 import type { LinkEnd } from "./peer-addresses.ts";
@@ -26,6 +26,7 @@ export interface PlanSource {
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
   /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
   readonly peerView: (peer: PeerId) => Pick<PeerView, "standing" | "provenAddresses"> | undefined;
+  readonly reportOf: (peer: PeerId) => GatewayRecords["report"];
   readonly members: readonly Pick<PeerView, "peerId" | "provenAddresses">[];
   readonly linkEndOf: (peer: PeerId) => LinkEnd | undefined;
   /** The addresses of a host name. */
@@ -40,11 +41,17 @@ export interface PlanSource {
  * ends. The same registry always gives the same plan. Services and peers are sorted by id.
  */
 export function planFromRegistry(source: PlanSource): NetworkPlan {
-  const { services: derived, access } = planFromAccess(source.policy.access, source.self);
+  const gateways = gatewaysIn(source);
+  const { services: derived, access } = planFromAccess(source.policy.access, source.self, gateways);
+  const refusalAt = (role: PlanService["role"], other: PeerId) =>
+    gateways(other).problem ?? refusalOf(source, role, other);
   const derivedIds = new Set(derived.map(({ service_id }) => service_id));
   const services = [
     ...localServices(source).flatMap((service) => (derivedIds.has(service.id) ? [] : planService(source, service))),
-    ...derived.map((service) => ({ ...service, ...given("refuse", networkRefusalOf(source, service)) })),
+    ...derived.map((service) => ({
+      ...service,
+      ...given("refuse", refusalAt(service.role, service.peer_id as PeerId)),
+    })),
   ].sort((a, b) => compareText(a.service_id, b.service_id));
   const isRelay = peerBody(source, source.self)?.is_relay === true;
   const others = source.members.map(({ peerId }) => peerId);
@@ -81,29 +88,12 @@ function coveredRoutes(
   return typeof approval === "object" ? approvedRoutes(approval, owner, body as unknown as ServiceBody) : undefined;
 }
 
-/** Whether a peer knows networks, rules and approvals. */
-export function knowsAccess(body: PeerBody): boolean {
-  const { features } = body as { readonly features?: unknown };
-  return Array.isArray(features) && features.includes("access");
-}
-
-/** Why a peer cannot be a network's gateway now, for a person. */
-export function problemOfGateway(
-  peer: PeerId,
-  standing: PeerView["standing"] | undefined,
-  body: PeerBody | undefined,
-): string | undefined {
-  if (standing === "left" || standing === "revoked")
-    return `the gateway ${peer} is no longer a member: name another one with arctic networks update --peer`;
-  if (body === undefined) return `the gateway ${peer} has not joined yet`;
-  return knowsAccess(body) ? undefined : `the gateway ${body.name} does not know networks: upgrade Arctic there`;
-}
-
-function networkRefusalOf(source: PlanSource, { role, peer_id }: PlanService): string | undefined {
-  const other = peer_id as PeerId;
-  return (
-    problemOfGateway(other, source.peerView(other)?.standing, peerBody(source, other)) ?? refusalOf(source, role, other)
-  );
+export function gatewaysIn({ peerRecord, peerView, reportOf }: PlanSource): Gateways {
+  return gatewaysFrom((peer) => ({
+    body: peerRecord(peer)?.body as unknown as PeerBody | undefined,
+    hasEnded: ["left", "revoked"].includes(peerView(peer)?.standing ?? ""),
+    report: reportOf(peer),
+  }));
 }
 
 /** Two hosts meet at a relay that both use, so all hosts choose the same ones. */

@@ -24,15 +24,15 @@ import {
 } from "@arctic/core";
 import type { Policy } from "@arctic/core/access";
 import { Driver, type StoreError } from "@arctic/core/host";
-import type { NetworkPlan } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
 import { PeerAddresses } from "../network/peer-addresses.ts";
-import { planFromRegistry } from "../network/plan-from-registry.ts";
+import { type PlanSource, planFromRegistry } from "../network/plan-from-registry.ts";
 import { policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
+import { gatewayReportKind, gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
 import { Pending } from "./pending.ts";
@@ -115,11 +115,12 @@ export class LocalPeer {
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
     this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
-      plan: () => this.#plan(),
+      plan: () => planFromRegistry(this.planSource()),
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity) => this.#ownRecord.setDataplane(identity),
+      onIdentity: (identity, isOld) => this.#ownRecord.setDataplane(identity, isOld),
+      twins: () => probesOfTwins(this),
     });
     this.#ownRecord = new OwnRecordUpdater(this, options);
   }
@@ -290,21 +291,23 @@ export class LocalPeer {
     this.#ownRecord.update();
   }
 
-  #plan(): NetworkPlan {
+  /** The input of this peer's plan. */
+  planSource(): PlanSource {
     const { node } = this;
-    return planFromRegistry({
+    return {
       self: this.identity.peerId,
       services: node.registry.live("service"),
       policy: this.policy,
       peerRecord: (peer) => this.peerRecord(peer),
       peerView: (peer) => node.peers.get(peer),
+      reportOf: (peer) => gatewayReportOf(this, peer),
       linkEndOf: (peer) => this.#addresses.linkEndOf(peer),
       resolved: (name) => this.#addresses.resolved(name),
       members: this.otherMembers(),
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
-    });
+    };
   }
 
   #notify(notice: PeerNotice): void {
@@ -377,7 +380,7 @@ function createNode(options: LocalPeerOptions, stored: Snapshot, startedAt: Now)
     license,
     bootId: base64urlFromBytes(crypto.randomBytes(16)),
     stored,
-    kinds: [stateReportKind],
+    kinds: [stateReportKind, gatewayReportKind],
     heartbeatEveryMs,
     cluster: metadata.cluster_id,
     ...(metadata.open_until === undefined

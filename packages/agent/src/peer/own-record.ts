@@ -5,15 +5,16 @@ import {
   type Input,
   type JsonObject,
   type PeerBody,
+  type PeerId,
   type Rejection,
 } from "@arctic/core";
+import { hasFeature, type Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { AGENT_VERSION, FEATURES } from "../host/version.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
-import { policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata } from "../store/store.ts";
 
 /** The part of `LocalPeer` that the updater uses. */
@@ -22,7 +23,8 @@ export interface RecordOwner {
   readonly node: ClusterNode;
   readonly metadata: LocalMetadata;
   readonly storageError: StoreError | undefined;
-  ownBody(): PeerBody | undefined;
+  readonly policy: Policy;
+  bodyOf(peer: PeerId): PeerBody | undefined;
   defaultAddresses(): readonly string[];
   feed(input: Input): Rejection | undefined;
   write(kind: string, id: string, body: JsonObject): { readonly rejection?: Rejection };
@@ -48,7 +50,7 @@ export class OwnRecordUpdater {
   readonly #options: OwnRecordOptions;
   readonly #startedAtMs: number;
   #mayWriteAtMs: number;
-  #dataplane: DataplaneIdentity | undefined;
+  #dataplane: HostDetails["dataplane"];
   /** The addresses from which this host's connections arrive at other members, as of the last time that any was linked. */
   #observedHosts: readonly string[] = [];
   #cancel: (() => void) | undefined;
@@ -85,8 +87,8 @@ export class OwnRecordUpdater {
     this.#mayWriteAtMs = Math.min(this.#mayWriteAtMs, this.#options.clock.elapsedMs() + 1_000);
   }
 
-  setDataplane(identity: DataplaneIdentity): void {
-    this.#dataplane = identity;
+  setDataplane(identity: DataplaneIdentity, isOld: boolean): void {
+    this.#dataplane = { ...identity, isOld };
     this.update();
   }
 
@@ -103,7 +105,7 @@ export class OwnRecordUpdater {
   update(): void {
     const { clock, log, tlsFingerprint } = this.#options;
     const { node, identity, storageError } = this.#owner;
-    const current = this.#owner.ownBody();
+    const current = this.#owner.bodyOf(identity.peerId);
     const isReady = clock.elapsedMs() >= this.#mayWriteAtMs && storageError === undefined;
     if (!isReady || node.cluster.standing !== "member" || current === undefined) return;
     this.#deleteEndedServices();
@@ -122,8 +124,7 @@ export class OwnRecordUpdater {
 
   /** An operator may have ended them while this peer was away. */
   #deleteEndedServices(): void {
-    const { node, identity } = this.#owner;
-    const policy = policyOf(node);
+    const { node, identity, policy } = this.#owner;
     try {
       for (const { kind, id, owner } of node.registry.live("service"))
         if (owner === identity.peerId && policy.approvalOf(id) === "ended")
@@ -139,17 +140,18 @@ export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
   /** Absent while the data plane is not connected. The record then keeps what it says about it. */
-  readonly dataplane: DataplaneIdentity | undefined;
+  readonly dataplane: (DataplaneIdentity & { readonly isOld?: boolean }) | undefined;
 }
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
+  const isOld = details.dataplane?.isOld ?? !hasFeature(current, "gateway");
   const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
     addresses: [...details.addresses],
     tls_fingerprint: details.tlsFingerprint,
     agent_version: AGENT_VERSION,
-    features: FEATURES,
+    features: isOld ? FEATURES : [...FEATURES, "gateway"],
     ...(details.dataplane === undefined ? {} : dataplaneFields(details.dataplane)),
   };
   return isSameBody(current, next) ? undefined : next;

@@ -46,7 +46,7 @@ export interface End {
 }
 
 const WORST_FIRST = ["inactive", "degraded", "active"] as const;
-const MAX_REPORT_BYTES = 7500;
+export const MAX_REPORT_BYTES = 7500;
 const MAX_REASON_CHARS = 600;
 const MAX_WITHOUT_AGENT = 32;
 const MAX_PROBLEMS = 6;

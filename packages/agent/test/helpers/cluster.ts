@@ -1,6 +1,7 @@
 import type { License } from "@arctic/core";
 import type { AgentParts } from "../../src/agent.ts";
 import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
+import type { AgentConfig } from "../../src/index.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "./agents.ts";
 import { type Authority, createAuthority } from "./authority.ts";
 
@@ -23,16 +24,17 @@ export interface TestCluster {
   remove(): Promise<void>;
 }
 
-/** `partsOf` returns each agent's dependencies. */
+/** `partsOf` returns each agent's dependencies, and `configOf` its settings. */
 export async function startCluster(
   size: number,
   partsOf: (index: number) => AgentParts = () => ({}),
+  configOf: (index: number) => Partial<AgentConfig> = () => ({}),
 ): Promise<TestCluster> {
   const authority = createAuthority();
   const license = authority.issue();
   const members: TestMember[] = [];
   for (let index = 0; index < size; index += 1) {
-    const agent = await startTestAgent(authority.rootsPath, {}, partsOf(index));
+    const agent = await startTestAgent(authority.rootsPath, configOf(index), partsOf(index));
     const made = await bootstrapped(agent, license, `peer-${index}`);
     members.push({ agent, made, client: clientOf(agent, members[0]?.made ?? made) });
   }

@@ -38,6 +38,7 @@ async function started(plan: NetworkPlan) {
     identity: async () => state.identity,
     apply: answer("apply"),
     observe: answer("observe"),
+    gateway: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;
     },
@@ -50,6 +51,7 @@ async function started(plan: NetworkPlan) {
       throw new Error("no data plane answers");
     },
     plan: () => state.plan,
+    twins: () => [],
     clock,
     log: silentLog,
     onIdentity: ({ tunnel }) => reported.push(tunnel.public_key.slice(0, 1)),

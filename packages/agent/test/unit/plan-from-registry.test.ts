@@ -60,6 +60,7 @@ function planWith(services: readonly LiveRecord[], change: Partial<PlanSource> =
     peerRecord: (peer) => records.get(peer),
     peerView: (peer) => views.get(peer),
     members: [...views.values()],
+    reportOf: () => undefined,
     linkEndOf: () => undefined,
     resolved: () => [],
     licenseState: "valid",

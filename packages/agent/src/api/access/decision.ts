@@ -16,7 +16,7 @@ import type { RequestHeaders } from "../http/message.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 
-/** The header that carries an operator's signed decision: the record's JSON as base64url. */
+/** The header that carries an operator's signed decision: the record's JSON as base64url. Commas separate several. */
 export const DECISION_HEADER = "x-arctic-decision";
 
 /** A decision that an operator has to sign before a request can be carried out. */
@@ -24,6 +24,8 @@ export interface WantedDecision {
   readonly kind: "admission" | "revocation" | "credential" | "rotation" | "policy";
   /** The id of the subject. Absent if the operator chooses it. */
   readonly id?: string;
+  /** Its place in the header, if the request needs several decisions. */
+  readonly position?: number;
   /** The details that a caller needs to sign the decision itself. */
   readonly details?: Readonly<Record<string, unknown>>;
   /** Signs the decision on this peer, for a caller that gave it its secret. */
@@ -40,15 +42,15 @@ interface DecisionRequest {
 /** Returns the caller's own decision in the request, if any. Throws Problem if it is malformed or does not fit the request. */
 export function decisionIn(
   { peer, caller, headers }: DecisionRequest,
-  { kind, id }: Pick<WantedDecision, "kind" | "id">,
+  { kind, id, position = 0 }: Pick<WantedDecision, "kind" | "id" | "position">,
 ): SignedRecord | undefined {
   if (caller?.isOld === true)
     throw new Problem(
       "FORBIDDEN",
       "a client from 0.1 cannot decide about peers and clients: ask for a new one from arctic credentials create",
     );
-  const text = headers.get(DECISION_HEADER);
-  if (text === null) return undefined;
+  const text = headers.get(DECISION_HEADER)?.split(",")[position];
+  if (text === undefined) return undefined;
   const record = recordFrom(text);
   if (record.kind !== kind || (id !== undefined && subjectOf(record.id) !== id))
     throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}${id === undefined ? "" : ` of ${id}`}`);

@@ -1,5 +1,5 @@
 import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
-import { policyBody, policySubjectOf, type Subject, signPolicy } from "@arctic/core/access";
+import { noProxyValue, policyBody, policySubjectOf, type Subject, signNoProxy, signPolicy } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
@@ -15,8 +15,26 @@ export interface Signing {
  * the details then say what.
  */
 export function enact(call: Signing, subject: Subject, value: object | undefined): void {
-  const peer = call.peer();
-  const after = peer.policy.changedAt(subject);
+  applyDecisions(call.peer(), signed(call, subject, value));
+}
+
+/** As {@link enact}. A rule without the proxy has two records, which come into force together. */
+export function enactRule(call: Signing, name: string, value: object, isProxied: boolean): void {
+  const rule = signed(call, `rule:${name}`, value);
+  applyDecisions(call.peer(), ...(isProxied ? [] : [signedNoProxy(call, name, rule)]), rule);
+}
+
+function signedNoProxy(call: Signing, name: string, rule: SignedRecord): SignedRecord {
+  const body = policyBody(noProxyValue(rule));
+  const details = { subject: `proxy:${name}`, ...body };
+  const record = call.decide({ kind: "policy", position: 1, details, sign: (by) => signNoProxy(by, rule) });
+  if (policySubjectOf(record.id) !== details.subject || record.version !== rule.version || !says(record, body))
+    throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not the record ${details.subject} of this rule`);
+  return record;
+}
+
+function signed(call: Signing, subject: Subject, value: object | undefined): SignedRecord {
+  const after = call.peer().policy.changedAt(subject);
   const body = policyBody(value);
   const details = { subject, ...body, after: rfc3339FromMs(after) };
   const sign = (by: Decider) => signPolicy({ ...by, after }, subject, value);
@@ -25,7 +43,7 @@ export function enact(call: Signing, subject: Subject, value: object | undefined
     throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${subject}`);
   if (!says(record, body) || versionAt(record.version) <= after)
     throw new Problem("SIGNATURE_NEEDED", `${subject} has changed meanwhile: sign it again`, details);
-  applyDecisions(peer, record);
+  return record;
 }
 
 function says(record: SignedRecord, body: ReturnType<typeof policyBody>): boolean {

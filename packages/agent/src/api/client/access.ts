@@ -1,6 +1,6 @@
 /** The client's methods for networks, rules and approvals. */
 import { type Decider, msFromRfc3339, type ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Subject, signPolicy } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Subject, signNoProxy, signPolicy } from "@arctic/core/access";
 import {
   type Grant,
   type Network,
@@ -43,7 +43,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         const details = (error instanceof ApiError ? error.details : undefined) as Asked | undefined;
         if (details?.subject !== subject || !session.canSign || left === 0) throw error;
         const after = msFromRfc3339(details.after);
-        const sign = (by: Decider) => signPolicy({ ...by, after }, subject, valueFor(details.value ?? {}));
+        const sign = (by: Decider) => {
+          const record = signPolicy({ ...by, after }, subject, valueFor(details.value ?? {}));
+          return name === "putRule" && isUnproxied(parts.body) ? [record, signNoProxy(by, record)] : record;
+        };
         decision = await session.decision(sign, headers);
       }
     }
@@ -137,6 +140,10 @@ const DELETED = () => undefined;
 
 function networkValue(body: NetworkInput): object {
   return valueOfNetwork(OPERATIONS.putNetwork.body.parse(body));
+}
+
+function isUnproxied(body: unknown): boolean {
+  return OPERATIONS.putRule.body.parse(body).proxy === false;
 }
 
 function ruleValue(body: RuleInput): object {

@@ -44,8 +44,8 @@ export interface Parts {
   readonly params?: Readonly<Record<string, unknown>>;
   readonly query?: Readonly<Record<string, unknown>>;
   readonly body?: unknown;
-  /** The caller's signed decision. */
-  readonly decision?: SignedRecord | undefined;
+  /** The caller's signed decision, or several. */
+  readonly decision?: SignedRecord | readonly SignedRecord[] | undefined;
 }
 
 /** Headers that a client adds to each call. */
@@ -149,7 +149,7 @@ export class Session {
   }
 
   /** Signs a decision with the caller's key. */
-  async decision(sign: (by: Decider) => SignedRecord, extra: CallHeaders): Promise<SignedRecord> {
+  async decision<T>(sign: (by: Decider) => T, extra: CallHeaders): Promise<T> {
     if (this.#signer === undefined) throw new TypeError("a decision needs a client id and its secret");
     if (this.#customerId === undefined) {
       const { license } = (await this.call(OPERATIONS.getLicense, {}, extra)) as LicenseReply;
@@ -213,14 +213,17 @@ export class Session {
     path: string,
     body: string | undefined,
     extra: CallHeaders,
-    { peer = extra.peer, decision }: { peer?: PeerId | undefined; decision?: SignedRecord | undefined } = {},
+    { peer = extra.peer, decision }: { peer?: PeerId | undefined; decision?: Parts["decision"] } = {},
   ) {
     const send = () => {
       const signed = { method, path, body: body ?? "", peer, id: extra.idempotencyKey };
       const headers = { ...this.#authHeaders(signed), ...headersOf(extra) };
       Object.assign(headers, jsonHeader(body));
       if (decision !== undefined)
-        headers["x-arctic-decision"] = Buffer.from(JSON.stringify(decision)).toString("base64url");
+        headers["x-arctic-decision"] = [decision]
+          .flat()
+          .map((one) => Buffer.from(JSON.stringify(one)).toString("base64url"))
+          .join(",");
       return this.#send(method, path, headers, body);
     };
     let reply = await send();

@@ -1,4 +1,5 @@
 import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } from "@arctic/core";
+import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import { isDown, STATE_REPORT } from "../../peer/state-report.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
@@ -65,7 +66,7 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
     case "applied": {
       const { records, dropped } = notice;
       const changes: ClusterEvent[] = records.flatMap((record) =>
-        record.kind === STATE_REPORT ? [] : { type: "record", record },
+        isReport(record.kind) ? [] : { type: "record", record },
       );
       // A change of a peer can change the state of services that use it.
       const isAboutPeers = dropped.length > 0 || records.some(({ kind }) => PEER_KINDS.has(kind));
@@ -146,7 +147,5 @@ function serviceEvents(peer: LocalPeer, only?: ReadonlySet<string>): ClusterEven
 /** A registry key is `kind|owner|id`. */
 function droppedEvent(key: string): ClusterEvent[] {
   const [kind = "", owner, ...id] = key.split("|");
-  return owner !== undefined && kind !== STATE_REPORT
-    ? [{ type: "record_dropped", kind, owner, id: id.join("|") }]
-    : [];
+  return owner !== undefined && !isReport(kind) ? [{ type: "record_dropped", kind, owner, id: id.join("|") }] : [];
 }

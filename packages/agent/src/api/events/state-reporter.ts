@@ -1,6 +1,7 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../host/clock.ts";
+import { fittedReport, GATEWAY_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
@@ -14,28 +15,42 @@ const REFILL_MS = 5_000;
 /** A data plane that answers this long after its agent was last seen has outlived it. */
 const OUTLIVED_MS = 2_000;
 
-/** Keeps this peer's state report up to date until the peer stops. A peer that never had a service or a problem writes none. */
+/** Keeps this peer's reports up to date until the peer stops. */
 export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }): void {
-  const self = peer.identity.peerId;
+  keepRecord(peer, clock, STATE_REPORT, (held) => {
+    const report = currentReport(peer);
+    // A peer that never had a service or a problem writes none.
+    return held === undefined && report.newest === "" && report.problems.length === 0 ? undefined : report;
+  });
+  keepRecord(peer, clock, GATEWAY_REPORT, (held) => {
+    const { gateway, planned } = peer.dataplane;
+    if (gateway === undefined) return held;
+    const isGateway = peer.policy.networks.some(({ peer_ids }) => peer_ids.includes(peer.identity.peerId));
+    const isNeeded = isGateway || planned.some(({ role }) => role === "exit");
+    return isNeeded && gateway !== "unsupported" ? fittedReport(gateway) : undefined;
+  });
+}
+
+/** @param wanted returns the body that the record should have, or `undefined` if there should be none */
+function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?: object) => object | undefined): void {
+  const id = peer.identity.peerId;
   let fullAtMs = 0;
   let cancel: (() => void) | undefined;
 
   const update = () => {
     cancel = undefined;
-    const report = currentReport(peer);
-    const held = peer.node.registry.get(STATE_REPORT, self, self);
-    const body = jsonFromBody(report);
-    if (
-      held === undefined || isTombstone(held)
-        ? report.newest === "" && report.problems.length === 0
-        : canonicalJson(held.body) === canonicalJson(body)
-    )
-      return;
+    const record = peer.node.registry.get(kind, id, id);
+    const held = record === undefined || isTombstone(record) ? undefined : record.body;
+    const report = wanted(held);
+    const body = report && jsonFromBody(report);
+    if (canonicalJson(held ?? null) === canonicalJson(body ?? null)) return;
     if (peer.storageError !== undefined) return;
     try {
       // A write that is refused, for example just after the start, is tried again after the next observation.
-      if (peer.write(STATE_REPORT, self, body).rejection === undefined)
-        fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
+      const rejection = peer.feed(
+        body === undefined ? { type: "delete", kind, id } : { type: "write", kind, id, body },
+      );
+      if (rejection === undefined) fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     }

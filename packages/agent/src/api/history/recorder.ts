@@ -18,8 +18,8 @@ import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import { type Log, messageOf } from "../../host/log.ts";
 import { isApproved } from "../../network/plan-from-registry.ts";
+import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { STATE_REPORT } from "../../peer/state-report.ts";
 import { clientNames } from "../access/client-names.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
 import type { Change } from "../schema/event.ts";
@@ -86,17 +86,13 @@ export function recordHistory(
 
   const unsubscribe = peer.subscribe((notice) => {
     if (notice.type === "license_changed" || notice.type === "cluster_changed") record([]);
-    if (notice.type === "applied" && (notice.dropped.length > 0 || notice.records.some(isSetting)))
+    if (notice.type === "applied" && (notice.dropped.length > 0 || notice.records.some(({ kind }) => !isReport(kind))))
       record(notice.records);
     if (notice.type !== "stopped") return;
     unsubscribe();
     cancelRetry?.();
   });
   record(undefined);
-}
-
-function isSetting({ kind }: SignedRecord): boolean {
-  return kind !== STATE_REPORT;
 }
 
 /** Two peers may use the same id for a service. */

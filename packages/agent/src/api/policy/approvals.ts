@@ -1,6 +1,6 @@
 import type { ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
-import { isApproved, knowsAccess } from "../../network/plan-from-registry.ts";
+import { APPROVALS_REQUIRED, type Approval, hasFeature } from "@arctic/core/access";
+import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, isSameValue, type Signing } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
@@ -69,6 +69,6 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
 function outdatedPeers(peer: LocalPeer) {
   return peer.otherMembers().flatMap(({ peerId }) => {
     const body = peer.bodyOf(peerId);
-    return body === undefined || knowsAccess(body) ? [] : [{ peer_id: peerId, name: body.name }];
+    return body === undefined || hasFeature(body, "access") ? [] : [{ peer_id: peerId, name: body.name }];
   });
 }

@@ -1,31 +1,32 @@
-import { isInCidr, parseAddress, parseCidr } from "@arctic/core";
-import { hasPorts, isCarried, parsePorts, type Traffic, type Verdict } from "@arctic/core/access";
-import { forbiddenKindOf } from "@arctic/dataplane";
-import { carriedRoutes } from "../../network/plan-from-registry.ts";
+/** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
+import { type PeerId, parseAddress } from "@arctic/core";
+import { followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
+import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
+import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { bodyOf, liveServices } from "../resources/service-records.ts";
+import { liveServices } from "../resources/service-records.ts";
 
 export const checkHandlers: Pick<Handlers, "checkAccess"> = {
-  checkAccess: ({ peer, query }) => {
-    const traffic = trafficFrom(query);
-    const verdict = peer().policy.access.check(traffic);
-    const { from, to } = verdict;
-    const kind = forbiddenKindOf(traffic.destination);
-    const isLocal = from !== undefined && to !== undefined && !isCarried(from, to);
-    const rules = kind === undefined && !isLocal ? [...verdict.rules] : [];
-    const services = kind === undefined ? servicesFor(peer(), traffic) : [];
-    const by = [...rules.map((name) => `the rule ${name}`), ...services.map((name) => `the service ${name}`)];
-    const refusal = kind === undefined ? refusalOf(verdict, query) : `${query.destination} is ${kind}`;
-    const reason = by.length > 0 ? `allowed by ${by.join(", ")}` : `not allowed: ${refusal}`;
-    return reply({ is_allowed: by.length > 0, from: from?.name, to: to?.name, rules, services, reason });
+  checkAccess: (call) => {
+    const [peer, hopById] = [call.peer(), new Map<PeerId, Hop>()];
+    const down = peer.otherMembers().filter(isDown);
+    return reply(
+      followConnection(trafficFrom(call.query), {
+        access: peer.policy.access,
+        gateways: gatewaysIn(peer.planSource()),
+        serviceSources: liveServices(peer).map(({ owner }) => owner as PeerId),
+        hopAt: (id) => hopById.get(id) ?? (hopById.set(id, hopAt(peer, id)).get(id) as Hop),
+        isDown: (id) => down.some(({ peerId }) => peerId === id),
+      }),
+    );
   },
 };
 
-type Query = Call<"checkAccess">["query"];
-
-function trafficFrom(query: Query): Traffic {
+function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
   const [source, destination] = [parseAddress(query.source), parseAddress(query.destination)];
   if (source === undefined || source.family !== destination?.family)
     throw new Problem("INVALID_REQUEST", `${query.source} and ${query.destination} are not addresses of one family`);
@@ -35,29 +36,24 @@ function trafficFrom(query: Query): Traffic {
   return { source, destination, protocol: range.protocol, port: range.first };
 }
 
-function refusalOf({ from, to }: Verdict, { source, destination, port }: Query): string {
-  if (from === undefined || from.isInternet) return `${source} is in no network of the cluster`;
-  if (to === undefined) return `${destination} is in no network of the cluster`;
-  if (!isCarried(from, to))
-    return "both addresses are at one site, whose gateway routes and filters this traffic by itself";
-  return `no rule lets ${source} in ${from.name} reach ${port} of ${destination} in ${to.name}`;
-}
-
-/** The names of the services whose approved routes take the connection. The client must be behind their source peer. */
-function servicesFor(peer: LocalPeer, { source, destination }: Traffic): string[] {
-  const covers = (text: string | undefined, address: Traffic["source"]): boolean => {
-    const cidr = parseCidr(text ?? "");
-    return cidr === undefined || isInCidr(cidr, address);
+/** A peer decides by its plan, which follows from the records, and by what it has reported. */
+function hopAt(peer: LocalPeer, id: PeerId): Hop {
+  const [own, report] = [peer.planSource(), gatewayReportOf(peer, id)];
+  const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
+  const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
+  const { links, needsProxy: isOld } = gatewaysIn(own)(id);
+  // A gateway of 0.3 does not know the addresses of other gateways.
+  const reportOf = isOld ? () => ({ links: [], faults: [] }) : own.reportOf;
+  const isMember = peerView(id)?.standing === "member";
+  const plan = planFromRegistry({ ...own, self: id, peerView, reportOf, isMember, members: [], resolved: () => [] });
+  // Without a report, the peer counts as connected to its networks.
+  const addresses = [...(links[0]?.addresses ?? []), ...(plan.access?.networks ?? []).map(({ cidr }) => cidr)];
+  const host = hostFactsOf(report ?? { links: [{ name: "", is_uplink: false, addresses }] });
+  const table = routeTableOf(plan);
+  return {
+    decide: (flow, serviceId) => decide(table, serviceId ? { ...flow, from: { serviceId } } : flow, host),
+    atItsSite: (address) => atThisSite(table, address),
+    isHostAddress: host.isHostAddress,
+    isFullyKnown: report ? !report.is_partial : !plan.access && !plan.services.some(({ role }) => role === "exit"),
   };
-  const home = peer.policy.access.networks.find(
-    ({ addresses, isInternet }) => !isInternet && isInCidr(addresses, source),
-  );
-  return liveServices(peer)
-    .filter(({ owner }) => home?.peer_ids.includes(owner) !== false)
-    .filter((record) =>
-      carriedRoutes(peer.policy, record)?.some(
-        (route) => covers(route.source_cidr, source) && covers(route.dest_cidr, destination),
-      ),
-    )
-    .map((record) => bodyOf(record).name);
 }

@@ -1,12 +1,19 @@
 import { canonicalJson, type PeerId } from "@arctic/core";
-import { type Authored, isMappable, type Network as NetworkValue, type Rule as RuleValue } from "@arctic/core/access";
+import {
+  type Authored,
+  faultsOf,
+  isMappable,
+  type Network as NetworkValue,
+  obstaclesTo,
+  type Rule as RuleValue,
+} from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
 import { forbiddenKindOf } from "@arctic/dataplane";
 import { serviceIdsInto } from "../../network/plan-from-access.ts";
-import { problemOfGateway } from "../../network/plan-from-registry.ts";
+import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
-import { enact, isSameValue } from "../access/enact.ts";
+import { enact, enactRule, isSameValue } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
@@ -20,7 +27,8 @@ export const networkHandlers: Pick<
   listNetworks: ({ peer, query }) => {
     const sorted = peer().policy.networks.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const { items, ...next } = pageOf(sorted, ({ name }) => name, query);
-    return reply({ networks: items.map((network) => networkFrom(peer(), network)), ...next });
+    const gateways = gatewaysIn(peer().planSource());
+    return reply({ networks: items.map((network) => networkFrom(peer(), network, gateways)), ...next });
   },
   putNetwork: (call) => {
     const { name } = call.params;
@@ -46,7 +54,8 @@ export const networkHandlers: Pick<
   },
   listRules: ({ peer, query }) => {
     const { items, ...next } = pageOf(peer().policy.rules, ({ name }) => name, query);
-    return reply({ rules: items.map((rule) => ruleFrom(peer(), rule)), ...next });
+    const gateways = gatewaysIn(peer().planSource());
+    return reply({ rules: items.map((rule) => ruleFrom(peer(), rule, gateways)), ...next });
   },
   putRule: (call) => {
     const { name } = call.params;
@@ -55,7 +64,8 @@ export const networkHandlers: Pick<
     const before = current(call, "rule", policy.rules);
     const problem = policy.access.problemOfRule({ name, ...value });
     if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the rule ${name} ${problem}`);
-    if (!isSameValue(before && signedPartOf(before), value)) enact(call, `rule:${name}`, value);
+    const proxy = call.body.proxy === false ? false : undefined;
+    if (!isSameValue(before && signedPartOf(before), { ...value, proxy })) enactRule(call, name, value, proxy ?? true);
     return reply(ruleFrom(call.peer(), existing("rule", name, call.peer().policy.rules)));
   },
   deleteRule: (call) => {
@@ -114,18 +124,19 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
   if (problem !== undefined) throw new Problem("CONFLICT", `the network ${name} ${problem}`);
 }
 
-function gatewayProblemOf(peer: LocalPeer, id: PeerId): string | undefined {
-  const standing = id === peer.identity.peerId ? "member" : peer.node.peers.get(id)?.standing;
-  return problemOfGateway(id, standing, peer.bodyOf(id));
-}
-
-function networkFrom(peer: LocalPeer, network: NetworkValue & Authored): Network {
+function networkFrom(
+  peer: LocalPeer,
+  network: NetworkValue & Authored,
+  gateways = gatewaysIn(peer.planSource()),
+): Network {
   const conflict = peer.policy.access.conflictOf(network.name);
-  const gateways = network.peer_ids.map((id) => gatewayProblemOf(peer, id));
-  const problem = conflict === undefined ? gateways.find((one) => one !== undefined) : `it ${conflict}`;
+  const lasting = conflict ? `it ${conflict}` : network.peer_ids.map((id) => gateways(id).problem).find(Boolean);
+  const refused_by = lasting ? [] : network.peer_ids.filter((id) => faultsOf(network, gateways(id)).length > 0);
+  const problem = lasting ?? refused_by.flatMap((id) => faultsOf(network, gateways(id))).join("; ");
   return {
     ...{ ...network, peer_ids: [...network.peer_ids], groups: [...network.groups], etag: etagFor(network) },
-    ...(problem === undefined ? {} : { problem }),
+    ...(problem && { problem }),
+    ...(refused_by.length > 0 && { refused_by }),
     ...stateOf(peer, network),
   };
 }
@@ -140,9 +151,9 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
   return { state, ...(reason === undefined ? {} : { reason }) };
 }
 
-function ruleFrom(peer: LocalPeer, rule: RuleValue & Authored): Rule {
-  const problem = peer.policy.access.problemOfRule(rule);
-  return { ...(rule as Rule), etag: etagFor(rule), ...(problem === undefined ? {} : { problem: `it ${problem}` }) };
+function ruleFrom(peer: LocalPeer, rule: RuleValue & Authored, gateways = gatewaysIn(peer.planSource())): Rule {
+  const problem = obstaclesTo(rule, peer.policy.access, gateways).join("; ");
+  return { ...(rule as Rule), etag: etagFor(rule), ...(problem && { problem }) };
 }
 
 function signedPartOf({ name: _, changed_at: __, changed_by: ___, ...value }: Named): object {

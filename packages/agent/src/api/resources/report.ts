@@ -3,6 +3,7 @@ import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
 import { messageOf } from "../../host/log.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { interfaceNetworks } from "../../network/own-addresses.ts";
+import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import type { Report, Trace } from "../schema/report.ts";
@@ -21,9 +22,8 @@ export const reportHandlers: Pick<Handlers, "getReport" | "trace"> = {
   trace: async (call) => {
     const { dataplane: sync } = call.peer();
     const trace = await askDataplane(call, (dataplane) => dataplane.trace(call.body));
-    const taking = sync.planned.find(({ service_id, is_filtered }) => is_filtered && service_id === trace.service_id);
-    const exit =
-      taking?.role === "entry" ? { id: taking.peer_id, name: call.peer().nameOf(taking.peer_id as PeerId) } : undefined;
+    const taking = networkEntries(sync.planned).find(({ service_id }) => service_id === trace.service_id);
+    const exit = taking && { id: taking.peer_id, name: call.peer().nameOf(taking.peer_id as PeerId) };
     return reply({ ...trace, exit } as Trace);
   },
 };
@@ -111,9 +111,9 @@ function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number
 }
 
 function faultsOf(peer: LocalPeer): Report["faults"] {
-  const ofNetworks = peer.dataplane.planned.flatMap(({ service_id, name, role, is_filtered }) => {
+  const ofNetworks = networkEntries(peer.dataplane.planned).flatMap(({ service_id, name }) => {
     const { state = "active", reason } = peer.dataplane.observationOf(service_id) ?? {};
-    if (!is_filtered || role !== "entry" || state === "active") return [];
+    if (state === "active") return [];
     return [{ service_id: service_id as ServiceId, name, state, ...(reason === undefined ? {} : { reason }) }];
   });
   const ofServices = liveServices(peer).flatMap((record) => {

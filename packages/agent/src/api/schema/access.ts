@@ -46,6 +46,8 @@ const networkSchema = z.object({
   /** Whether the answering peer reaches a gateway of it. `unknown` if no rule leads there from that peer's networks. */
   state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
   reason: z.string().optional(),
+  /** Present if gateways report that they refuse it. `problem` then has their reasons. */
+  refused_by: z.array(peerId).optional(),
 });
 export type Network = z.infer<typeof networkSchema>;
 
@@ -57,6 +59,8 @@ export const ruleInputSchema = z.strictObject({
   to: selectors,
   /** Such as `tcp/443`, `udp/5000-5100` or `icmp`. Absent: every protocol. */
   ports: z.array(readBy(readPorts, z.string())).min(1).max(MOST.ports).optional(),
+  /** False: its TCP takes the tunnel unchanged. Default: true. */
+  proxy: yesOrNo.optional(),
 });
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
@@ -74,6 +78,8 @@ const ruleSchema = z.object({
   from: z.array(z.string()),
   to: z.array(z.string()),
   ports: z.array(z.string()).optional(),
+  /** Present, and false, if its TCP takes the tunnel unchanged. */
+  proxy: z.boolean().optional(),
   ...changed,
 });
 export type Rule = z.infer<typeof ruleSchema>;

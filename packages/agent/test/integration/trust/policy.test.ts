@@ -10,7 +10,9 @@ import {
 } from "../../../src/api/client/index.ts";
 import { clientOf, startTestAgent, until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
+import type { TestCluster } from "../../helpers/cluster.ts";
+import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";
+import { startGatewayCluster } from "../../helpers/gateway-cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;
@@ -33,7 +35,7 @@ function rootAt(index: number): Client {
 }
 
 beforeAll(async () => {
-  cluster = await startCluster(3);
+  cluster = await startGatewayCluster([reportWith([]), reportWith([]), reportWith([])]);
   operator = cluster.at(0).client;
   await operator.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [idOf(0)] });
   await operator.putNetwork("Lyon", { cidr: "10.2.0.0/255.255.255.0", peer_ids: [idOf(1)], groups: ["branches"] });

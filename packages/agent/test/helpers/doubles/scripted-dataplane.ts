@@ -1,0 +1,68 @@
+import { createServer, type Socket } from "node:net";
+import { createInterface } from "node:readline";
+import type { GatewayReport, NetworkPlan, ProbedMachines } from "@arctic/dataplane";
+
+/** A control socket that answers as a data plane does, and changes no kernel. */
+export interface ScriptedDataplane {
+  /** Without one it answers as 0.3 does. */
+  report: GatewayReport | undefined;
+  /** The last ones that the agent sent. */
+  plan: NetworkPlan | undefined;
+  twins: readonly ProbedMachines[];
+  /** Ends the agent's connection, and has this report from then on. */
+  restart(report: GatewayReport | undefined): void;
+  close(): void;
+}
+
+/** The report of a host with these addresses on its LAN link. */
+export function reportWith(addresses: readonly string[], more: Partial<GatewayReport> = {}): GatewayReport {
+  return {
+    ...{ links: [{ name: "lan0", is_uplink: false, addresses: [...addresses] }], lans: [], port_forwards: [] },
+    ...{ exit_policy: { allowHost: [], allow: [], sources: [] }, faults: [], probed: { reached: [], missed: [] } },
+    ...more,
+  };
+}
+
+const IDENTITY = {
+  version: "0.0.0",
+  pegasus: { port: 61_000, tls_fingerprint: "ab".repeat(32) },
+  tunnel: { public_key: "A".repeat(43), port: 51_840 },
+  tunnel_backend: "userspace",
+  relay_engine: "none",
+};
+const OBSERVATION = { observed_at: "2026-01-01T00:00:00Z", flows_at_most: 1_000, services: [], peers: [] };
+
+export function startScriptedDataplane(path: string, report: GatewayReport | undefined): ScriptedDataplane {
+  const sockets = new Set<Socket>();
+  const answer = (method: string, params: Pick<ScriptedDataplane, "plan" | "twins">): object | undefined => {
+    if (method === "identity") return IDENTITY;
+    if (method === "apply") dataplane.plan = params.plan;
+    if (method === "apply" || method === "observe") return OBSERVATION;
+    if (method !== "gateway") return undefined;
+    dataplane.twins = params.twins;
+    return dataplane.report;
+  };
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    createInterface(socket)
+      .on("error", () => socket.destroy())
+      .on("line", (line) => {
+        const { id, method, params } = JSON.parse(line);
+        const result = answer(method, params);
+        const error = { code: "INVALID_REQUEST", message: "unknown method" };
+        socket.write(`${JSON.stringify(result === undefined ? { id, error } : { id, result })}\n`);
+      });
+  }).listen(path);
+  const dataplane: ScriptedDataplane = {
+    ...{ report, plan: undefined, twins: [] },
+    restart(next) {
+      dataplane.report = next;
+      for (const socket of sockets) socket.destroy();
+    },
+    close() {
+      dataplane.restart(undefined);
+      server.close();
+    },
+  };
+  return dataplane;
+}
