@@ -1,5 +1,12 @@
 /** Changes of networks and rules that several commands make. */
-import type { Client, Network, NetworkInput } from "@arctic/agent/client";
+import {
+  ApiError,
+  type Client,
+  type Network,
+  type NetworkInput,
+  type Rule,
+  type RuleInput,
+} from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 import { readName } from "@arctic/core/access";
 import { EXIT, Failure, valueFrom } from "../host/failure.ts";
@@ -25,6 +32,26 @@ export function pickNamed<T extends { readonly name: string }>(
 /** What `putNetwork` needs to leave the network as it is. */
 export function inputOf({ cidr, as, peer_ids, groups, masquerade }: Network): NetworkInput {
   return { cidr, as, peer_ids, groups, masquerade };
+}
+
+/** As the client's `putRule`, but explains the refusal of an agent that does not know rules without the proxy. */
+export async function putRule(client: Client, name: string, rule: RuleInput): Promise<Rule> {
+  try {
+    return await client.putRule(name, rule);
+  } catch (error) {
+    if (
+      !(error instanceof ApiError && error.code === "INVALID_REQUEST" && /(key|field).*\bproxy\b/i.test(error.message))
+    )
+      throw error;
+    throw new Failure(
+      EXIT.general,
+      "PEER_OUTDATED",
+      `the peer at ${error.endpoint} is too old for a rule without the proxy.`,
+      {
+        next: "Upgrade Arctic there, or send the command to an upgraded peer with --url.",
+      },
+    );
+  }
 }
 
 interface SiteFlags {

@@ -47,6 +47,11 @@ export const ruleFlags = (required: boolean) => ({
   from: listFlag("NETWORKS", "The clients: networks, groups, CIDRs inside networks, or all.", { required }),
   to: listFlag("NETWORKS", "The servers: networks, groups, CIDRs inside networks, or all.", { required }),
   ports: listFlag("PORTS", "Such as tcp/443,udp/5000-5100,icmp,gre, or all. Default: all."),
+  proxy: Flags.boolean({
+    allowNo: true,
+    summary:
+      "With --no-proxy, its TCP takes the tunnel unchanged, even if other rules allow it too. Slower, but keeps urgent data.",
+  }),
 });
 
 interface NetworkFlags {
@@ -68,21 +73,22 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
   };
 }
 
-/** The fields that the flags set. `--ports all` sets `ports` to `undefined`. */
+/** The fields that the flags set. `--ports all` sets `ports` to `undefined`, and `--proxy` does so with `proxy`. */
 export function ruleFieldsFrom(
-  flags: Partial<Record<keyof RuleInput, readonly string[] | undefined>>,
+  flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> & Pick<RuleInput, "proxy">,
 ): Partial<RuleInput> {
   const filled = (name: string, texts: readonly string[], reader: Reader<string>): string[] => {
     const values = listFrom(`--${name}`, texts, reader);
     if (values.length > 0) return values;
     throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
   };
-  const { from, to, ports } = flags;
+  const { from, to, ports, proxy } = flags;
   const isAll = /^\s*(all|any)\s*$/i.test(ports?.join() ?? "");
   return {
     ...(from === undefined ? {} : { from: filled("from", from, readSelector) }),
     ...(to === undefined ? {} : { to: filled("to", to, readSelector) }),
     ...(ports === undefined ? {} : { ports: isAll ? undefined : filled("ports", ports, readPorts) }),
+    ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
   };
 }
 

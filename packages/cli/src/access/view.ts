@@ -1,7 +1,7 @@
 import type { AccessStatus, Client, Network, Peer, Rule } from "@arctic/agent/client";
 import type { Color, Paint } from "../view/color.ts";
 import { say } from "../view/output.ts";
-import { table } from "../view/table.ts";
+import { oneLine, table } from "../view/table.ts";
 
 const COLORS: Readonly<Record<string, Color>> = { active: "green", degraded: "yellow", inactive: "red" };
 
@@ -31,6 +31,9 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
       { head: "from", cell: ({ from }) => from.join(",") },
       { head: "to", cell: ({ to }) => to.join(",") },
       { head: "ports", cell: ({ ports }) => ports?.join(",") ?? "all" },
+      ...(rules.some(({ proxy }) => proxy === false)
+        ? [{ head: "proxy", cell: ({ proxy }: Rule) => (proxy === false ? "no" : "yes") }]
+        : []),
       { head: "problem", cell: ({ problem = "" }) => problem },
     ],
     rules,
@@ -49,12 +52,18 @@ export function networkText(network: Network, peers: readonly Peer[]): string {
 }
 
 /** `branches → hq on tcp/443`. */
-export function ruleText({ from, to, ports }: Pick<Rule, "from" | "to" | "ports">): string {
-  return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}`;
+export function ruleText({ from, to, ports, proxy }: Pick<Rule, "from" | "to" | "ports" | "proxy">): string {
+  return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}${proxy === false ? ", without the proxy" : ""}`;
 }
 
 function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): string {
   return peer_ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(",");
+}
+
+/** Says which of these rules cannot take effect, and why. */
+export function warnOfProblems(rules: readonly Rule[]): void {
+  for (const { name, problem } of rules)
+    if (problem !== undefined) say(oneLine(`Warning: the rule ${name}: ${problem}`));
 }
 
 /** Names the peers on which a change of networks, rules or approvals has no effect. */

@@ -28,14 +28,15 @@ export default class Status extends ClusterCommand {
     const session = await this.connect(flags);
     const { client } = session;
     await watch(flags, async () => {
-      const [report, peers, services = [], networks = []] = await Promise.all([
+      const [report, peers, services = [], networks = [], rules = []] = await Promise.all([
         client.getReport(),
         client.allPeers(),
         unlessUnavailable(client.allServices()),
         unlessUnavailable(client.allNetworks()),
+        unlessUnavailable(client.allRules()),
       ]);
       savePeers(session, peers);
-      const overview = overviewOf({ report, peers, services, networks, now: Date.now() });
+      const overview = overviewOf({ report, peers, services, networks, rules, now: Date.now() });
       this.print(flags, overview, (paint) => overviewText(overview, flags.all ? Infinity : MAX_ROWS, paint));
     });
   }

@@ -2,6 +2,7 @@
 import { ApiError, type Client, type Network, type Rule } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 import { Access } from "@arctic/core/access";
+import { putRule } from "../access/changes.ts";
 import { type AccessDifference, accessDifference } from "../access/difference.ts";
 import { ruleText } from "../access/view.ts";
 import { type ComposeNetwork, type ComposeRule, networkOf } from "./access-schema.ts";
@@ -114,7 +115,7 @@ export async function applyAccessStep(client: Client, step: AccessStep, idOf: (p
     }
     case "put_rule": {
       const { name, ...rule } = step.rule;
-      return void (await writer.putRule(name, rule));
+      return void (await putRule(writer, name, rule));
     }
     case "delete_network":
       return writer.deleteNetwork(step.name);
@@ -162,6 +163,6 @@ function networkKey({ cidr, as, peer_ids, groups, masquerade }: ReturnType<typeo
   return JSON.stringify([cidr, as, peer_ids, groups.toSorted(), masquerade]);
 }
 
-function ruleKey({ from, to, ports }: ComposeRule): string {
-  return JSON.stringify([from, to, ports].map((list) => list && [...new Set(list)].sort()));
+function ruleKey({ from, to, ports, proxy = true }: ComposeRule | Rule): string {
+  return JSON.stringify([proxy, ...[from, to, ports].map((list) => list && [...new Set(list)].sort())]);
 }

@@ -46,6 +46,8 @@ export const ruleSchema = z.strictObject({
   ports: z
     .preprocess((given) => (isEveryPort(given) ? undefined : given), listOr(ruleInputSchema.shape.ports))
     .optional(),
+  // An agent of 0.3 refuses the field, so the default is left out.
+  proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;
 

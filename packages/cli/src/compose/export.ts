@@ -78,7 +78,7 @@ function accessValue(observed: ObservedAccess | undefined, names: ReadonlyMap<st
   });
   const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
   const rules = (observed?.rules ?? [])
-    .map(({ name, from, to, ports }) => ({ name, from: known(from), to: known(to), ports }))
+    .map(({ name, from, to, ports, proxy }) => ({ name, from: known(from), to: known(to), ports, proxy }))
     .filter(({ from, to }) => from.length > 0 && to.length > 0);
   return networks.length === 0 ? {} : { networks, access: rules };
 }

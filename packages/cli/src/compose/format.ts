@@ -41,6 +41,7 @@ const FIELD_ORDER = [
   "from",
   "to",
   "ports",
+  "proxy",
   "description",
   "address",
   "addresses",

@@ -1,6 +1,6 @@
 /** What `arctic status` shows, from the answers of one peer. Pure. */
 
-import type { Network, Peer, Report, Service } from "@arctic/agent/client";
+import type { Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
 import { isEnded } from "../session/pick.ts";
 import { agoText, countText } from "../view/format.ts";
 import { HIGH_LOSS } from "./diagnose.ts";
@@ -10,6 +10,7 @@ export interface Answers {
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
   readonly networks: readonly Network[];
+  readonly rules?: readonly Rule[];
   readonly now: number;
 }
 
@@ -50,6 +51,7 @@ const FINDERS: readonly ((answers: Answers) => Problem[])[] = [
   siteProblems,
   lossyLines,
   networkProblems,
+  ruleProblems,
   serviceProblems,
   namesakes,
 ];
@@ -139,10 +141,14 @@ function lossyLines(answers: Answers): Problem[] {
 
 function networkProblems({ networks, peers }: Answers): Problem[] {
   return networks.flatMap((network) => {
-    const { name, state, reason, problem } = network;
-    if (problem !== undefined) return failing(`the network ${name}: ${problem}`);
+    const { name, state, reason, problem, refused_by } = network;
+    if (problem !== undefined) return (refused_by === undefined ? failing : warning)(`the network ${name}: ${problem}`);
     return isCutOff(network, peers) ? [] : faultOf(`the network ${name} is`, state, reason);
   });
+}
+
+function ruleProblems({ rules = [] }: Answers): Problem[] {
+  return rules.flatMap(({ name, problem }) => (problem === undefined ? [] : warning(`the rule ${name}: ${problem}`)));
 }
 
 /** Services with the same fault share a line. */

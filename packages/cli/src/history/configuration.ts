@@ -29,7 +29,7 @@ const FIELDS = {
     ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
   ],
   network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
-  rule: ["name", "from", "to", "ports"],
+  rule: ["name", "from", "to", "ports", "proxy"],
 };
 
 export async function readConfiguration(client: Client): Promise<Configuration> {

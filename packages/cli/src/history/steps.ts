@@ -13,6 +13,7 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/agent/client";
+import { putRule } from "../access/changes.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { say } from "../view/output.ts";
@@ -127,7 +128,7 @@ function send(client: Client, { type, present, wanted }: Step): Promise<unknown>
   if (wanted === undefined) return type === "network" ? client.deleteNetwork(id) : client.deleteRule(id);
   const { name: _, ...body } = wanted;
   const writer = present === undefined ? client.ifNew() : client;
-  return type === "network" ? writer.putNetwork(id, body as NetworkInput) : writer.putRule(id, body as RuleInput);
+  return type === "network" ? writer.putNetwork(id, body as NetworkInput) : putRule(writer, id, body as RuleInput);
 }
 
 function peerChange(present: Settings, wanted: Settings): UpdatePeer {

@@ -115,3 +115,20 @@ test("a new host gets the dead one's name, networks and services, and a second r
   expect(await routesOf("out")).toEqual(["10.1.0.0/24"]);
   expect((await alice.json(...words("peers replace b --with b --yes"))).done).toEqual([]);
 });
+
+test("--no-proxy stays through updates, exports and rollbacks, and commands say what keeps a rule from working", async () => {
+  const proxyOf = async () => (await alice.json("access", "list")).rules[0].proxy;
+  await alice.ok(...words("networks add 10.7.0.0/24 --peer a --name one"));
+  await alice.ok(...words("networks add 10.8.0.0/24 --peer a --name two"));
+  const made = await alice.arctic(...words("access allow --name direct --from one --to two --no-proxy"));
+  expect(made.stdout).toContain("without the proxy");
+  for (const { stdout, stderr } of [made, await alice.arctic("status", "--all"), await alice.arctic("doctor")])
+    expect(stdout + stderr).toMatch(/warning.*the rule direct: it has both sides at one gateway/i);
+  await alice.ok(...words("access update direct --ports tcp/23"));
+  expect(await proxyOf()).toBe(false);
+  expect(await alice.ok("compose", "export")).toContain("proxy: false");
+  await alice.ok(...words("access update direct --proxy"));
+  expect(await proxyOf()).toBeUndefined();
+  await alice.ok("rollback", (await alice.json("history")).changes[0].id, "--yes");
+  expect(await proxyOf()).toBe(false);
+});

@@ -1,5 +1,6 @@
+import { putRule } from "../../access/changes.ts";
 import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
-import { ruleText, warnOfOutdated } from "../../access/view.ts";
+import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
@@ -11,6 +12,7 @@ export default class AccessAllow extends ClusterCommand {
   static override examples = [
     "arctic access allow --name web --from branches --to hq --ports tcp/443,udp/53,icmp",
     "arctic access allow --name mesh --from all --to all",
+    "arctic access allow --name telnet --from branches --to hq --ports tcp/23 --no-proxy",
   ];
   static override flags = {
     name: nameFlag({ helpValue: "NAME", summary: "Name of the rule. Default: its two sides, such as branches-to-hq." }),
@@ -29,8 +31,9 @@ export default class AccessAllow extends ClusterCommand {
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the rule ${name} exists already: ${ruleText(other)}.`, {
         next: `Choose another --name, or change it with arctic access update ${name}.`,
       });
-    const rule = same ?? (await client.ifNew().putRule(name, input));
+    const rule = same ?? (await putRule(client.ifNew(), name, input));
     await warnOfOutdated(client);
+    warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);
   }
 }

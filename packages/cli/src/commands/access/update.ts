@@ -1,7 +1,7 @@
 import * as Args from "@oclif/core/args";
-import { pickNamed } from "../../access/changes.ts";
+import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
-import { ruleText, warnOfOutdated } from "../../access/view.ts";
+import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
@@ -17,11 +17,12 @@ export default class AccessUpdate extends ClusterCommand {
     const { args, flags } = await this.parse(AccessUpdate);
     const fields = ruleFieldsFrom(flags);
     if (Object.keys(fields).length === 0)
-      throw usageFailure("there is nothing to change.", "Add --from, --to or --ports.");
+      throw usageFailure("there is nothing to change.", "Add --from, --to, --ports, --proxy or --no-proxy.");
     const { client } = await this.connect(flags);
-    const { name, from, to, ports, etag } = pickNamed("rule", await client.allRules(), args.rule);
-    const rule = await client.ifMatch(etag).putRule(name, { from, to, ports, ...fields });
+    const { name, from, to, ports, proxy, etag } = pickNamed("rule", await client.allRules(), args.rule);
+    const rule = await putRule(client.ifMatch(etag), name, { from, to, ports, proxy, ...fields });
     await warnOfOutdated(client);
+    warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);
   }
 }

@@ -1,7 +1,7 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { warnOfOutdated } from "../../access/view.ts";
+import { warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { isAccessStep } from "../../compose/access-plan.ts";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
@@ -18,6 +18,7 @@ import {
   readingFlags,
   sayWarnings,
 } from "../../flags/compose-flags.ts";
+import { unlessUnavailable } from "../../history/configuration.ts";
 import { EXIT, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
@@ -88,7 +89,10 @@ export default class ComposeApply extends ClusterCommand {
     if (removed > 0) await confirm(`Delete ${removed} of the networks and rules?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     const applied = await applyPlan(prepared, { access, license, ...options });
-    if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) await warnOfOutdated(prepared.hub.client);
+    if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {
+      await warnOfOutdated(prepared.hub.client);
+      warnOfProblems((await unlessUnavailable(prepared.hub.client.allRules())) ?? []);
+    }
     this.print(flags, appliedValue(applied), () => appliedText(applied, flags.prune ? [] : plan.unlisted));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }

@@ -38,6 +38,15 @@ describe("networks and rules in a compose file", () => {
     expect(isEqual(plan(composeText(composeFrom([alpha, beta], [], undefined, access)), true))).toBe(true);
   });
 
+  test("differ by proxy: false, but not by its default", () => {
+    const web = (proxy: boolean) =>
+      `${NETWORKS}access: [{name: web, from: lyon, to: hq, ports: "tcp/80-90,icmp", proxy: ${proxy}}]`;
+    expect(isEqual(plan(web(true)))).toBe(true);
+    expect(plan(web(false)).steps.map(stepText)).toEqual([
+      "update rule web: lyon → hq on tcp/80-90,icmp, without the proxy",
+    ]);
+  });
+
   test("say which access a change opens and closes", () => {
     const changed = plan(`${NETWORKS}access: [{name: web, from: branches, to: hq, ports: [tcp/85-100, icmp]}]`);
     expect(changed.steps.map(stepText)).toEqual(["update rule web: branches → hq on tcp/85-100,icmp"]);
