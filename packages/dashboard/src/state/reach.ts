@@ -1,13 +1,26 @@
 import type { Network, Rule } from "@arctic/agent/client";
-import { Access, type Selection } from "@arctic/core/access";
+import {
+  Access,
+  formatPorts,
+  hasPorts,
+  overlaps,
+  PROTOCOLS,
+  type ResolvedRule,
+  type Selection,
+} from "@arctic/core/access";
+import { type Cidr, formatAddress } from "@arctic/core/cidr";
 
-/** What the rules allow from one network to another. */
+/** What the rules name from one network to another. Only the agent's `checkAccess` says whether the gateways carry it. */
 export interface Reach {
   /** Whether every host may reach every port of every host. */
   readonly isWhole: boolean;
   readonly text: string;
   readonly rules: readonly string[];
+  /** Connections that the rules name, as queries of `checkAccess`. They differ in their hosts, because one may be a gateway. */
+  samples(): Sample[];
 }
+
+export type Sample = Readonly<Record<"source" | "destination" | "port", string>>;
 
 /** Returns a lookup by the names of two networks. Pure. */
 export function reachBetween(
@@ -31,8 +44,35 @@ export function reachBetween(
       .filter((cover) => cover.from.has(from) && cover.to.has(to));
     const isWhole = forAllHosts.some(({ ports }) => ports === undefined);
     const note = isWhole || forAllHosts.length === connection.rules.length ? "" : " (depends on the host)";
-    return { isWhole, text: `${connection.ports?.join(", ") ?? "all ports"}${note}`, rules: connection.rules };
+    const samples = () =>
+      samplesOf(
+        access.rules.find(({ name }) => name === connection.rules[0]),
+        from,
+        to,
+      );
+    return { isWhole, text: `${connection.ports?.join(", ") ?? "all ports"}${note}`, rules: connection.rules, samples };
   };
+}
+
+function samplesOf(rule: ResolvedRule | undefined, from: string, to: string): Sample[] {
+  const [clients, servers] = [partOf(rule?.from ?? [], from), partOf(rule?.to ?? [], to)];
+  if (clients === undefined || servers === undefined) return [];
+  const { protocol = PROTOCOLS.icmp, last = 0 } = rule?.ports?.[0] ?? {};
+  const port = formatPorts(hasPorts(protocol) ? { protocol, first: last, last } : { protocol, first: 0, last: 65_535 });
+  return [2n, 3n].map((fifths) => ({ source: hostIn(clients, fifths), destination: hostIn(servers, fifths), port }));
+}
+
+/** Addresses of a network that a rule's side names. */
+function partOf(side: readonly Selection[], name: string): Cidr | undefined {
+  return side.flatMap(({ networks, addresses }) => {
+    const network = networks.find((one) => one.name === name);
+    return addresses.filter((part) => network !== undefined && overlaps(part, network.addresses));
+  })[0];
+}
+
+function hostIn({ family, network, prefix }: Cidr, fifths: bigint): string {
+  const size = 1n << BigInt((family === 4 ? 32 : 128) - prefix);
+  return formatAddress({ family, value: network + (size * fifths) / 5n });
 }
 
 /** The networks that a rule's side names as a whole, and not by a CIDR inside them. */

@@ -1,14 +1,18 @@
-import type { Network, Rule } from "@arctic/agent/client";
+import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
 import { useMemo, useState } from "preact/hooks";
+import { useAction } from "../api/use-action.ts";
+import { checkAccess, useRefusals } from "../api/use-refusals.ts";
 import { nameOf } from "../state/findings.ts";
 import { type Reach, reachBetween } from "../state/reach.ts";
 import type { State } from "../state/store.ts";
-import { Card, Field, StateBadge, Table } from "./parts.tsx";
+import { Card, Field, Refusal, StateBadge, Table } from "./parts.tsx";
 
 /** With more columns, a cell is only a mark. */
 const DENSE_ABOVE = 8;
 /** More rows and columns would only slow the page down. The filters find the others. */
 const SHOWN = 120;
+/** The agent computes two plans for each cell that it is asked about. */
+const CHECKED = DENSE_ABOVE * DENSE_ABOVE;
 
 /** Who reaches whom, and the networks and rules from which that follows. */
 export function AccessPage({ state: { networks, rules, peers } }: { readonly state: State }) {
@@ -49,6 +53,9 @@ export function AccessPage({ state: { networks, rules, peers } }: { readonly sta
               more.
             </p>
           </Card>
+          <Card title="Check a connection">
+            <Check />
+          </Card>
           <Card title="Rules">
             <Rules rules={rules} />
           </Card>
@@ -85,7 +92,22 @@ interface MatrixProps {
   reach(from: string, to: string): Reach | undefined;
 }
 
+const NO_CELLS = new Map<string, Reach>();
+
 function Matrix({ rows, columns, reach }: MatrixProps) {
+  const reachByKey = useMemo(() => {
+    const pairs = rows
+      .slice(0, SHOWN)
+      .flatMap((from) => columns.slice(0, SHOWN).map((to) => [from.name, to.name] as const));
+    return new Map(
+      pairs.flatMap(([from, to]) => {
+        const found = reach(from, to);
+        return found === undefined ? [] : [[`${from} ${to}`, found] as const];
+      }),
+    );
+  }, [rows, columns, reach]);
+  const isChecked = reachByKey.size <= CHECKED;
+  const refusals = useRefusals(isChecked ? reachByKey : NO_CELLS);
   if (rows.length === 0 || columns.length === 0) return <p class="empty">No network matches.</p>;
   const isDense = columns.length > DENSE_ABOVE;
   const shownColumns = columns.slice(0, SHOWN);
@@ -109,11 +131,16 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
               <tr key={from}>
                 <th scope="row">{from}</th>
                 {shownColumns.map(({ name: to }) => {
-                  const found = reach(from, to);
+                  const found = reachByKey.get(`${from} ${to}`);
                   if (found === undefined) return <td key={to}>{isDense || from === to ? "" : "–"}</td>;
+                  const refusal = refusals.get(`${from} ${to}`);
                   const title = `${from} to ${to}: ${found.text}, by ${found.rules.join(", ")}`;
                   return (
-                    <td key={to} class={found.isWhole ? "whole" : "part"} title={title}>
+                    <td
+                      key={to}
+                      class={refusal ? "refused" : found.isWhole ? "whole" : "part"}
+                      title={refusal ?? title}
+                    >
                       {isDense ? "" : found.text}
                     </td>
                   );
@@ -123,6 +150,8 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
           </tbody>
         </table>
       </div>
+      {refusals.size > 0 && <p class="hint">The gateways refuse what is struck out. Point at a cell to see why.</p>}
+      {!isChecked && <p class="hint">These are the rules. Filter the networks to see what the gateways refuse.</p>}
       {isDense && (
         <p class="matrix-key">
           <span class="whole">everything</span> <span class="part">some ports or hosts</span>
@@ -131,6 +160,39 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
         </p>
       )}
     </>
+  );
+}
+
+/** As `arctic access check`. The agent checks the values, so they are sent as they were typed. */
+function Check() {
+  const { isRunning, result, refusal, run } = useAction<AccessVerdict>();
+  const start = (event: Event): void => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget as HTMLFormElement);
+    const typed = (name: string) => String(form.get(name)).trim();
+    run(() => checkAccess({ source: typed("source"), destination: typed("destination"), port: typed("port") }));
+  };
+  return (
+    <form onSubmit={start}>
+      <div class="fields">
+        <Field label="Client">
+          <input name="source" required placeholder="10.2.0.7" />
+        </Field>
+        <Field label="Server">
+          <input name="destination" required placeholder="10.1.0.5" />
+        </Field>
+        <Field label="Protocol and port">
+          <input name="port" required placeholder="tcp/443" />
+        </Field>
+      </div>
+      <div class="actions">
+        <button type="submit" disabled={isRunning}>
+          Check
+        </button>
+      </div>
+      <Refusal error={refusal} />
+      <p aria-live="polite">{result?.reason}</p>
+    </form>
   );
 }
 
@@ -150,7 +212,10 @@ function Rules({ rules }: { readonly rules: readonly Rule[] }) {
         { head: "Name", cell: (rule) => <Named item={rule} /> },
         { head: "From", cell: ({ from }) => from.join(", ") },
         { head: "To", cell: ({ to }) => to.join(", ") },
-        { head: "Ports", cell: ({ ports }) => ports?.join(", ") ?? "all" },
+        {
+          head: "Ports",
+          cell: ({ ports, proxy }) => `${ports?.join(", ") ?? "all"}${proxy === false ? " (no proxy)" : ""}`,
+        },
       ]}
     />
   );
