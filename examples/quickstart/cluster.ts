@@ -14,6 +14,8 @@ export type HostSpec = {
   programs?: string;
   /** The data plane's `ARCTIC_UPLINKS`. */
   uplinks?: string;
+  /** The agent's `ARCTIC_LICENSE_ROOTS`, for a cluster that `arctic init` does not create. */
+  licenseRoots?: string;
 };
 
 /** Starts a data plane like an installed one, with its files in the run directory. */
@@ -29,7 +31,8 @@ export function startDataplane(run: Run, { name, namespace, programs = checkout,
 }
 
 /** Starts an agent like an installed one, with its files in the run directory. */
-export function startAgent(run: Run, { name, namespace, address, programs = checkout }: HostSpec): Running {
+export function startAgent(run: Run, spec: HostSpec): Running {
+  const { name, namespace, address, programs = checkout, licenseRoots } = spec;
   const agentProgram = join(programs, "packages/agent/dist/main.js");
   const onLoopback = namespace === undefined;
   return start(run, `${name}-agent`, namespace, [process.execPath, agentProgram], {
@@ -37,8 +40,8 @@ export function startAgent(run: Run, { name, namespace, address, programs = chec
     ARCTIC_ADVERTISE: address,
     ARCTIC_STATE_DIR: join(hostDirectory(run, name), "agent"),
     ARCTIC_DATAPLANE_SOCKET: socketPath(run, name),
-    ARCTIC_LICENSE_ROOTS: join(run.directory, "roots.json"),
     LOG_FORMAT: "text",
+    ...(licenseRoots === undefined ? {} : { ARCTIC_LICENSE_ROOTS: licenseRoots }),
     ...(onLoopback ? { API_HOST: "127.0.0.1", ALLOW_LOOPBACK_PEERS: "true" } : {}),
   });
 }
@@ -76,8 +79,8 @@ export type Arctic = {
   text(...args: string[]): Promise<string>;
   json(...args: string[]): Promise<unknown>;
   finish(...args: string[]): Promise<Finished>;
-  /** Path of a script with which the user runs `arctic` on this cluster. */
-  scriptPath: string;
+  /** Writes a script with which the user runs `arctic` on this cluster. Returns its path. */
+  writeScript(): string;
 };
 
 /** Runs the `arctic` command in a namespace from which it reaches the cluster. */
@@ -100,7 +103,7 @@ export function arcticIn(run: Run, namespace: string | undefined, programs: stri
     text,
     json: async (...args) => JSON.parse(await text(...args, "--json")) as unknown,
     finish: call,
-    scriptPath: writeScript(run, configuration, argv),
+    writeScript: () => writeScript(run, configuration, argv),
   };
 }
 

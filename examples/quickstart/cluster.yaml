@@ -1,39 +1,35 @@
-# The quickstart's cluster, as a file for `arctic compose`. The addresses belong to the network that `npm start` builds
-# (world.ts). For your own hosts, use their addresses.
+# The quickstart's cluster, as a file for `arctic compose`. `npm start` creates the peers, the networks and the rule with
+# commands, so applying this file adds only the service. The addresses belong to the network in host/world.ts.
 version: v1
-license: license.json # npm start creates one and passes it with --license-file
 
 peers:
-  - name: alpha # the gateway of the client's LAN, 10.71.1.0/24
+  - name: alpha # the gateway of the client's LAN
     address: 10.70.0.11:8080
-  - name: beta # has no services: it shows that a new peer becomes known to all members
+  - name: beta # has no network: it shows that a new peer becomes known to all members
     address: 10.70.0.12:8080
-  - name: gamma # the gateway of the server's networks, 10.71.3.0/24 and 10.71.4.0/24
+  - name: gamma # the gateway of the server's LAN
     address: 10.70.0.13:8080
 
-services:
-  # Traffic from the client's LAN to the server's LAN enters at alpha and leaves at gamma. Pegasus carries TCP, and
-  # Tempest everything else. The server sees gamma's address.
-  - name: server-lan
-    source_peer: alpha
-    target_peer: gamma
-    routes:
-      - priority: 100
-        source_cidr: 10.71.1.0/24
-        dest_cidr: 10.71.3.0/24
-      - priority: 100
-        source_cidr: fd71:1::/64
-        dest_cidr: fd71:3::/64
+networks:
+  - { name: client-lan, cidr: 10.71.1.0/24, peer: alpha, groups: [clients] }
+  - { name: client-lan6, cidr: "fd71:1::/64", peer: alpha, groups: [clients] }
+  - { name: server-lan, cidr: 10.71.3.0/24, peer: gamma, groups: [servers] }
+  - { name: server-lan6, cidr: "fd71:3::/64", peer: gamma, groups: [servers] }
 
+# The server also listens on TCP port 5432. No rule names that port, so it stays closed.
+access:
+  - { name: apps, from: clients, to: servers, ports: [tcp/9000, udp/9001, icmp] }
+
+services:
   # A service with its own address in the client's LAN, which the client uses as next hop. It is transparent: the server
-  # sees the client's address and answers through gamma.
+  # sees the client's address and answers through gamma. Rules do not apply to services, so this one has its own subnets.
   - name: own-address
     source_peer: alpha
     target_peer: gamma
     fully_transparent: true
     interface:
       enabled: true
-      ipv4: 10.71.1.50/24
+      ipv4: 10.71.2.50/24
     routes:
       - priority: 100
         dest_cidr: 10.71.4.0/24

@@ -1,5 +1,6 @@
-import type { Arctic } from "./cluster.ts";
-import { poll, type Service, servicesAt } from "./state.ts";
+import type { World } from "./host/world.ts";
+import { type Metrics, metricsAt } from "./metrics.ts";
+import { poll } from "./state.ts";
 import type { Check, Checks, Claim } from "./view/result.ts";
 
 /** Most packets that a counter may have beyond those of the checks, such as retries and the kernel's own replies. */
@@ -9,22 +10,23 @@ const engineNames = { pegasus: "Pegasus", tempest: "Tempest" } as const;
 
 /**
  * Checks that the data planes' counters at the entry and the exit account for the traffic of every check, in the
- * service and engine that it claims. Only then sets `carried_by` of the checks.
+ * network or service and the engine that it claims. Only then sets `carried_by` of the checks.
  */
-export async function checkCounters(checks: Checks, arctic: Arctic): Promise<void> {
+export async function checkCounters(checks: Checks, world: World): Promise<void> {
   const claimed = checks.all.filter(({ ok, claim }) => ok && claim !== undefined);
   let isProven = true;
-  for (const host of ["alpha", "gamma"]) {
+  for (const host of ["alpha", "gamma"] as const) {
     const name = `${host}'s counters account for the traffic`;
     await checks.make(name, [`${host}-dataplane`, `${host}-agent`], async () => {
-      let services: Service[] = [];
+      let detail = "";
       // The agent reads the counters every two seconds.
       await poll(10_000, async () => {
-        services = await servicesAt(arctic, host);
-        return shortfall(services, claimed);
+        const metrics = await metricsAt(world, host);
+        expectNoDetour(metrics, claimed);
+        detail = describeCounters(metrics);
+        return shortfall(metrics, claimed);
       });
-      expectNoDetour(services, claimed);
-      return { detail: describeCounters(services) };
+      return { detail };
     });
     isProven = isProven && checks.all.at(-1)?.ok === true;
   }
@@ -32,9 +34,9 @@ export async function checkCounters(checks: Checks, arctic: Arctic): Promise<voi
   for (const check of claimed) if (check.claim !== undefined) check.carried_by = engineNames[check.claim.engine];
 }
 
-function shortfall(services: readonly Service[], claimed: readonly Check[]): string | undefined {
+function shortfall(metrics: Metrics, claimed: readonly Check[]): string | undefined {
   const short = sums(claimed).flatMap(({ service, engine, amount }) =>
-    counted(services, service, engine)
+    counted(metrics, service, engine)
       .filter((count) => count < amount)
       .map((count) => `${engineNames[engine]} counted ${count} of ${amount} for ${service}`),
   );
@@ -42,10 +44,10 @@ function shortfall(services: readonly Service[], claimed: readonly Check[]): str
 }
 
 /** Throws if Tempest counted many more packets than were sent through it: Pegasus then did not carry the downloads. */
-function expectNoDetour(services: readonly Service[], claimed: readonly Check[]): void {
-  for (const { name } of services) {
+function expectNoDetour(metrics: Metrics, claimed: readonly Check[]): void {
+  for (const name of metrics.services) {
     const expected = sums(claimed).find(({ service, engine }) => service === name && engine === "tempest")?.amount ?? 0;
-    const most = Math.max(...counted(services, name, "tempest"));
+    const most = Math.max(...counted(metrics, name, "tempest"));
     if (most > expected + strayPackets)
       throw new Error(`Tempest counted ${most} packets for ${name}, but only ${expected} were sent`);
   }
@@ -63,19 +65,19 @@ function sums(claimed: readonly Check[]): Claim[] {
 }
 
 /** The bytes toward the client for Pegasus, or the packets in each direction for Tempest. */
-function counted(services: readonly Service[], name: string, engine: Claim["engine"]): number[] {
-  const traffic = services.find((service) => service.name === name)?.traffic;
-  if (engine === "pegasus") return [traffic?.pegasus.bytes_out ?? 0];
-  return [traffic?.tempest.packets_in ?? 0, traffic?.tempest.packets_out ?? 0];
+function counted({ sum }: Metrics, service: string, engine: Claim["engine"]): number[] {
+  if (engine === "pegasus") return [sum("service_bytes_total", { service, path: "pegasus", direction: "out" })];
+  return ["in", "out"].map((direction) => sum("service_packets_total", { service, direction }));
 }
 
-function describeCounters(services: readonly Service[]): string {
-  return services
-    .map(({ name, traffic }) => {
-      const megabytes = ((traffic?.pegasus.bytes_out ?? 0) / 1e6).toFixed(1);
-      const pegasus = `Pegasus ${megabytes} MB in ${traffic?.pegasus.flows_total ?? 0} flows`;
-      const { packets_in = 0, packets_out = 0 } = traffic?.tempest ?? {};
-      return `${name} ${pegasus}, Tempest ${packets_in} packets there, ${packets_out} back`;
+function describeCounters(metrics: Metrics): string {
+  return metrics.services
+    .map((service) => {
+      const [bytes = 0] = counted(metrics, service, "pegasus");
+      const [there, back] = counted(metrics, service, "tempest");
+      const flows = metrics.sum("service_flows_total", { service });
+      const pegasus = `Pegasus ${(bytes / 1e6).toFixed(1)} MB in ${flows} ${flows === 1 ? "flow" : "flows"}`;
+      return `\n    ${service.padEnd(20)} ${pegasus}, Tempest ${there} packets there, ${back} back`;
     })
-    .join("; ");
+    .join("");
 }

@@ -14,10 +14,6 @@ export type Service = {
   local_role: string;
   state: string;
   reason?: string;
-  traffic?: {
-    pegasus: { flows_total: number; bytes_in: number; bytes_out: number };
-    tempest: { packets_in: number; packets_out: number };
-  };
 };
 
 /**
@@ -26,9 +22,8 @@ export type Service = {
  */
 export async function waitUntilConverged(arctic: Arctic, hosts: readonly string[], withinMs: number): Promise<void> {
   await poll(withinMs, async () => {
-    for (const host of hosts) await arctic.json("cluster", "sync", "--peer", host);
-    const problems: string[] = [];
-    for (const host of hosts) problems.push(...(await differencesAt(arctic, host, hosts.length)));
+    await Promise.all(hosts.map((host) => arctic.json("cluster", "sync", "--peer", host)));
+    const problems = (await Promise.all(hosts.map((host) => differencesAt(arctic, host, hosts.length)))).flat();
     return problems.length === 0 ? undefined : problems.join("; ");
   });
 }

@@ -1,29 +1,31 @@
-import { join } from "node:path";
 import { type Arctic, arcticIn, type HostSpec, startAgent, startDataplane, waitUntilAlive } from "./cluster.ts";
+import { connectSites } from "./connect.ts";
 import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
-import { makeLicense } from "./license.ts";
 import { copyOverLongLink } from "./lines/long-link.ts";
 import { showTwoUplinks } from "./lines/two-uplinks.ts";
+import { waitUntilCarried } from "./metrics.ts";
 import type { Options } from "./options.ts";
-import { checkout, type Run } from "./run.ts";
-import { waitUntilActive, waitUntilConverged } from "./state.ts";
+import type { Run } from "./run.ts";
 import {
   download,
   downloadTransparently,
   echo,
   exchangeDatagrams,
   expectGuestBarred,
+  expectPortClosed,
   expectUnreachable,
   startServer,
   type Transfer,
 } from "./traffic.ts";
 import { Checks, type Claim, Stopped } from "./view/result.ts";
 
-const composeFile = join(checkout, "examples/quickstart/cluster.yaml");
 const agentLogs = hosts.map((host) => `${host}-agent`);
 const dataplaneLogs = hosts.map((host) => `${host}-dataplane`);
 const pathLogs = ["alpha-dataplane", "gamma-dataplane", "server"];
+
+/** The names under which the data planes count the traffic. */
+const counted = { lan: "network server-lan", lan6: "network server-lan6", service: "own-address" };
 
 const bulkBytes = { quick: 20_000_000, whole: 200_000_000 };
 const smallBytes = 5_000_000;
@@ -37,27 +39,36 @@ export interface Outcome {
   readonly world?: World | undefined;
 }
 
-/**
- * Runs the quickstart with traffic: network, license, cluster, services, traffic, counters. Leaves everything running.
- */
+/** Runs the quickstart with traffic: namespaces, cluster, networks, traffic, counters. Leaves everything running. */
 export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">): Promise<Outcome> {
   const checks = new Checks(run.screen, run.signal);
   let arctic: Arctic | undefined;
   let world: World | undefined;
   try {
     world = await prepare(run, checks);
-    arctic = arcticIn(run, world.namespaceByPlace.backbone);
-    await makeCluster(run, checks, specsIn(world), arctic);
-    await sendTraffic(run, checks, world, quick ? bulkBytes.quick : bulkBytes.whole);
     const built = world;
+    const operator = arcticIn(run, world.namespaceByPlace.alpha);
+    arctic = operator;
+    await startHosts(run, checks, specsIn(world));
+    await connectSites(run, checks, specsIn(world), arctic);
+    await checks.need(
+      "the networks and the service are active at both ends",
+      [...dataplaneLogs, ...agentLogs],
+      async () => {
+        await waitUntilCarried(built, Object.values(counted), 120_000);
+        return "server-lan, server-lan6, own-address";
+      },
+    );
+    await sendTraffic(run, checks, world, quick ? bulkBytes.quick : bulkBytes.whole);
+    await checks.need("the rule keeps port 5432 closed", pathLogs, () => expectPortClosed(run, built, operator));
     await checks.need("the gateway's firewall keeps the guest out", pathLogs, async () => {
       await expectGuestBarred(run, built);
       return "no TCP and no echo to the server; the backbone answers";
     });
     if (!quick) await sendFar(run, checks, world);
-    await checkCounters(checks, arctic);
+    await checkCounters(checks, world);
     // This step restarts a data plane, so it follows the counters.
-    if (!quick) await showTwoUplinks(run, checks, world, arctic);
+    if (!quick) await showTwoUplinks(run, checks, world);
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;
   }
@@ -83,10 +94,7 @@ async function prepare(run: Run, checks: Checks): Promise<World> {
 export const specsIn = (world: World): HostSpec[] =>
   hosts.map((name) => ({ name, namespace: world.namespaceByPlace[name], address: `${addresses[name]}:8080` }));
 
-export async function makeCluster(run: Run, checks: Checks, specs: readonly HostSpec[], arctic: Arctic): Promise<void> {
-  await checks.need("a license authority and a license (arctic license keygen, issue)", [], () =>
-    makeLicense(run, arctic),
-  );
+export async function startHosts(run: Run, checks: Checks, specs: readonly HostSpec[]): Promise<void> {
   await checks.need("three data planes and three agents", [...agentLogs, ...dataplaneLogs], async () => {
     for (const spec of specs) startDataplane(run, spec);
     const agents = specs.map((spec) => ({ spec, agent: startAgent(run, spec) }));
@@ -95,22 +103,9 @@ export async function makeCluster(run: Run, checks: Checks, specs: readonly Host
     if (ended.length > 0) throw new Error(`exited unexpectedly: ${ended.join(", ")}`);
     return "GET /livez answers on each";
   });
-  await checks.need("arctic compose apply -f examples/quickstart/cluster.yaml", agentLogs, async () => {
-    const license = join(run.directory, "license.json");
-    await arctic.text("compose", "apply", "-f", composeFile, "--license-file", license, "--save-config", "--yes");
-    return "bootstrapped, joined, services created";
-  });
-  await checks.need("all three have the same state", agentLogs, async () => {
-    await waitUntilConverged(arctic, hosts, 120_000);
-    return "converged";
-  });
-  await checks.need("both services are active at both ends", [...dataplaneLogs, ...agentLogs], async () => {
-    await waitUntilActive(arctic, ["server-lan", "own-address"], ["alpha", "gamma"], 120_000);
-    return "server-lan, own-address";
-  });
 }
 
-export async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
+async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number): Promise<void> {
   const { server, serverV6, serverSecond } = addresses;
   const carry = (name: string, claim: Claim, work: () => Promise<Transfer>) =>
     checks.make(name, pathLogs, async () => {
@@ -118,16 +113,18 @@ export async function sendTraffic(run: Run, checks: Checks, world: World, bytes:
       return { claim, amount, rate, detail: proof };
     });
   const byPegasus = (service: string, bytes: number): Claim => ({ service, engine: "pegasus", amount: bytes });
-  const byTempest = (packets: number): Claim => ({ service: "server-lan", engine: "tempest", amount: packets });
+  const byTempest = (service: string, packets: number): Claim => ({ service, engine: "tempest", amount: packets });
 
-  await carry("download over TCP", byPegasus("server-lan", bytes), () => download(run, world, server, bytes));
-  await carry("download over TCP, IPv6", byPegasus("server-lan", smallBytes), () =>
+  await carry("download over TCP", byPegasus(counted.lan, bytes), () => download(run, world, server, bytes));
+  await carry("download over TCP, IPv6", byPegasus(counted.lan6, smallBytes), () =>
     download(run, world, serverV6, smallBytes),
   );
-  await carry("datagrams over UDP", byTempest(datagrams), () => exchangeDatagrams(run, world, server, datagrams));
-  await carry("ICMP echo", byTempest(echoes), () => echo(run, world, server, echoes));
-  await carry("ICMP echo, IPv6", byTempest(echoes), () => echo(run, world, serverV6, echoes));
-  await carry("download as the client itself", byPegasus("own-address", smallBytes), () =>
+  await carry("datagrams over UDP", byTempest(counted.lan, datagrams), () =>
+    exchangeDatagrams(run, world, server, datagrams),
+  );
+  await carry("ICMP echo", byTempest(counted.lan, echoes), () => echo(run, world, server, echoes));
+  await carry("ICMP echo, IPv6", byTempest(counted.lan6, echoes), () => echo(run, world, serverV6, echoes));
+  await carry("download by the service's own address", byPegasus(counted.service, smallBytes), () =>
     downloadTransparently(run, world, serverSecond, smallBytes),
   );
 }
@@ -135,7 +132,7 @@ export async function sendTraffic(run: Run, checks: Checks, world: World, bytes:
 async function sendFar(run: Run, checks: Checks, world: World): Promise<void> {
   await checks.make("a file between sites 100 ms apart, 1 % of packets lost", pathLogs, async () => {
     const { bytes, rate, detail } = await copyOverLongLink(run, world);
-    const claim = { service: "server-lan", engine: "pegasus", amount: bytes } as const;
+    const claim = { service: counted.lan, engine: "pegasus", amount: bytes } as const;
     return { claim, amount: `${(bytes / 1e6).toFixed(0)} MB`, rate, detail };
   });
 }

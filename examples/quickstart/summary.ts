@@ -6,6 +6,15 @@ import type { World } from "./host/world.ts";
 import { logPath, type Run } from "./run.ts";
 import type { Checks } from "./view/result.ts";
 
+const suggestions = [
+  "status",
+  "networks list",
+  "access list",
+  "access check 10.71.1.10 10.71.3.10 tcp/5432",
+  "services get own-address",
+  "compose export",
+];
+
 /** Prints the results after the checks: a table, the cluster's status, and which checks failed. */
 export async function printSummary(run: Run, checks: Checks, arctic: Arctic | undefined): Promise<void> {
   const { screen } = run;
@@ -51,9 +60,8 @@ export async function stayUp(run: Run, checks: Checks, arctic?: Arctic, world?: 
   if (!checks.ok) screen.line(`The logs are in ${run.directory}/logs`);
   if (arctic !== undefined) {
     screen.heading("Try next");
-    for (const args of ["cluster status", "peers list", "services list", "services get server-lan", "compose export"]) {
-      screen.line(`  ${arctic.scriptPath} ${args}`);
-    }
+    const script = arctic.writeScript();
+    for (const args of suggestions) screen.line(`  ${script} ${args}`);
   }
   if (arctic !== undefined && world !== undefined && checks.ok) {
     const link = await openDashboard(run, arctic, world);

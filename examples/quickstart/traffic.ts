@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { within } from "./cluster.ts";
+import { type Arctic, within } from "./cluster.ts";
 import { type Finished, finish } from "./host/command.ts";
 import { startProcess } from "./host/processes.ts";
 import { addresses, type World } from "./host/world.ts";
@@ -13,6 +13,7 @@ export type Transfer = { amount: string; rate: string; proof: string };
 const programs = join(checkout, "examples/quickstart/programs");
 const tcpPort = "9000";
 const udpPort = "9001";
+const closedPort = "5432";
 
 export async function startServer(run: Run, world: World): Promise<void> {
   const path = logPath(run, "server");
@@ -44,6 +45,28 @@ export async function expectGuestBarred(run: Run, world: World): Promise<void> {
   ]);
   if (download.code === 0 || ping.code === 0) throw new Error("the guest reaches the server through the firewall");
   if (outside.code !== 0) throw new Error("the guest does not reach the backbone, so its network does not work");
+}
+
+/**
+ * Throws unless the client is refused at a port that the rule does not name, and `arctic access check` agrees. The
+ * server's own gateway must reach that port: otherwise a refusal would prove nothing.
+ */
+export async function expectPortClosed(run: Run, world: World, arctic: Arctic): Promise<string> {
+  const argv = (server: string) => downloadArgv(server, "closed", 1, 10, closedPort);
+  const [verdict, nearby, ...attempts] = await Promise.all([
+    arctic.finish("access", "check", addresses.client, addresses.server, `tcp/${closedPort}`),
+    finish(within(world.namespaceByPlace.gamma, argv(addresses.server)), { signal: run.signal }),
+    inClient(run, world, argv(addresses.server)),
+    inClient(run, world, argv(addresses.serverV6)),
+  ]);
+  if (nearby.code !== 0) throw new Error(`the server does not answer its own gateway on port ${closedPort}`);
+  for (const attempt of attempts) {
+    const { error = "it got an answer" } = reportOf(attempt) as { error?: string };
+    if (!error.startsWith("connect E")) throw new Error(`the client was not refused: ${error}`);
+  }
+  if (verdict.code !== 1 || verdict.stdout === "")
+    throw new Error(`arctic access check: exit ${verdict.code}\n${verdict.stdout}${verdict.stderr}`);
+  return "the server listens there, but the client is refused; arctic access check agrees";
 }
 
 /** Downloads `bytes` over TCP. Throws if client and server do not report the same SHA-256. */
@@ -80,7 +103,8 @@ export async function download(
 /** Downloads through the transparent service. Throws if the server did not see the client's own address. */
 export async function downloadTransparently(run: Run, world: World, host: string, bytes: number): Promise<Transfer> {
   const { seen, own, ...carried } = await download(run, world, host, bytes);
-  if (own !== addresses.client || seen !== own) throw new Error(`the client is ${own}, but the server saw ${seen}`);
+  if (own !== addresses.clientSecond || seen !== own)
+    throw new Error(`the client is ${own}, but the server saw ${seen}`);
   return { ...carried, proof: `the server saw ${seen}, the client's own address` };
 }
 
@@ -125,8 +149,8 @@ export async function echo(run: Run, world: World, host: string, count: number):
   };
 }
 
-function downloadArgv(host: string, seed: string, bytes: number, seconds: number): string[] {
-  return [process.execPath, join(programs, "download.ts"), host, tcpPort, seed, String(bytes), String(seconds)];
+function downloadArgv(host: string, seed: string, bytes: number, seconds: number, port = tcpPort): string[] {
+  return [process.execPath, join(programs, "download.ts"), host, port, seed, String(bytes), String(seconds)];
 }
 
 function inClient(run: Run, world: World, argv: readonly string[], timeoutMs = 30_000) {

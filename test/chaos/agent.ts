@@ -71,7 +71,7 @@ class ExpectedServices {
   /** Addresses repeat after 100 services. Far fewer exist at a time. */
   newService(): { name: string; address: string } {
     this.#next += 1;
-    return { name: `chaos-${this.#next}`, address: `10.71.1.${100 + (this.#next % 100)}/24` };
+    return { name: `chaos-${this.#next}`, address: `10.71.2.${100 + (this.#next % 100)}/24` };
   }
 
   answered(name: string, wanted: "there" | "gone", isAcknowledged: boolean): void {
@@ -139,7 +139,8 @@ async function differenceAt(cluster: RunningCluster, host: "alpha" | "gamma"): P
   const services = await servicesAt(cluster.arctic, host);
   const held = await servicesInKernel(cluster, host);
   const lacking = services.filter(({ id, state }) => !held.has(id) || state !== "active");
-  const surplus = [...held].filter((id) => !services.some((service) => service.id === id));
+  // The ids that the agent derives for networks begin with 7.
+  const surplus = [...held].filter((id) => !id.startsWith("svc_7") && !services.some((service) => service.id === id));
   if (lacking.length === 0 && surplus.length === 0) return undefined;
   const problems = lacking.map(({ name, state, reason }) => `${name} is ${state}${reason ? `: ${reason}` : ""}`);
   return [...problems, ...surplus.map((id) => `the kernel still has the deleted service ${id}`)].join("; ");

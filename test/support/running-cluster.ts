@@ -38,7 +38,7 @@ export async function startRunningCluster(directory: string): Promise<RunningClu
   }
 }
 
-/** The quickstart's cluster with active services: three built agents and data planes, in network namespaces. */
+/** The quickstart's cluster with its networks, rule and service: three built agents and data planes, in network namespaces. */
 export class RunningCluster {
   readonly run: Run;
   readonly arctic: Arctic;

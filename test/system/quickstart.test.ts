@@ -53,13 +53,22 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     ["datagrams over UDP", "Tempest", "100 of 100 answered"],
     ["ICMP echo", "Tempest", "5 of 5 answered"],
     ["ICMP echo, IPv6", "Tempest", "5 of 5 answered"],
-    ["download as the client itself", "Pegasus", "5 MB"],
+    ["download by the service's own address", "Pegasus", "5 MB"],
   ])("%s is carried by %s", (name, carriedBy, amount) => {
     expect(checkNamed(first.result, name)).toMatchObject({ ok: true, carried_by: carriedBy, amount });
   });
 
   test("the client cannot reach the server without the cluster", () => {
     expect(checkNamed(first.result, "the client cannot reach the server yet").ok).toBe(true);
+  });
+
+  test("connects the sites with the README's commands", () => {
+    const commands = first.result.checks.flatMap(({ name }) => /# arctic (init|join|\w+ \w+)/.exec(name)?.[1] ?? []);
+    expect([...new Set(commands)]).toEqual(["init", "join", "networks add", "access allow", "compose apply"]);
+  });
+
+  test("shows a port that the rule keeps closed", () => {
+    expect(checkNamed(first.result, "the rule keeps port 5432 closed").ok).toBe(true);
   });
 
   test("the counters at entry and exit account for the traffic", () => {
@@ -84,7 +93,7 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
 
       const next = start(["--once"]);
       await next.waitFor("had left behind");
-      await next.waitFor("a license authority and a license");
+      await next.waitFor("the client cannot reach the server yet");
       expect(namespacesOf(killedId)).toEqual([]);
       next.child.kill("SIGINT");
       expect(await next.ended).toBe(130);
@@ -97,7 +106,7 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     "leaves nothing behind after a signal, even if more signals arrive during the clean-up",
     async () => {
       const interrupted = start(["--once"]);
-      await interrupted.waitFor("a license authority and a license");
+      await interrupted.waitFor("the client cannot reach the server yet");
       const runId = currentRunId();
       interrupted.child.kill("SIGINT");
       await interrupted.waitFor("cleaning up");

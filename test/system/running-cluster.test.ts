@@ -6,9 +6,10 @@ import { within } from "../../examples/quickstart/cluster.ts";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { run } from "../../examples/quickstart/host/command.ts";
 import { addresses } from "../../examples/quickstart/host/world.ts";
+import { metricsAt } from "../../examples/quickstart/metrics.ts";
 import { seededHash } from "../../examples/quickstart/programs/stream.ts";
 import { checkout } from "../../examples/quickstart/run.ts";
-import { poll, servicesAt } from "../../examples/quickstart/state.ts";
+import { poll } from "../../examples/quickstart/state.ts";
 import { type HostName, type RunningCluster, startRunningCluster } from "../support/running-cluster.ts";
 import { describeSystem } from "../support/system.ts";
 
@@ -88,10 +89,9 @@ async function restartAgent(host: HostName): Promise<void> {
   await cluster.agentApplied(host);
 }
 
-/** The number of open flows of the service at alpha, where they enter the cluster. */
+/** The number of open flows to the server's LAN at alpha, where they enter the cluster. */
 async function flowsOpen(): Promise<number> {
-  const found = (await servicesAt(cluster.arctic, "alpha")).find(({ name }) => name === "server-lan");
-  return (found?.traffic?.pegasus as { flows_open?: number } | undefined)?.flows_open ?? 0;
+  return (await metricsAt(cluster.world, "alpha")).sum("service_flows_open", { service: "network server-lan" });
 }
 
 /** Reads about 1 MB a second, which takes longer than the restarts. SIGTERM makes it read the rest at full speed. */

@@ -6,6 +6,7 @@ import type { Inventory } from "./inventory.ts";
  * The quickstart's network: a client's LAN, three hosts on a backbone, and a server's LAN behind the third.
  *
  *     client ── 10.71.1.0/24 ── alpha ──┐
+ *               10.71.2.0/24    │       │
  *     guest ─── 10.71.9.0/24 ───┘       │
  *                               beta  ──┼── backbone 10.70.0.0/24, fd70::/64
  *     server ── 10.71.3.0/24 ── gamma ──┘
@@ -26,6 +27,7 @@ export const hosts = ["alpha", "beta", "gamma"] as const;
 export const addresses = {
   client: "10.71.1.10",
   clientV6: "fd71:1::10",
+  clientSecond: "10.71.2.10",
   server: "10.71.3.10",
   serverV6: "fd71:3::10",
   serverSecond: "10.71.4.10",
@@ -56,16 +58,16 @@ const settings: Record<Place, readonly string[]> = {
     "link set br0 up",
   ],
   client: [
-    ...interfaceUp("eth0", ["10.71.1.10/24", "fd71:1::10/64"]),
+    ...interfaceUp("eth0", ["10.71.1.10/24", "fd71:1::10/64", "10.71.2.10/24"]),
     "route add default via 10.71.1.1",
     "route add default via fd71:1::1",
     // The address of the service "own-address" in this LAN. See cluster.yaml.
-    "route add 10.71.4.0/24 via 10.71.1.50",
+    "route add 10.71.4.0/24 via 10.71.2.50",
   ],
   guest: [...interfaceUp("eth0", ["10.71.9.10/24"]), "route add default via 10.71.9.1"],
   alpha: [
     ...interfaceUp("eth0", ["10.70.0.11/24", "fd70::11/64"]),
-    ...interfaceUp("lan0", ["10.71.1.1/24", "fd71:1::1/64"]),
+    ...interfaceUp("lan0", ["10.71.1.1/24", "fd71:1::1/64", "10.71.2.1/24"]),
     ...interfaceUp("guest0", ["10.71.9.1/24"]),
   ],
   beta: interfaceUp("eth0", ["10.70.0.12/24", "fd70::12/64"]),

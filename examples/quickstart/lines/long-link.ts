@@ -18,7 +18,7 @@ const outageMs = 20_000;
 const limitMs = 110_000;
 const barCells = 20;
 
-/** An address of the server that no service covers. Plain routes lead to it. */
+/** An address of the server outside its named networks. Plain routes lead to it. */
 const plainServer = "10.72.3.10";
 
 /**

@@ -1,10 +1,11 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Arctic, startDataplane, within } from "../cluster.ts";
+import { startDataplane, within } from "../cluster.ts";
 import { finish, run as runCommand } from "../host/command.ts";
 import { addresses, type World } from "../host/world.ts";
+import { waitUntilCarried } from "../metrics.ts";
 import { checkout, type Run } from "../run.ts";
-import { poll, waitUntilActive } from "../state.ts";
+import { poll } from "../state.ts";
 import type { Checks } from "../view/result.ts";
 import { type Call, type CallQuality, qualityOf } from "./call.ts";
 import { type Copy, type Progress, startCopy } from "./copy.ts";
@@ -21,10 +22,10 @@ const pullAfterMs = 500;
 const logs = ["alpha-dataplane", "gamma-dataplane", "server"];
 
 /** Leaves alpha with both uplinks at work. */
-export async function showTwoUplinks(run: Run, checks: Checks, world: World, arctic: Arctic): Promise<void> {
+export async function showTwoUplinks(run: Run, checks: Checks, world: World): Promise<void> {
   await checks.need("alpha gets two uplinks (ARCTIC_UPLINKS=eth0,wan2)", logs, async () => {
     await addUplinks(run, world);
-    await waitUntilActive(arctic, ["server-lan"], ["alpha", "gamma"], 60_000);
+    await waitUntilCarried(world, ["network server-lan"], 60_000);
     return [fibre, mobile].map(({ rateMbit, roundTripMs }) => `${rateMbit} Mbit/s at ${roundTripMs} ms`).join(", ");
   });
   let copy: Copy | undefined;

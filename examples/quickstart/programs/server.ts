@@ -6,15 +6,17 @@ import { report, seededBytes, sha256 } from "./stream.ts";
 
 /**
  * The server behind gamma. TCP port 9000 answers `{"seed": …, "bytes": …}` with that many seeded bytes. It reports
- * their hash and the client's address. UDP port 9001 echoes every datagram.
+ * their hash and the client's address. UDP port 9001 echoes every datagram. TCP port 5432 serves like 9000, but no rule
+ * opens it.
  */
 const tcpPort = 9000;
 const udpPort = 9001;
+const closedPort = 5432;
 
-const tcp = createServer((socket) => {
+function accept(socket: Socket): void {
   socket.on("error", (error) => report({ event: "failed", message: error.message }));
   serve(socket).catch((error: Error) => report({ event: "failed", message: error.message }));
-});
+}
 
 async function serve(socket: Socket): Promise<void> {
   const remoteAddress = plain(socket.remoteAddress);
@@ -43,12 +45,12 @@ async function serve(socket: Socket): Promise<void> {
 const udp = createSocket("udp6");
 udp.on("message", (datagram, { address, port }) => udp.send(datagram, port, address));
 
-/** Both sockets also accept IPv4, and show its addresses as ::ffff:a.b.c.d. */
+/** The sockets also accept IPv4, and show its addresses as ::ffff:a.b.c.d. */
 function plain(address = ""): string {
   return address.replace(/^::ffff:/, "");
 }
 
-tcp.listen(tcpPort, "::");
+const listeners = [tcpPort, closedPort].map((port) => createServer(accept).listen(port, "::"));
 udp.bind(udpPort, "::");
-await Promise.all([once(tcp, "listening"), once(udp, "listening")]);
+await Promise.all([...listeners, udp].map((socket) => once(socket, "listening")));
 report({ event: "ready" });
