@@ -8,7 +8,7 @@ import { download, mbitOf } from "./dataplane/traffic.ts";
 import { type Row, report } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
-/** Compares this checkout's data planes with those of the last release (`--from COMMIT`): on a LAN, and on the paths of `wan`. */
+/** Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, and on the paths of `wan`. */
 
 const PARTS = { lan, wan } as const;
 const { values } = parseArgs({

@@ -18,7 +18,8 @@ await main(async () => {
   }
   if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
-  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags) : flags;
+  // bench/RESULTS.md compares with 0.2.
+  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, "6a5ae964") : flags;
   const output = [];
   const code = await step(`bench ${name}`, () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {

@@ -4,7 +4,10 @@ import { withBuiltRelease } from "../support/release.mjs";
 import { runPinnedNode } from "../support/run.mjs";
 import { setup } from "../support/setup.mjs";
 
-/** `npm run upgrade [-- --from COMMIT]`: upgrades a cluster of the last release to this checkout, host by host, under traffic. */
+/**
+ * `npm run upgrade [-- --from COMMIT|FOLDER] [--first HOST]`: upgrades a cluster of the last release to this checkout, host by
+ * host, under traffic.
+ */
 await main(async () => {
   if (process.getuid?.() !== 0) throw new Failure("The upgrade test needs network namespaces: run it as root.");
   await setup({ debian: trafficPackages });

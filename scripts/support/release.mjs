@@ -1,20 +1,28 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { runOrFail } from "./run.mjs";
 
-const LAST_RELEASE = "6a5ae964";
+const LAST_RELEASE = "d00eddc6";
 
-/** Takes `--from COMMIT` out of the arguments, and builds that commit, or the last release, below build/releases once. */
-export async function withBuiltRelease(args) {
+/**
+ * Takes `--from COMMIT` out of the arguments, and builds that commit, or `fallback`, below build/releases once.
+ * `--from FOLDER` names a checkout that is built already.
+ */
+export async function withBuiltRelease(args, fallback = LAST_RELEASE) {
   const at = args.indexOf("--from");
-  const wanted = at < 0 ? LAST_RELEASE : (args[at + 1] ?? "");
+  const wanted = at < 0 ? fallback : (args[at + 1] ?? "");
+  const isBuilt = wanted !== "" && existsSync(join(wanted, "packages/agent/dist/main.js"));
+  process.env.ARCTIC_RELEASE_CHECKOUT = isBuilt ? resolve(wanted) : await builtCommit(wanted);
+  return at < 0 ? args : args.toSpliced(at, 2);
+}
+
+async function builtCommit(wanted) {
   const commit = (await runOrFail("git", ["rev-parse", "--short=8", "--verify", `${wanted}^{commit}`])).trim();
   const folder = join(root, "build/releases", commit);
   if (!existsSync(`${folder}.built`)) await step(`build the release ${commit}`, () => build(commit, folder));
-  process.env.ARCTIC_RELEASE_CHECKOUT = folder;
-  return at < 0 ? args : args.toSpliced(at, 2);
+  return folder;
 }
 
 async function build(commit, folder) {

@@ -67,6 +67,7 @@ async function open(host: string, port: number): Promise<SteadyFlow> {
   socket.on("error", () => {});
   socket.on("close", () => {
     flow.isEnded = true;
+    process.stdout.write("a connection has ended\n");
   });
   socket.on("data", (bytes: Buffer) => {
     if (!bytes.equals(pattern(flow.returned, bytes.length))) flow.isWrong = true;

@@ -3,13 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { closeRun, openRun } from "../../examples/quickstart/run.ts";
+import { printLogs } from "../../examples/quickstart/summary.ts";
 import { Checks, Stopped } from "../../examples/quickstart/view/result.ts";
 import { Screen } from "../../examples/quickstart/view/screen.ts";
 import { withCleanup } from "../support/cleanup.ts";
 import { releaseCheckout } from "../support/programs.ts";
 import { upgradeCluster } from "./upgrade.ts";
 
-/** Upgrades the quickstart's cluster twice: the entry first, and the exit first. `--first HOST` runs one of the two. */
+/** Upgrades a cluster twice: the entry first, and the exit first. `--first HOST` runs one of the two. */
 
 const { values } = parseArgs({ options: { first: { type: "string", multiple: true, default: ["alpha", "gamma"] } } });
 const results: boolean[] = [];
@@ -22,6 +23,7 @@ for (const first of values.first) {
   await withCleanup(close, () =>
     upgradeCluster(run, checks, releaseCheckout(), first).catch((error: unknown) => {
       if (!(error instanceof Stopped)) throw error;
+      printLogs(run, checks);
     }),
   );
   results.push(...checks.all.map(({ ok }) => ok));

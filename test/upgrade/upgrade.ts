@@ -1,5 +1,5 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import {
   type Arctic,
   arcticIn,
@@ -12,18 +12,18 @@ import {
 } from "../../examples/quickstart/cluster.ts";
 import { run as command } from "../../examples/quickstart/host/command.ts";
 import { addresses, buildWorld, hosts, type World } from "../../examples/quickstart/host/world.ts";
-import { checkout, type Run } from "../../examples/quickstart/run.ts";
-import { poll, servicesAt, waitUntilActive, waitUntilConverged } from "../../examples/quickstart/state.ts";
-import { makeCluster, specsIn } from "../../examples/quickstart/steps.ts";
+import { checkout, logPath, type Run } from "../../examples/quickstart/run.ts";
+import { poll, servicesAt } from "../../examples/quickstart/state.ts";
+import { specsIn } from "../../examples/quickstart/steps.ts";
 import { download, downloadTransparently, echo, startServer } from "../../examples/quickstart/traffic.ts";
 import type { Checks } from "../../examples/quickstart/view/result.ts";
-import { type Child, startChild } from "../../packages/dataplane/test/system/support/world.ts";
+import { HeldConnections } from "./held-connections.ts";
+import { Networks } from "./networks.ts";
+import { formCluster, licenseRootsOf, waitUntilSettled } from "./released-cluster.ts";
 
 /** Forms a cluster with a release's programs, and replaces them host by host, as a package upgrade does. */
 
-const FLOWS = fileURLToPath(new URL("../chaos/steady-flows.ts", import.meta.url));
-const PORT = "9700";
-const FLOWS_EACH = "10";
+const HELD_EACH = 10;
 const GATEWAYS = ["alpha", "gamma"] as const;
 const LIMIT_MS = 60_000;
 
@@ -32,10 +32,25 @@ const KERNEL_STATE = `nft -s -t list ruleset; ip xfrm policy; ip -brief link | c
 for family in -4 -6; do ip $family rule; ip $family route show table all | grep -v fe80::.*proto.kernel; done
 cd /proc/sys/net; grep -rs . ipv4/conf ipv6/conf ipv4/tcp_migrate_req ipv4/tcp_mtu_probing; true`;
 
+type Program = "dataplane" | "agent";
+const BOTH: readonly Program[] = ["dataplane", "agent"];
+
 interface Cluster {
   readonly run: Run;
   readonly world: World;
+  /** The release's command. */
   readonly arctic: Arctic;
+  readonly held: HeldConnections;
+  /** Absent if the release has no networks. */
+  readonly networks: Networks | undefined;
+}
+
+/** One step of the upgrade replaces these programs of a host. */
+interface Step {
+  readonly spec: HostSpec;
+  readonly programs: readonly Program[];
+  /** The state after the step. */
+  readonly name: string;
 }
 
 export async function upgradeCluster(run: Run, checks: Checks, release: string, first: string): Promise<void> {
@@ -43,43 +58,101 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
   // The quickstart's firewall is written for the veth, which 0.2 does not have.
   for (const host of GATEWAYS) await command(within(world.namespaceByPlace[host], ["nft", "flush", "ruleset"]));
   await startServer(run, world);
-  const specs = specsIn(world).sort((a, b) => Number(b.name === first) - Number(a.name === first));
+  const specs = specsIn(world)
+    .map((spec) => ({ ...spec, licenseRoots: licenseRootsOf(run) }))
+    .sort((a, b) => Number(b.name === first) - Number(a.name === first));
   const arctic = arcticIn(run, world.namespaceByPlace.backbone, release);
-  const cluster = { run, world, arctic };
+  const held = new HeldConnections();
+  const networks = hasNetworks(release) ? new Networks(run, world) : undefined;
+  const cluster = { run, world, arctic, held, networks };
+  await networks?.build();
   const released = specs.map((spec) => ({ ...spec, programs: release }));
-  await makeCluster(run, checks, released, arctic);
-  await inPlace(world, "server", "serve", PORT).waitFor(/listening/);
-  const holders: Child[] = [];
-  for (const spec of specs) {
-    for (const server of [addresses.server, addresses.serverSecond])
-      holders.push(inPlace(world, "client", "hold", server, PORT, FLOWS_EACH));
-    await Promise.all(holders.map((holder) => holder.waitFor(/holding/)));
-    await checks.need(`${spec.name} is upgraded, and the cluster carries traffic and takes changes`, [], async () => {
-      await stop(run, spec);
-      await start(cluster, spec);
-      await expectWorking(cluster, spec);
-      return undefined;
-    });
+  await formCluster(run, checks, released, arctic);
+  await held.serve(world.namespaceByPlace.server);
+  if (networks !== undefined) await checks.need("its networks carry traffic", [], () => networks.start(arctic, held));
+
+  const withOldAgent = new Set<HostSpec>(specs);
+  for (const step of networks === undefined ? specs.map(wholeHost) : specs.flatMap(programByProgram)) {
+    const logs = BOTH.map((program) => `${step.spec.name}-${program}`);
+    await checks.need(`${step.name}: the cluster carries traffic and takes changes`, logs, () =>
+      upgrade(cluster, step),
+    );
+    if (step.programs.includes("agent")) withOldAgent.delete(step.spec);
+    const [old, upgraded] = [[...withOldAgent].at(-1), specs.findLast((spec) => !withOldAgent.has(spec))];
+    if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
   }
-  await checks.need("the connections that were open during the upgrades lost no byte", [], () => expectWhole(holders));
-  for (const spec of specs.filter(({ name }) => name !== "beta"))
+
+  await checks.need("the connections that were open during the upgrades lost no byte", [], () => held.expectWhole());
+  if (networks !== undefined)
+    await checks.need("UDP and ping went on, the closed port stayed closed, and nothing was in the clear", [], () =>
+      networks.end(),
+    );
+  for (const spec of specs.filter(({ name }) => name !== "beta" || networks !== undefined))
     await checks.need(`the kernel of ${spec.name} is as after a first start`, [], () => expectFresh(cluster, spec));
 }
 
-function inPlace(world: World, place: "client" | "server", ...args: string[]): Child {
-  const [program = "", ...rest] = within(world.namespaceByPlace[place], [process.execPath, FLOWS, ...args]);
-  return startChild(program, rest);
+/** Networks came with 0.3. */
+function hasNetworks(release: string): boolean {
+  const { version } = JSON.parse(readFileSync(join(release, "packages/agent/package.json"), "utf8"));
+  return !/^0\.[0-2]\./.test(version);
 }
 
-async function stop(run: Run, { name }: HostSpec): Promise<void> {
-  for (const running of run.processes.filter((one) => one.name.startsWith(`${name}-`))) await running.stop(20_000);
+function wholeHost(spec: HostSpec): Step {
+  return { spec, programs: BOTH, name: `${spec.name} is upgraded` };
 }
 
-async function start({ run, arctic }: Cluster, spec: HostSpec): Promise<void> {
-  startDataplane(run, spec);
-  await waitUntilAlive(run, spec, startAgent(run, spec));
-  await waitUntilConverged(arctic, hosts, LIMIT_MS);
-  await waitUntilActive(arctic, ["server-lan", "own-address"], GATEWAYS, LIMIT_MS);
+/** The first host begins with its data plane, as the package does. The others begin with their agents. */
+function programByProgram(spec: HostSpec, at: number): Step[] {
+  const [early, late] = at === 0 ? (["dataplane", "agent"] as const) : (["agent", "dataplane"] as const);
+  const mixed = early === "agent" ? "a new agent and the old data plane" : "a new data plane and the old agent";
+  return [
+    { spec, programs: [early], name: `${spec.name} has ${mixed}` },
+    { ...wholeHost(spec), programs: [late] },
+  ];
+}
+
+/** Opens further long connections, replaces the programs, and checks all traffic. */
+async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promise<undefined> {
+  const { run, world, held, networks } = cluster;
+  const when = `opened before "${name}"`;
+  for (const server of [addresses.server, addresses.serverSecond])
+    await held.open(`client to ${server}, ${when}`, world.namespaceByPlace.client, server, HELD_EACH);
+  await networks?.hold(held, when);
+  await stop(run, spec, programs);
+  await start(cluster, spec, programs);
+  await networks?.expectWorking();
+  await expectWorking(cluster, spec);
+  held.expectOpen();
+}
+
+/** Opens a port at an old agent with the old command. Closes it with the new command, at a new agent if there is one. */
+function changeRule(cluster: Cluster, checks: Checks, networks: Networks, old: HostSpec, upgraded?: HostSpec) {
+  const { run, world, arctic, held } = cluster;
+  const closer = upgraded === undefined ? `old ${old.name}` : `new ${upgraded.name}`;
+  return checks.need(`a rule opens a port at old ${old.name}, and closes it at ${closer}`, [], async () => {
+    await networks.switchPort(arctic, old.address, "open");
+    await networks.switchPort(arcticIn(run, world.namespaceByPlace.backbone), (upgraded ?? old).address, "closed");
+    await networks.expectWorking();
+    held.expectOpen();
+    return undefined;
+  });
+}
+
+async function stop(run: Run, { name }: HostSpec, programs = BOTH): Promise<void> {
+  for (const program of programs)
+    for (const running of run.processes.filter((one) => one.name === `${name}-${program}`)) await running.stop(20_000);
+}
+
+async function start({ run, arctic }: Cluster, spec: HostSpec, programs = BOTH): Promise<void> {
+  if (programs.includes("dataplane")) {
+    const starts = (log: string) => readFileSync(log, "utf8").split("dataplane_started").length;
+    const log = logPath(run, `${spec.name}-dataplane`);
+    const before = starts(log);
+    startDataplane(run, spec);
+    await poll(LIMIT_MS, async () => (starts(log) > before ? undefined : "the data plane has not started"));
+  }
+  if (programs.includes("agent")) await waitUntilAlive(run, spec, startAgent(run, spec));
+  await waitUntilSettled(arctic);
 }
 
 /** New traffic of each kind passes, and a record of this host reaches all others. The release's command asks. */
@@ -98,13 +171,6 @@ async function expectWorking({ run, world, arctic }: Cluster, { name }: HostSpec
         : `${host} lacks by-${name}`,
     );
   await arctic.text("services", "delete", `by-${name}`, "--yes");
-}
-
-async function expectWhole(holders: readonly Child[]): Promise<string> {
-  for (const holder of holders) holder.process.stdin?.write("\n");
-  const totals = await Promise.all(holders.map((holder) => holder.waitFor(/totals .*\n/, 2 * LIMIT_MS)));
-  if (totals.some((text) => /[1-9]/.test(text))) throw new Error(totals.join(""));
-  return `${holders.length * Number(FLOWS_EACH)} connections`;
 }
 
 /** Compares the upgraded host with the same host after a cleanup and a new start. */

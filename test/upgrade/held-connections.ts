@@ -1,0 +1,47 @@
+import { fileURLToPath } from "node:url";
+import { within } from "../../examples/quickstart/cluster.ts";
+import { type Child, startChild } from "../../packages/dataplane/test/system/support/world.ts";
+import { PORTS } from "./lans.ts";
+
+const FLOWS = fileURLToPath(new URL("../chaos/steady-flows.ts", import.meta.url));
+const LAST_BYTES_MS = 120_000;
+
+/** Long TCP connections that send all the time, and check each byte that the server returns. */
+export class HeldConnections {
+  readonly #holders: { readonly name: string; readonly count: number; readonly child: Child }[] = [];
+
+  /** Starts the server for such connections. */
+  async serve(namespace: string): Promise<void> {
+    await startIn(namespace, process.execPath, FLOWS, "serve", `${PORTS.steady}`).waitFor(/listening/);
+  }
+
+  async open(name: string, namespace: string, server: string, count: number): Promise<void> {
+    const child = startIn(namespace, process.execPath, FLOWS, "hold", server, `${PORTS.steady}`, `${count}`);
+    this.#holders.push({ name, count, child });
+    await child.waitFor(/holding/);
+  }
+
+  /** Throws the names of the connections that have ended. */
+  expectOpen(): void {
+    const ended = this.#holders.filter(({ child }) => child.output().includes("a connection has ended"));
+    if (ended.length > 0) throw new Error(ended.map(({ name }) => `a connection has ended: ${name}`).join("\n"));
+  }
+
+  /** Ends all connections. Throws if one has lost or changed a byte. */
+  async expectWhole(): Promise<string> {
+    const faults = await Promise.all(
+      this.#holders.map(async ({ name, child }) => {
+        child.process.stdin?.write("\n");
+        const totals = await child.waitFor(/totals .*\n/, LAST_BYTES_MS);
+        return /[1-9]/.test(totals) ? `${name}: ${totals}` : "";
+      }),
+    );
+    if (faults.join("") !== "") throw new Error(faults.join(""));
+    return `${this.#holders.reduce((sum, { count }) => sum + count, 0)} connections`;
+  }
+}
+
+export function startIn(namespace: string, ...argv: string[]): Child {
+  const [program = "", ...args] = within(namespace, argv);
+  return startChild(program, args);
+}

@@ -1,0 +1,185 @@
+import { fileURLToPath } from "node:url";
+import { type Arctic, within } from "../../examples/quickstart/cluster.ts";
+import { run as command, finish } from "../../examples/quickstart/host/command.ts";
+import { hosts, type World } from "../../examples/quickstart/host/world.ts";
+import { ip } from "../../examples/quickstart/lines/line.ts";
+import type { Run } from "../../examples/quickstart/run.ts";
+import { poll } from "../../examples/quickstart/state.ts";
+import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
+import { type HeldConnections, startIn } from "./held-connections.ts";
+import { LANS, type Lan, type LanReport, PATHS, type Path, PORTS } from "./lans.ts";
+
+const LAN_HOST = fileURLToPath(new URL("./lan-host.ts", import.meta.url));
+const LIMIT_MS = 60_000;
+const HELD_EACH = 2;
+const ALWAYS_ALLOWED = `tcp/${PORTS.steady},tcp/${PORTS.open},udp/${PORTS.phone},icmp`;
+
+/** Records each packet on the backbone that has an address of a LAN. */
+const LAN_ADDRESSES = "{ 192.168.1.0/24, 10.201.1.0/24, 10.202.1.0/24, 10.74.0.0/16, 10.71.0.0/16 }";
+const WIRETAP = `table netdev wire {
+  set clear { type ipv4_addr . ipv4_addr . inet_proto; flags dynamic; }
+  chain watch {
+    type filter hook ingress devices = { ${hosts.join(", ")} } priority 0;
+    ip saddr ${LAN_ADDRESSES} add @clear { ip saddr . ip daddr . ip protocol }
+    ip daddr ${LAN_ADDRESSES} add @clear { ip saddr . ip daddr . ip protocol }
+  }
+}`;
+
+/** The LANs of `lans.ts` as networks of the cluster, with traffic on each path that runs through the whole upgrade. */
+export class Networks {
+  readonly #run: Run;
+  readonly #world: World;
+  readonly #machineByLan = new Map<Lan, Child>();
+  readonly #pingByPath = new Map<Path, Child>();
+  #reports = 0;
+
+  constructor(run: Run, world: World) {
+    this.#run = run;
+    this.#world = world;
+  }
+
+  /** Builds the LANs. Each gateway gets a default route, by which a packet can leak. Throws if the wiretap misses one. */
+  async build(): Promise<void> {
+    for (const lan of LANS) await this.#buildLan(lan);
+    for (const host of hosts) {
+      await command(within(this.#world.namespaceByPlace[host], ["sysctl", "-qw", "net.ipv4.ip_forward=1"]));
+      await ip(this.#world, host, "route add default via 10.70.0.1");
+    }
+    await this.#nft(WIRETAP);
+    const pings = PATHS.map(({ from, server }) => within(this.#namespaceOf(from), ["ping", "-nc1", "-W1", server]));
+    await Promise.all(pings.map((ping) => finish(ping)));
+    const seen = await this.#clearPackets();
+    if (PATHS.some(({ server }) => !seen.includes(server))) throw new Error(`the wiretap saw only: ${seen}`);
+  }
+
+  /** Adds the networks and their rule, and starts the traffic. */
+  async start(arctic: Arctic, held: HeldConnections): Promise<string> {
+    for (const { name, gateway, prefix, as, masquerade } of LANS) {
+      const flags = [...(as === undefined ? [] : ["--as", `${as}.0/24`]), ...(masquerade ? ["--masquerade"] : [])];
+      await arctic.text("networks", "add", `${prefix}.0/24`, "--peer", gateway, "--name", name, ...flags);
+    }
+    await arctic.text("access", "allow", "--name", "mesh", "--from", "all", "--to", "all", "--ports", ALWAYS_ALLOWED);
+    await Promise.all(LANS.map((lan) => this.#startMachine(lan, held)));
+    await this.#expectTcp(PORTS.open, "open");
+    await this.#nft("flush set netdev wire clear");
+    for (const path of PATHS)
+      this.#pingByPath.set(path, startIn(this.#namespaceOf(path.from), "ping", "-n", "-i", "0.2", path.server));
+    await this.expectWorking();
+    return PATHS.map(({ name }) => name).join(", ");
+  }
+
+  /** Opens long connections on each path. `when` goes into their names. */
+  async hold(held: HeldConnections, when: string): Promise<void> {
+    await Promise.all(
+      PATHS.map(({ name, from, server }) => held.open(`${name}, ${when}`, this.#namespaceOf(from), server, HELD_EACH)),
+    );
+  }
+
+  /** New connections pass, and the running UDP flows and pings get further answers. Nothing forbidden has happened so far. */
+  async expectWorking(): Promise<void> {
+    await this.#expectTcp(PORTS.open, "open");
+    const before = await this.#answers();
+    await poll(LIMIT_MS, async () => {
+      const silent = [...(await this.#answers())].filter(([flow, count]) => count < (before.get(flow) ?? 0) + 3);
+      return silent.length === 0 ? undefined : `no answers: ${silent.map(([flow]) => flow).join("; ")}`;
+    });
+    const reports = await this.#ask(PORTS.open);
+    const clear = await this.#clearPackets();
+    const faults = [
+      ...[...reports].flatMap(([{ name }, { intruders }]) =>
+        intruders.map((one) => `${name}'s closed port got ${one}`),
+      ),
+      ...PATHS.flatMap(({ name, from, server, seenAs }) => {
+        const wrong = reports.get(from)?.udp[server]?.seen_as.filter((address) => address !== seenAs) ?? [];
+        return wrong.map((address) => `UDP from ${name} arrived from ${address} instead of ${seenAs}`);
+      }),
+      ...(clear === "" ? [] : [`in the clear on the backbone: ${clear}`]),
+    ];
+    if (faults.length > 0) throw new Error(faults.join("\n"));
+  }
+
+  /** Changes the rule at the agent with this address, and waits until each path follows. */
+  async switchPort(arctic: Arctic, address: string, state: "open" | "closed"): Promise<void> {
+    const ports = state === "open" ? `${ALWAYS_ALLOWED},tcp/${PORTS.switched}` : ALWAYS_ALLOWED;
+    await arctic.text("access", "update", "mesh", "--ports", ports, "--url", `https://${address}`);
+    await this.#expectTcp(PORTS.switched, state);
+  }
+
+  /** Checks the traffic once more, and ends it. */
+  async end(): Promise<string> {
+    await this.expectWorking();
+    const flows = [...(await this.#ask(PORTS.open)).values()].flatMap(({ udp }) => Object.values(udp));
+    const children = [...this.#machineByLan.values(), ...this.#pingByPath.values()];
+    await Promise.all(children.map((child) => child.end("SIGTERM")));
+    return `UDP paused for at most ${(Math.max(...flows.map((flow) => flow.longest_gap_ms)) / 1000).toFixed(1)} s`;
+  }
+
+  async #buildLan(lan: Lan): Promise<void> {
+    const { name, gateway, prefix, masquerade } = lan;
+    const namespace = this.#namespaceOf(lan);
+    this.#run.inventory.addNamespace(namespace);
+    await command(["ip", "netns", "add", namespace]);
+    const cable = `link add ${name} up type veth peer name eth0 netns ${namespace}`;
+    await ip(this.#world, gateway, cable, `addr add ${prefix}.1/24 dev ${name}`);
+    const route = masquerade ? "" : `route add default via ${prefix}.1\n`;
+    const stdin = `link set lo up\nlink set eth0 up\naddr add ${prefix}.10/24 dev eth0\n${route}`;
+    await command(["ip", "-n", namespace, "-batch", "-"], { stdin });
+  }
+
+  async #startMachine(lan: Lan, held: HeldConnections): Promise<void> {
+    const servers = PATHS.filter(({ from }) => from === lan).map(({ server }) => server);
+    await held.serve(this.#namespaceOf(lan));
+    const machine = startIn(this.#namespaceOf(lan), process.execPath, LAN_HOST, ...servers);
+    this.#machineByLan.set(lan, machine);
+    await machine.waitFor(/listening/);
+  }
+
+  #expectTcp(port: number, state: "open" | "closed"): Promise<void> {
+    return poll(LIMIT_MS, async () => {
+      const reports = await this.#ask(port);
+      const faults = PATHS.flatMap(({ name, from, server, seenAs }) => {
+        const seen = reports.get(from)?.tcp[server];
+        if (seen === (state === "open" ? seenAs : "")) return [];
+        return `${name} ${seen === "" ? "gets no answer" : `arrives from ${seen}`}`;
+      });
+      return faults.length === 0 ? undefined : `TCP port ${port} must be ${state}, but ${faults.join("; ")}`;
+    });
+  }
+
+  /** The number of answers so far, by the name of each running flow. */
+  async #answers(): Promise<Map<string, number>> {
+    const reports = await this.#ask(PORTS.open);
+    return new Map(
+      [...this.#pingByPath].flatMap(([{ name, from, server }, ping]): [string, number][] => [
+        [`UDP from ${name}`, reports.get(from)?.udp[server]?.answers ?? 0],
+        [`ping from ${name}`, ping.output().split(`bytes from ${server}:`).length - 1],
+      ]),
+    );
+  }
+
+  /** Lets each machine connect to this port of its servers. */
+  async #ask(port: number): Promise<Map<Lan, LanReport>> {
+    this.#reports += 1;
+    const id = this.#reports;
+    const reports = [...this.#machineByLan].map(async ([lan, machine]): Promise<[Lan, LanReport]> => {
+      machine.process.stdin?.write(`${id} ${port}\n`);
+      const line = await machine.waitFor(new RegExp(`report ${id} .*\n`));
+      return [lan, JSON.parse(line.slice(line.indexOf("{"))) as LanReport];
+    });
+    return new Map(await Promise.all(reports));
+  }
+
+  /** Source, destination and protocol of all that the wiretap has recorded. */
+  async #clearPackets(): Promise<string> {
+    const [, elements = ""] = /elements = \{([^}]*)\}/.exec(await this.#nft("list set netdev wire clear")) ?? [];
+    return elements.replaceAll(/\s+/g, " ").trim();
+  }
+
+  #nft(script: string): Promise<string> {
+    return command(within(this.#world.namespaceByPlace.backbone, ["nft", script]));
+  }
+
+  #namespaceOf({ name }: Lan): string {
+    return `arctic-${this.#run.id}-${name}`;
+  }
+}
