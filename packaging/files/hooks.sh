@@ -1,5 +1,6 @@
 # Shared functions. The scripts of the deb and RPM packages and install.sh begin with this file.
 services="arctic-dataplane.service arctic-agent.service"
+check_limit_seconds=30
 
 # version_below FOLDER: the version of the agent in that tree.
 version_below() { sed -n 's/^ *"version": "\(.*\)".*/\1/p' "$1/usr/lib/arctic/agent/package.json"; }
@@ -72,13 +73,16 @@ start_again() {
     fi
     systemctl "$verb" "$service" || echo "arctic: a service did not start. See: journalctl -u $service" >&2
   done
-  report_conflicts
+  report_findings
 }
 
-# Services pass this host's firewall. Names the rules that it lacks.
-report_conflicts() {
-  said=$(with_settings_of arctic-dataplane arctic-dataplane check 2>/dev/null | grep firewall) || return 0
-  printf 'arctic: %s\n' "$said" >&2
+# Shows what stands in the way of the new data plane, such as a missing route or firewall rule. It cannot fail or hang.
+report_findings() {
+  said=$(with_settings_of arctic-dataplane timeout -s KILL "$check_limit_seconds" arctic-dataplane check </dev/null 2>/dev/null) &&
+    return
+  [ $? != 137 ] || said="arctic-dataplane check did not finish. Run it to see whether this host lacks a route or a firewall rule."
+  # A host that has joined no cluster has no plan.
+  printf '%s\n' "$said" | sed -e '/^$/d' -e '/^no plan was ever applied/d' -e 's/^/arctic: /' >&2 || true
 }
 
 # Stops the services and removes the kernel rules that block their traffic. Nothing else would remove these rules.

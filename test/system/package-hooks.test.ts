@@ -1,0 +1,42 @@
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { hooks } from "../../packaging/scripts.ts";
+
+const ROUTE = "only the default route leads to 10.1.0.0/24: ip route add 10.1.0.0/24 via GATEWAY";
+const FIREWALL = "the firewall drops this service's traffic";
+
+describe("the package's upgrade", () => {
+  test("names the route and the firewall rule that the data plane's check asks for", () => {
+    const { status, stderr } = upgrade(`echo "${ROUTE}"; echo "${FIREWALL}"; exit 1`);
+    expect(stderr).toBe(`arctic: ${ROUTE}\narctic: ${FIREWALL}\n`);
+    expect(status).toBe(0);
+  });
+
+  test.each([
+    ["finds nothing", "echo nothing on this host stands in the way of its services"],
+    ["has no plan to check", "echo no plan was ever applied on this host: start arctic-agent; exit 1"],
+    ["crashes", "echo broken >&2; exit 70"],
+  ])("succeeds silently if the check %s", (_, check) => {
+    expect(upgrade(check)).toMatchObject({ status: 0, stdout: "", stderr: "" });
+  });
+
+  test("goes on if the check and its child hang and ignore SIGTERM", () => {
+    const { status, stderr } = upgrade("trap '' TERM; sleep 100; exit 1", 1);
+    expect(stderr).toContain("arctic-dataplane check did not finish");
+    expect(status).toBe(0);
+  });
+});
+
+/** Runs the last step of an upgrade under `set -e`, as the package does. `check` stands in for `arctic-dataplane`. */
+function upgrade(check: string, limitSeconds = 60) {
+  const folder = mkdtempSync(join(tmpdir(), "arctic-hooks-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "arctic-dataplane"), `#!/bin/sh\n${check}\n`, { mode: 0o755 });
+  writeFileSync(join(folder, "systemctl"), "#!/bin/sh\n", { mode: 0o755 });
+  const script = `${hooks}\nset -e\nsystemd_runs() { true; }\ncheck_limit_seconds=${limitSeconds}\nstart_again`;
+  const env = { PATH: `${folder}:${process.env.PATH}` };
+  return spawnSync("sh", ["-c", script], { env, encoding: "utf8", timeout: 80_000 });
+}
