@@ -1,27 +1,75 @@
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { parseArgs } from "node:util";
+import type { Options } from "../networks/compare.ts";
+import { playHistories } from "../networks/run.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
-/** `npm run compare -- [--count N] [--seed N] [KEY=VALUE…]`: compares Arctic with plain routing. The words fix parts of each scenario. */
+/**
+ * `npm run compare` compares Arctic with plain routers in two ways. If the arguments name only one, the other is left out.
+ *
+ *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
+ *     --histories N            histories with networks and rules
+ *     --seed N                 the seed of the scenarios, and of the first history
+ *     --jobs N                 how many clusters run at once
+ *     --settle SECONDS         how long a difference may last after a step
+ *     --hold                   after a difference, keeps the namespaces until Enter is pressed
+ */
 const { values, positionals } = parseArgs({
-  options: { count: { type: "string", default: "60" }, seed: { type: "string", default: "1" } },
+  options: {
+    count: { type: "string" },
+    histories: { type: "string" },
+    seed: { type: "string", default: "1" },
+    jobs: { type: "string", default: "3" },
+    settle: { type: "string", default: "20" },
+    hold: { type: "boolean", default: false },
+  },
   allowPositionals: true,
 });
-const fixed = Object.fromEntries(positionals.map((word) => word.split("="))) as Partial<Scenario>;
-const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { needs = [] }]) => {
-  const missing = needs.filter((program) => spawnSync("sh", ["-c", `command -v ${program}`]).status !== 0);
-  if (missing.length > 0) console.log(`left out: ${name}, because this machine lacks ${missing.join(" and ")}`);
-  return missing.length > 0 ? [] : [name as ConfigurationName];
-});
+const namesScenarios = values.count !== undefined || positionals.length > 0;
+const tally = { passed: 0, failed: 0 };
+if (namesScenarios || values.histories === undefined) await compareScenarios(numberOf("count", 60));
+if (!namesScenarios || values.histories !== undefined) await compareHistories(numberOf("histories", 20));
+console.log(`${tally.passed} passed, ${tally.failed} failed`);
+process.exitCode = tally.failed === 0 ? 0 : 1;
 
-let failed = 0;
-const scenarios = sampleOf(Number(values.seed), Number(values.count), names).map((one) => ({ ...one, ...fixed }));
-for (const scenario of scenarios) {
-  const differences = await compare(scenario).catch((error: Error) => [error.message]);
-  console.log([`${differences.length === 0 ? "✓" : "✗"} ${scenarioText(scenario)}`, ...differences].join("\n    "));
-  if (differences.length > 0) failed += 1;
+function numberOf(flag: Exclude<keyof typeof values, "hold">, fallback = 0): number {
+  const number = Number(values[flag] ?? fallback);
+  if (Number.isInteger(number) && number >= (flag === "jobs" ? 1 : 0)) return number;
+  console.error(`--${flag} ${values[flag]} is not a number that it takes`);
+  return process.exit(2);
 }
-console.log(`${scenarios.length - failed} passed, ${failed} failed`);
-process.exitCode = failed === 0 ? 0 : 1;
+
+function print(title: string, differences: readonly string[]): void {
+  console.log([`${differences.length === 0 ? "✓" : "✗"} ${title}`, ...differences].join("\n    "));
+  tally[differences.length === 0 ? "passed" : "failed"] += 1;
+}
+
+async function compareScenarios(count: number): Promise<void> {
+  const fixed = Object.fromEntries(positionals.map((word) => word.split("="))) as Partial<Scenario>;
+  const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { needs = [] }]) => {
+    const missing = needs.filter((program) => spawnSync("sh", ["-c", `command -v ${program}`]).status !== 0);
+    if (missing.length > 0) console.log(`left out: ${name}, because this machine lacks ${missing.join(" and ")}`);
+    return missing.length > 0 ? [] : [name as ConfigurationName];
+  });
+  for (const scenario of sampleOf(numberOf("seed"), count, names).map((one) => ({ ...one, ...fixed })))
+    print(scenarioText(scenario), await compare(scenario).catch((error: Error) => [error.message]));
+}
+
+async function compareHistories(count: number): Promise<void> {
+  const hold: Options["onDifference"] = async ({ arctic, plain }, report) => {
+    console.log(report.join("\n"));
+    console.log(
+      `Arctic's gateway a is ${arctic.name("a")}, with files in ${arctic.folder}. The router is ${plain.name("a")}.`,
+    );
+    await once(process.stdin.resume(), "data");
+    process.stdin.pause();
+  };
+  const seeds = Array.from({ length: count }, (_, at) => numberOf("seed") + at);
+  const options = { jobs: numberOf("jobs"), settleLimitMs: numberOf("settle") * 1000 };
+  await playHistories(seeds, values.hold ? { ...options, onDifference: hold } : options, ({ seed, report }) =>
+    print(`history ${seed}`, report),
+  );
+}

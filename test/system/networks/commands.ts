@@ -1,0 +1,69 @@
+/** The command lines that lead from one state to the next. */
+import { isDeepStrictEqual } from "node:util";
+import { cidrOf, SERVED } from "./layout.ts";
+import {
+  BRANCHES,
+  gatewaysOf,
+  INTERNET,
+  isResolved,
+  type Network,
+  networkNamed,
+  type Rule,
+  SERVICES,
+  type State,
+  visiblePrefix,
+} from "./state.ts";
+
+/** New rules come before old ones go, so traffic that both states allow is never refused in between. */
+export function commandsBetween(before: State, after: State): string[] {
+  const gone = before.rules.filter(({ name }) => !after.rules.some((rule) => rule.name === name));
+  const deletion = ({ name }: Rule) => `access delete ${name} --yes`;
+  return [
+    ...gone.filter((rule) => !isResolved(after, rule)).map(deletion),
+    ...after.networks.flatMap((network) => networkCommands(before, after, network)),
+    ...after.internet.flatMap((family) => {
+      const peers = `--peer ${after.order.join()}`;
+      if (!before.internet.includes(family))
+        return `networks add ${family === 4 ? "0.0.0.0/0" : "::/0"} --name ${INTERNET[family]} ${peers}`;
+      return isDeepStrictEqual(before.order, after.order) ? [] : `networks update ${INTERNET[family]} ${peers}`;
+    }),
+    ...after.rules.flatMap((rule) => ruleCommands(before, rule)),
+    ...gone.filter((rule) => isResolved(after, rule)).map(deletion),
+    ...namesOf(before)
+      .filter((name) => !namesOf(after).includes(name))
+      .map((name) => `networks delete ${name} --yes`),
+    ...after.services
+      .filter((name) => !before.services.includes(name))
+      .map((name) => {
+        const { entry, exit } = SERVICES[name];
+        return `services create --name ${name} --source-peer ${entry} --target-peer ${exit} --dest-cidr ${SERVED}`;
+      }),
+    ...before.services.filter((name) => !after.services.includes(name)).map((name) => `services delete ${name} --yes`),
+  ];
+}
+
+function networkCommands(before: State, after: State, network: Network): string[] {
+  const { name, site, real, isMapped, isMasqueraded } = network;
+  const old = networkNamed(before, name);
+  const peers = gatewaysOf(after, site).join();
+  const flags = [
+    ...(old !== undefined && gatewaysOf(before, site).join() === peers ? [] : [`--peer ${peers}`]),
+    ...(isMapped === (old?.isMapped ?? false) ? [] : [`--as ${cidrOf(visiblePrefix(network))}`]),
+    ...(isMasqueraded === (old?.isMasqueraded ?? false) ? [] : [isMasqueraded ? "--masquerade" : "--no-masquerade"]),
+  ].join(" ");
+  if (old !== undefined) return flags === "" ? [] : [`networks update ${name} ${flags}`];
+  return [`networks add ${cidrOf(real)} --name ${name} ${flags}${site === "b" ? "" : ` --group ${BRANCHES}`}`];
+}
+
+function ruleCommands(before: State, rule: Rule): string[] {
+  const old = before.rules.find(({ name }) => name === rule.name);
+  if (isDeepStrictEqual(old, rule)) return [];
+  const proxy = rule.isProxied === (old?.isProxied ?? true) ? "" : ` --${rule.isProxied ? "" : "no-"}proxy`;
+  const flags = `--from ${rule.from.join()} --to ${rule.to.join()} --ports ${rule.ports}${proxy}`;
+  return [old === undefined ? `access allow --name ${rule.name} ${flags}` : `access update ${rule.name} ${flags}`];
+}
+
+const namesOf = ({ networks, internet }: State): string[] => [
+  ...networks.map(({ name }) => name),
+  ...internet.map((family) => INTERNET[family]),
+];

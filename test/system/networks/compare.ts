@@ -1,0 +1,219 @@
+/**
+ * Plays histories in two worlds: on a real cluster, and on plain routers that forget their connections before each look. After each
+ * step, the probes must see the same in both, the wire must carry nothing in the clear, and Arctic must say what the probes saw.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
+import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
+import { commandsBetween } from "./commands.ts";
+import { type Call, callsTo } from "./helper.ts";
+import { type History, type Step, setupText, stepText } from "./history.ts";
+import { type Expected, fateOf, inquiriesOf, probeDifferences, wrongAnswers } from "./judge.ts";
+import { type Host, PORT, type Setup } from "./layout.ts";
+import { newFlows, type Outcomes, type Probe, runningFlows } from "./probes.ts";
+import { joinByRouters } from "./routers.ts";
+import { configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
+import { EMPTY, type State } from "./state.ts";
+import { watchWire } from "./wire.ts";
+
+export interface Options {
+  /** How long a difference may last after a step. Gossip and failover take their time, more so on a busy machine. */
+  readonly settleLimitMs: number;
+  /** Runs before the clean-up if a history has found a difference. */
+  readonly onDifference?: (
+    worlds: { readonly arctic: Sites; readonly plain: Sites },
+    report: readonly string[],
+  ) => Promise<void>;
+}
+
+/** Both worlds of one set-up. */
+export interface Worlds {
+  /** Returns the report of the first step with a difference, for a person. After a report, the worlds are of no more use. */
+  play(history: History): Promise<string[]>;
+  destroy(): Promise<void>;
+}
+
+interface Stage {
+  readonly setup: Setup;
+  readonly arctic: { readonly sites: Sites; readonly probes: Call; readonly cluster: Cluster };
+  readonly plain: { readonly sites: Sites; readonly probes: Call; readonly apply: (state: State) => Promise<void> };
+  readonly clearPackets: (states: readonly State[]) => Promise<string[]>;
+}
+
+interface Observation {
+  readonly outcomes: Outcomes;
+  /** The serial number of each running flow's TCP connection, or 0. */
+  readonly connections: Readonly<Record<string, number>>;
+}
+
+/** What one step hands to the next. */
+interface Progress extends Observation {
+  /** The states since all gateways last worked, the current one last. A gateway that was away may still act on the first. */
+  readonly states: readonly State[];
+  readonly differences: readonly string[];
+}
+
+const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
+const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [] };
+const SHOWN_DIFFERENCES = 12;
+const GIVE_WAY_MS = 15_000;
+const PAUSE_MS = 700;
+
+/** Begins to build the worlds. */
+export function makeWorlds(setup: Setup, options: Options): Worlds {
+  const making = [makeHosts(placesOf(setup)), makeHosts([...placesOf(setup), "core"])] as const;
+  const staging = Promise.all(making).then(([arctic, plain]) => makeStage(setup, arctic, plain));
+  let state = EMPTY;
+  return {
+    play: async (history) => {
+      const stage = await staging;
+      await clear(stage, state);
+      const report = await play(stage, history, options);
+      if (report.length > 0)
+        await options.onDifference?.({ arctic: stage.arctic.sites, plain: stage.plain.sites }, report);
+      state = history.steps.at(-1)?.state ?? EMPTY;
+      return report;
+    },
+    destroy: async () => {
+      await staging.catch(() => {});
+      await Promise.all(making.map(async (one) => (await one.catch(() => undefined))?.destroy()));
+    },
+  };
+}
+
+async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise<Stage> {
+  await Promise.all([wireUp(sites, setup), wireUp(plainSites, setup)]);
+  const startProbes = (world: Sites) => {
+    const namespaces = Object.fromEntries(placesOf(setup).map((place) => [place, world.name(place)]));
+    const parameters = [namespaces, Object.values(PORT)].map((value) => JSON.stringify(value));
+    return callsTo(world.start("wire", "python3", PROBES, ...parameters));
+  };
+  const [probes, plainProbes] = [startProbes(sites), startProbes(plainSites)];
+  return {
+    setup,
+    plain: { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) },
+    clearPackets: await watchWire(sites, setup),
+    arctic: { sites, probes, cluster: await formCluster(sites, setup) },
+  };
+}
+
+/** Removes what the last history has left. */
+async function clear(stage: Stage, state: State): Promise<void> {
+  if (state === EMPTY) return;
+  await stage.arctic.probes("run_flows", [], []);
+  const working = { ...state, failure: undefined };
+  for (const [before, after] of [[state, working] as const, [working, EMPTY] as const]) {
+    await moveCables(stage.plain.sites, before, after);
+    // A gateway that has just returned may not be in reach of the first command.
+    await act(stage, before, { state: after }, true);
+  }
+}
+
+async function play(stage: Stage, history: History, options: Options): Promise<string[]> {
+  const told = [`set-up: ${setupText(history.setup)}`];
+  let progress = START;
+  for (const [at, step] of history.steps.entries()) {
+    told.push(`step ${at}: ${stepText(progress.states.at(-1) ?? EMPTY, step)}`);
+    const failed = (error: Error): Progress => ({ ...START, differences: [error.message] });
+    progress = await playStep(stage, history, at, progress, options).catch(failed);
+    const { differences } = progress;
+    if (differences.length === 0) continue;
+    const more = differences.length - SHOWN_DIFFERENCES;
+    const shown = differences.slice(0, SHOWN_DIFFERENCES).map((text) => `! ${text}`);
+    return [...told, ...shown, ...(more > 0 ? [`! and ${more} more`] : [])];
+  }
+  return [];
+}
+
+async function playStep(
+  stage: Stage,
+  history: History,
+  at: number,
+  last: Progress,
+  options: Options,
+): Promise<Progress> {
+  const { setup, arctic, plain } = stage;
+  const step = history.steps[at] as Step;
+  const [before, state] = [last.states.at(-1) ?? EMPTY, step.state];
+  const now = { setup, state };
+  const [probes, flows] = [newFlows(setup, state), runningFlows(history, state)];
+  await Promise.all([moveCables(plain.sites, before, state), plain.apply(state)]);
+  let expected = await betweenRouters(plain.probes, [...probes, ...flows], 15);
+
+  const oldFlows = runningFlows(history, before);
+  const fates = flows.flatMap((flow, index) => {
+    const fate = fateOf(flow, before, state, last.outcomes[flow.name], expected[0][flow.name]);
+    return fate === undefined || oldFlows[index]?.destination !== flow.destination ? [] : [{ name: flow.name, fate }];
+  });
+  const patient = fates.map(({ name }) => name);
+  // The flows of the first step begin before there is any network.
+  await arctic.probes("run_flows", at === 0 ? flows : oldFlows, patient);
+  await act(stage, before, step);
+  await arctic.probes("run_flows", flows, patient);
+
+  const endsAt = performance.now() + options.settleLimitMs + (state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0);
+  for (let look = 1; ; look += 1) {
+    await sleep(PAUSE_MS);
+    const seen = await arctic.probes<Observation>("observe", probes, awaitedOf(expected), Math.min(400 * look, 1400));
+    const differences = [
+      ...fates.flatMap(({ name, fate }) => {
+        const isOpen = seen.connections[name] === last.connections[name];
+        return isOpen === (fate === "lasts")
+          ? []
+          : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
+      }),
+      ...probeDifferences(now, [...flows, ...probes], expected, seen.outcomes),
+    ];
+    if (differences.length === 0) {
+      const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
+      differences.push(...wrongAnswers(inquiries, await arctic.cluster.ask(inquiries.map(({ question }) => question))));
+    }
+    if (differences.length === 0 || performance.now() > endsAt) {
+      const states = [...last.states, state];
+      const clear = await stage.clearPackets(states);
+      return { ...seen, states: state.failure ? states : [state], differences: [...clear, ...differences] };
+    }
+    // A connection that may end may also go on as it began. Only its successor has to match.
+    const free = flows.filter(({ kind, name }) => kind === "tcp" && !patient.includes(name));
+    const outdated = free.filter((flow) => probeDifferences(now, [flow], expected, seen.outcomes).length > 0);
+    await arctic.probes(
+      "reconnect",
+      outdated.map(({ name }) => name),
+    );
+    // On a busy machine, the routers may have been too slow for their short wait.
+    if (look % 3 === 0) expected = await betweenRouters(plain.probes, [...probes, ...flows], 150);
+  }
+}
+
+async function betweenRouters(call: Call, probes: readonly Probe[], quietMs: number): Promise<Expected> {
+  const first = await call<Outcomes>("fresh", probes, quietMs);
+  const paired = probes.filter(({ partner }) => partner !== undefined);
+  const reversed = await call<Outcomes>("fresh", paired.toReversed(), quietMs);
+  return [first, { ...first, ...Object.fromEntries(paired.map(({ name }) => [name, reversed[name]])) }];
+}
+
+/** The field of each outcome that comes last. */
+const awaitedOf = ([first, second]: Expected): [string, string][] =>
+  Object.entries(first).flatMap(([name, outcome]) =>
+    second[name] === undefined ? [] : [[name, outcome?.isAnswered === true ? "isAnswered" : "at"]],
+  );
+
+async function act({ setup, arctic }: Stage, before: State, { state, event }: Step, mayRetry = false): Promise<void> {
+  const { sites, cluster } = arctic;
+  if (event?.type === "reload")
+    await configure(sites, setup, setup.hosts.find(({ name }) => name === event.gateway) as Host, true);
+  if (event?.type === "restart") {
+    await cluster.stop(event.gateway, event.program, event.signal);
+    await cluster.start(event.gateway, event.program);
+  }
+  const [returning, failing] = before.failure === state.failure ? [] : [before.failure, state.failure];
+  await moveCables(sites, before, state);
+  if (failing?.kind === "crashed")
+    await Promise.all(PROGRAMS.map((one) => cluster.stop(failing.gateway, one, "SIGKILL")));
+  if (returning?.kind === "crashed") await Promise.all(PROGRAMS.map((one) => cluster.start(returning.gateway, one)));
+  for (const line of commandsBetween(before, state)) {
+    const retry = (error: Error) => (mayRetry ? sleep(5_000).then(() => cluster.arctic(line)) : Promise.reject(error));
+    await cluster.arctic(line).catch(retry);
+  }
+}

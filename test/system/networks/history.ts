@@ -1,0 +1,259 @@
+/** Draws set-ups and histories from seeds. Pure. */
+import { isDeepStrictEqual } from "node:util";
+import { createRandom, type Random } from "../../simulation/random.ts";
+import { commandsBetween } from "./commands.ts";
+import {
+  familyOf,
+  GATEWAYS,
+  type Gateway,
+  HOST_CONFIGURATIONS,
+  type Host,
+  type Lan,
+  lansOf,
+  PORT,
+  partOf,
+  type Setup,
+} from "./layout.ts";
+import {
+  activeGateway,
+  BRANCHES,
+  EMPTY,
+  INTERNET,
+  isResolved,
+  type Network,
+  networkNamed,
+  type Rule,
+  type State,
+  visiblePrefix,
+} from "./state.ts";
+
+export interface History {
+  readonly seed: number;
+  readonly setup: Setup;
+  /** The first step configures an empty cluster. */
+  readonly steps: readonly Step[];
+}
+
+/** The state after a step, and an event that leaves the state as it is. */
+export interface Step {
+  readonly state: State;
+  readonly event?: Event;
+}
+
+export type Event =
+  | { readonly type: "reload"; readonly gateway: Gateway }
+  | { readonly type: "restart"; readonly gateway: Gateway; readonly program: Program; readonly signal: Signal };
+export type Program = "arctic-agent" | "arctic-dataplane";
+type Signal = "SIGTERM" | "SIGKILL";
+
+/** Consecutive seeds have the same set-up, and can share a cluster: its start costs more than a history. */
+export const SEEDS_PER_SETUP = 4;
+const STEPS = 6;
+/** The ports of flows between fixed ports. */
+export const FIXED_PORTS = { first: 5000, last: 5999 } as const;
+const FIXED = `udp/${FIXED_PORTS.first}-${FIXED_PORTS.last}`;
+const PORTS = [
+  ...["all", "all", "all", "tcp", "udp,icmp", `tcp/${PORT.main},icmp`, `${FIXED},esp`],
+  ...[`tcp/${PORT.main}-${PORT.barred},udp/${PORT.other},${FIXED}`, `tcp/${PORT.barred},udp/${PORT.main},esp,icmp`],
+];
+
+export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / SEEDS_PER_SETUP);
+
+export function historyOf(seed: number): History {
+  const setup = setupFrom(diceOf(createRandom(setupNumberOf(seed)).fork()));
+  const dice = diceOf(createRandom(seed + 2 ** 20).fork());
+  const steps: Step[] = [{ state: firstState(dice, setup) }];
+  while (steps.length <= STEPS) {
+    const state = steps.at(-1)?.state ?? EMPTY;
+    const change = state.failure !== undefined && dice.chance(0.5) ? recover : dice.pick(CHANGES);
+    const step = change(dice, state, setup);
+    const next = { ...step.state, rules: step.state.rules.filter((rule) => isResolved(step.state, rule)) };
+    if (step.event !== undefined || !isDeepStrictEqual(next, state)) steps.push({ ...step, state: next });
+  }
+  return { seed, setup, steps };
+}
+
+export function setupText({ hosts, hasSameAddresses }: Setup): string {
+  const texts = hosts.map(({ name, configuration, allowHost, hasNamespace }) => {
+    const allowed = allowHost === "none" ? "" : `, exit_allow_host ${allowHost}`;
+    return `${name} (${configuration}${allowed}${hasNamespace ? "" : ", no namespace"})`;
+  });
+  return `${texts.join(", ")}${hasSameAddresses ? "; a and c have the same addresses" : ""}`;
+}
+
+export function stepText(before: State, { state, event }: Step): string {
+  if (event?.type === "reload") return `${event.gateway} reloads its firewall`;
+  if (event?.type === "restart") return `${event.program} on ${event.gateway} gets ${event.signal}, and starts again`;
+  if (before.failure === state.failure) return commandsBetween(before, state).join("; ");
+  return state.failure ? `${state.failure.gateway} is ${state.failure.kind}` : `${before.failure?.gateway} returns`;
+}
+
+interface Dice {
+  chance(probability: number): boolean;
+  /** @param values not empty */
+  pick<T>(values: readonly T[]): T;
+}
+
+const diceOf = (random: Random): Dice => ({
+  chance: (probability) => random.next() < probability,
+  pick: <T>(values: readonly T[]) => random.pick(values) as T,
+});
+
+function setupFrom(dice: Dice): Setup {
+  const hasTwin = dice.chance(0.6);
+  const withoutNamespace = dice.pick(["a", "c", "", "", "", "", ""]);
+  // A seed means the same on every machine, so nothing may depend on what is installed.
+  const names = Object.entries(HOST_CONFIGURATIONS).flatMap(([name, configuration]) =>
+    "needs" in configuration ? [] : [name as Host["configuration"]],
+  );
+  const hosts = GATEWAYS.filter((name) => hasTwin || name !== "b2").map((name): Host => {
+    const hasNamespace = name !== withoutNamespace;
+    // Without its namespace a host has no arx-0 for a firewall to name. Two gateways cannot both have the address of `snat`.
+    const fitting = hasNamespace ? names.filter((one) => one !== "snat" || name !== "b2") : ["blank" as const];
+    const configuration = dice.chance(0.25) ? "blank" : dice.pick(fitting);
+    return { name, configuration, allowHost: dice.pick(["none", "none", "real", "real", "mapped"]), hasNamespace };
+  });
+  return { hosts, hasSameAddresses: dice.chance(0.25) };
+}
+
+function firstState(dice: Dice, setup: Setup): State {
+  const lans = lansOf(setup).filter(({ name }) => name === "a" || name === "b" || dice.chance(0.7));
+  let state: State = {
+    ...EMPTY,
+    networks: lans.map((lan) => networkFrom(dice, setup, lan)),
+    internet: dice.pick([[], [], [4], [4, 6]] as const),
+    order: orderFrom(dice, setup),
+    services: servicesFrom(dice, setup),
+  };
+  if (dice.chance(0.5))
+    state = { ...state, rules: [{ name: "mesh", from: ["all"], to: ["all"], ports: "all", isProxied: true }] };
+  for (let left = dice.pick([2, 3]); left > 0; left -= 1) state = addRule(dice, state, setup).state;
+  return state;
+}
+
+/** If only one of two sites with the same addresses is mapped, docs/access.md promises less than routers do. */
+const mustBeMapped = ({ hasSameAddresses }: Setup, { site, link }: Lan): boolean =>
+  hasSameAddresses && site !== "b" && link === "lan0";
+
+const networkFrom = (dice: Dice, setup: Setup, lan: Lan): Network => ({
+  ...lan,
+  isMapped: dice.chance(0.25) || mustBeMapped(setup, lan),
+  isMasqueraded: dice.chance(0.25),
+});
+
+function orderFrom(dice: Dice, { hosts }: Setup): Gateway[] {
+  const orders = hosts.some(({ name }) => name === "b2") ? ["b,b2", "b,b2", "b2,b", "b2,b", "b"] : ["b"];
+  return dice.pick(orders).split(",") as Gateway[];
+}
+
+/** A service between two sites with the same addresses has no effect (docs/services.md). */
+function servicesFrom(dice: Dice, { hasSameAddresses }: Setup): State["services"] {
+  const services = dice.pick<State["services"]>([[], [], ["direct"], ["to-hub"], ["direct", "to-hub"]]);
+  return services.filter((name) => name === "direct" || !hasSameAddresses);
+}
+
+/** A rule between two sites, or nothing if no two have networks of one family. */
+function ruleFrom(dice: Dice, state: State, name: string): Rule[] {
+  const pairs = state.networks.flatMap((from) =>
+    state.networks
+      .filter((to) => to.site !== from.site && familyOf(to.real) === familyOf(from.real))
+      .map((to) => [from, to] as const),
+  );
+  if (pairs.length === 0) return [];
+  const [from, to] = dice.pick(pairs);
+  const sideWith = (network: Network): string[] => {
+    const site = state.networks.filter((other) => other.site === network.site).map((other) => other.name);
+    const group = network.site === "b" ? site : [BRANCHES];
+    return dice.pick([[network.name], site, site, group, group, ["all"], [partOf(visiblePrefix(network))]]);
+  };
+  const isToInternet = from.site !== "b" && state.internet.includes(4) && dice.chance(0.6);
+  const servers = isToInternet ? state.internet.map((family) => INTERNET[family]) : sideWith(to);
+  const clients = isToInternet && familyOf(from.real) === 6 ? [BRANCHES] : sideWith(from);
+  const ports = dice.pick(PORTS);
+  return [{ name, from: clients, to: servers, ports, isProxied: !/all|tcp/.test(ports) || dice.chance(0.8) }];
+}
+
+type Change = (dice: Dice, state: State, setup: Setup) => Step;
+
+const addRule: Change = (dice, state) => {
+  const free = Array.from({ length: 20 }, (_, at) => `rule-${at + 1}`);
+  const name = free.find((one) => !state.rules.some((rule) => rule.name === one)) ?? "";
+  return { state: { ...state, rules: [...state.rules, ...ruleFrom(dice, state, name)] } };
+};
+
+const changeRule: Change = (dice, state) => {
+  const chosen = dice.pick(state.rules);
+  const changed = (rule: Rule) =>
+    dice.chance(0.5) ? [{ ...rule, ports: dice.pick(PORTS), isProxied: true }] : ruleFrom(dice, state, rule.name);
+  return { state: { ...state, rules: state.rules.flatMap((rule) => (rule === chosen ? changed(rule) : [rule])) } };
+};
+
+const deleteRule: Change = (dice, state) => {
+  const chosen = dice.pick(state.rules);
+  return { state: { ...state, rules: state.rules.filter((rule) => rule !== chosen) } };
+};
+
+const addOrDeleteNetwork: Change = (dice, state, setup) => {
+  const lan = dice.pick(lansOf(setup));
+  const others = state.networks.filter(({ name }) => name !== lan.name);
+  const added = networkNamed(state, lan.name) === undefined ? [networkFrom(dice, setup, lan)] : [];
+  return { state: { ...state, networks: [...others, ...added] } };
+};
+
+const changeNetwork: Change = (dice, state, setup) => {
+  const name = dice.pick(["a", "b", dice.pick(lansOf(setup)).name]);
+  const changed = (network: Network): Network =>
+    dice.chance(0.5) && !mustBeMapped(setup, network)
+      ? { ...network, isMapped: !network.isMapped }
+      : { ...network, isMasqueraded: !network.isMasqueraded };
+  return { state: { ...state, networks: state.networks.map((one) => (one.name === name ? changed(one) : one)) } };
+};
+
+const changeInternet: Change = (dice, state) => ({
+  state: { ...state, internet: dice.pick([[], [4], [4, 6]] as const) },
+});
+
+const changeOrder: Change = (dice, state, setup) => ({
+  state: state.failure === undefined ? { ...state, order: orderFrom(dice, setup) } : state,
+});
+
+/** Only its source peer creates a service. */
+const changeServices: Change = (dice, state, setup) => ({
+  state: state.failure === undefined ? { ...state, services: servicesFrom(dice, setup) } : state,
+});
+
+/** One gateway fails at a time, and never a, through which the operator works. */
+const fail: Change = (dice, state) => {
+  if (state.failure !== undefined) return { state };
+  const active = activeGateway(state, "b");
+  const gateway = dice.pick<Gateway>([active, active, active, dice.pick(state.order), "c"]);
+  const canGiveWay = gateway === active && state.order.length > 1;
+  const kind = dice.pick(["unplugged", "unplugged", "crashed", canGiveWay ? "cut-off" : "unplugged"] as const);
+  return { state: { ...state, failure: { gateway, kind } } };
+};
+
+const recover: Change = (_, state) => ({ state: { ...state, failure: undefined } });
+
+const workingGateway = (dice: Dice, { failure }: State, { hosts }: Setup): Gateway =>
+  dice.pick(hosts.filter(({ name }) => name !== failure?.gateway)).name;
+
+const reload: Change = (dice, state, setup) => ({
+  state,
+  event: { type: "reload", gateway: workingGateway(dice, state, setup) },
+});
+
+const restart: Change = (dice, state, setup) => ({
+  state,
+  event: {
+    type: "restart",
+    gateway: workingGateway(dice, state, setup),
+    program: dice.pick(["arctic-agent", "arctic-dataplane", "arctic-dataplane"]),
+    signal: dice.pick(["SIGTERM", "SIGKILL"]),
+  },
+});
+
+const CHANGES = [
+  ...[addRule, changeRule, changeRule, deleteRule, deleteRule, addOrDeleteNetwork, addOrDeleteNetwork],
+  ...[changeNetwork, changeNetwork, changeNetwork, changeInternet, changeOrder, changeServices],
+  ...[fail, fail, reload, reload, restart, restart],
+];

@@ -1,0 +1,168 @@
+/** Compares what probes saw through Arctic with what they saw between routers, and with what Arctic says. Pure. */
+import { isDeepStrictEqual } from "node:util";
+import { createRandom } from "../../simulation/random.ts";
+import type { Configuration } from "../gateway/configurations.ts";
+import {
+  addressIn,
+  connectedLans,
+  HOST_CONFIGURATIONS,
+  type Lan,
+  OWN_NUMBER,
+  PORT,
+  ROUTER,
+  type Setup,
+  type Site,
+  siteOf,
+} from "./layout.ts";
+import { type Outcome, type Outcomes, type Probe, prefixOf } from "./probes.ts";
+import type { Answer, Question } from "./questions.ts";
+import { activeGateway, gatewaysOf, hasAddress, internetClients, networkNamed, SERVICES, type State } from "./state.ts";
+
+export interface Situation {
+  readonly setup: Setup;
+  readonly state: State;
+}
+
+/** What probes see between fresh routers. The two differ in which end of a pair of flows sent first. */
+export type Expected = readonly [Outcomes, Outcomes];
+
+/** A question, and the verdict that fits what its probe saw. */
+export interface Inquiry {
+  readonly probe: Probe;
+  readonly question: Question;
+  readonly verdict: "passes" | "fails";
+}
+
+const QUESTIONS_PER_STEP = { "access check": 12, trace: 1 } as const;
+
+export function probeDifferences(
+  now: Situation,
+  probes: readonly Probe[],
+  expected: Expected,
+  seen: Outcomes,
+): string[] {
+  return probes.flatMap((probe) => {
+    const names = probe.partner === undefined ? [probe.name] : [probe.name, probe.partner];
+    const textIn = (outcomes: Outcomes) =>
+      names.map((name) => outcomeText(now, probe, outcomes[name])).join(", and back ");
+    const accepted = [...new Set(expected.map(textIn))];
+    if (accepted.includes(textIn(seen)) || (probe.partner !== undefined && probe.partner < probe.name)) return [];
+    return [`${probe.name}: between routers ${accepted.join(" or ")}; through Arctic ${textIn(seen)}`];
+  });
+}
+
+function outcomeText(now: Situation, { to, kind }: Probe, { at, source = "", isAnswered }: Outcome = {}): string {
+  if (at === undefined) return "nothing arrives";
+  // Which address a gateway's own servers see depends on the path, and docs/firewalls.md lists a difference for TCP.
+  const from = to.type === "gateway" || to.type === "public-address" ? "" : ` from ${ownerOf(now, source)}`;
+  const isAnswerable = kind !== "phone" && kind !== "esp" && kind !== "stray";
+  return `${at} gets it${from}${isAnswerable && isAnswered !== true ? " but its answer is lost" : ""}`;
+}
+
+/** A gateway has several addresses, and may use any of them. */
+function ownerOf({ setup, state }: Situation, address: string): string {
+  const owners = setup.hosts.filter(({ name }) => {
+    const numbers = [OWN_NUMBER[name], ...(name === activeGateway(state, siteOf(name)) ? [ROUTER] : [])];
+    return connectedLans(setup, name).some((lan) =>
+      [lan.real, prefixOf(setup, state, lan)].some((prefix) =>
+        numbers.some((one) => addressIn(prefix, one) === address),
+      ),
+    );
+  });
+  return owners.length === 0 ? address : `the gateway ${owners.map(({ name }) => name).join(" or ")}`;
+}
+
+/** What a step must do to a TCP connection that was open before it. `undefined`: it may last or end. */
+export function fateOf(flow: Probe, before: State, after: State, was: Outcome = {}, is: Outcome = {}) {
+  if (flow.kind !== "tcp" || was.isAnswered !== true) return undefined;
+  const sites = sitesOnPath(flow, before);
+  const isFailing = [before, after].some(({ failure }) => failure && sites.includes(siteOf(failure.gateway)));
+  // A connection waits for a gateway that has failed. One that did not pass through Arctic is not Arctic's to end.
+  // If a new service leads its successors into a dead end, the connection's own rule still allows it.
+  const isDiverted = flow.to.type === "served" && after.services.some((name) => !before.services.includes(name));
+  if (is.isAnswered !== true) return isFailing || isDiverted || !isThroughArctic(flow, before) ? undefined : "ends";
+  const treatment = (state: State) => ({
+    networks: [flow.from, "lan" in flow.to ? flow.to.lan : undefined].map((lan) =>
+      networkNamed(state, lan?.name ?? ""),
+    ),
+    gateways: sites.map((site) => [gatewaysOf(state, site), activeGateway(state, site)]),
+    services: flow.to.type === "served" ? state.services : [],
+    unproxied: state.rules.filter(({ isProxied }) => !isProxied),
+    isThroughArctic: isThroughArctic(flow, state),
+  });
+  return isDeepStrictEqual([was, treatment(before)], [is, treatment(after)]) ? "lasts" : undefined;
+}
+
+function sitesOnPath({ from, to }: Probe, state: State): Site[] {
+  const hub = to.type === "served" && state.services.includes("to-hub") ? [SERVICES["to-hub"].exit] : [];
+  return [...(from === undefined ? [] : [from.site]), ...hub, "lan" in to ? to.lan.site : "b"];
+}
+
+/** False if the client's site has its own way to this public address. */
+function isThroughArctic({ from, to, source = "" }: Probe, state: State): boolean {
+  return (
+    "lan" in to || internetClients(state).some((one) => one.network.name === from?.name && hasAddress(one, source))
+  );
+}
+
+/** Draws questions about probes, as many that passed as that failed. */
+export function inquiriesOf(now: Situation, probes: readonly Probe[], seen: Outcomes, seed: number): Inquiry[] {
+  const random = createRandom(seed);
+  const shuffled = probes.map((probe) => ({ probe, rank: random.next() })).sort((a, b) => a.rank - b.rank);
+  return (["access check", "trace"] as const).flatMap((command) => {
+    const all = shuffled.flatMap(({ probe }) => inquiryOf(now, command, probe, seen[probe.name]) ?? []);
+    return ["passes", "fails"].flatMap((verdict) =>
+      all.filter((one) => one.verdict === verdict).slice(0, QUESTIONS_PER_STEP[command]),
+    );
+  });
+}
+
+function inquiryOf(
+  now: Situation,
+  command: Question["command"],
+  probe: Probe,
+  outcome: Outcome = {},
+): Inquiry | undefined {
+  const { setup, state } = now;
+  const { from, to, kind, destination, port, source = "" } = probe;
+  if (from === undefined || (kind !== "tcp" && kind !== "udp" && kind !== "icmp")) return undefined;
+  const verdict = outcome.isAnswered === true ? "passes" : "fails";
+  const peer = activeGateway(state, from.site);
+  if (!isThroughArctic(probe, state) || peer === state.failure?.gateway) return undefined;
+  // Only the exit's firewall knows which ports of its public address it forwards.
+  if (to.type === "public-address" && port !== PORT.other) return undefined;
+  if (command === "access check" && verdict === "fails" && mayFailElsewhere(now, probe, from)) return undefined;
+  // Rules, and so questions, know a client by its mapped address.
+  const known = networkNamed(state, from.name) === undefined ? from.real : prefixOf(setup, state, from);
+  if (setup.hasSameAddresses && known === from.real && from.site !== "b" && from.link === "lan0") return undefined;
+  const request = { source: known + source.slice(from.real.length), destination, protocol: kind };
+  return {
+    probe,
+    verdict,
+    question: { command, peer, request: { ...request, ...(port === undefined ? {} : { port }) } },
+  };
+}
+
+/** `access check` asks the configuration. It knows neither the hosts' firewalls and routes, nor failures. */
+function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan): boolean {
+  const { to, port } = probe;
+  const sites = sitesOnPath(probe, state);
+  if (state.failure !== undefined && sites.includes(siteOf(state.failure.gateway))) return true;
+  // The hub sends what is in no network to its default route.
+  if (to.type === "served" && networkNamed(state, to.lan.name) === undefined) return true;
+  const isBetweenFirstLans = to.type === "machine" && from.link === "lan0" && to.lan.link === "lan0";
+  return setup.hosts.some(({ name, configuration }) => {
+    const { isFirewall }: Configuration = HOST_CONFIGURATIONS[configuration];
+    if (!sites.includes(siteOf(name))) return false;
+    if (configuration === "wg-quick") return !("lan" in to);
+    return (isFirewall === true || configuration === "docker") && (!isBetweenFirstLans || port === PORT.barred);
+  });
+}
+
+export function wrongAnswers(inquiries: readonly Inquiry[], answers: readonly Answer[]): string[] {
+  return inquiries.flatMap(({ probe, question, verdict }, at) => {
+    const answer = answers[at];
+    if (answer?.verdict === verdict || answer?.verdict === "unknown") return [];
+    return [`${probe.name} ${verdict}, but ${question.command} on ${question.peer} says: ${answer?.text}`];
+  });
+}

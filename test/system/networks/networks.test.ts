@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
+import { describeUnlessMissing } from "../../support/needs.ts";
+import { playHistories } from "./run.ts";
+
+const SEED = 1;
+
+describeUnlessMissing(await missingForWorld(), "networks and rules beside plain routers", () => {
+  test("after each step of a history, probes see what they see between fresh routers", async () => {
+    const results = await playHistories([SEED], { jobs: 1, settleLimitMs: 60_000 });
+    expect(results).toEqual([{ seed: SEED, report: [] }]);
+  }, 400_000);
+});

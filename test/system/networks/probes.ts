@@ -1,0 +1,219 @@
+/** The probes of a state: new flows, and flows that run through a whole history. probes.py sends them. */
+import { FIXED_PORTS, type History } from "./history.ts";
+import {
+  addressIn,
+  connectedLans,
+  familyOf,
+  type Gateway,
+  HOST,
+  type Lan,
+  lansOf,
+  OWN_NUMBER,
+  type Place,
+  PORT,
+  PUBLIC_ADDRESS,
+  PUBLIC_LAN,
+  ROUTER,
+  type Setup,
+  siteOf,
+  WEB,
+} from "./layout.ts";
+import { activeGateway, gatewaysOf, networkNamed, type State } from "./state.ts";
+
+export interface Probe {
+  /** A running flow keeps its name when its destination gets another address. */
+  readonly name: string;
+  /**
+   * Servers answer `tcp`, `udp`, `icmp` and `lookups`, which is UDP from ever new ports. A `stray` is an echo reply without a
+   * request, which connection tracking does not follow. `phone` and `esp` come in pairs: both ends send, and neither answers.
+   */
+  readonly kind: "tcp" | "udp" | "icmp" | "lookups" | "stray" | "phone" | "esp";
+  readonly place: Place;
+  /** Absent: the host chooses. */
+  readonly source?: string;
+  readonly sourcePort?: number;
+  readonly destination: string;
+  readonly port?: number;
+  /** The client's LAN. Absent for a gateway's own programs and for forged sources. */
+  readonly from?: Lan;
+  readonly to: Target;
+  /** The name of the flow in the other direction. */
+  readonly partner?: string;
+}
+
+type Target =
+  | { readonly type: "machine" | "served" | "real-address"; readonly lan: Lan }
+  | { readonly type: "gateway"; readonly lan: Lan; readonly gateway: Gateway }
+  | { readonly type: "web" | "public-lan" | "public-address" };
+
+export interface Outcome {
+  /** The machine at which it arrived, and the source that this machine saw. */
+  readonly at?: Place;
+  readonly source?: string;
+  readonly isAnswered?: true;
+}
+
+export type Outcomes = Readonly<Record<string, Outcome | undefined>>;
+
+type Traffic = Pick<Probe, "kind" | "port">;
+type Client = Pick<Probe, "place" | "source" | "from">;
+type Server = Pick<Probe, "destination" | "to">;
+
+const tcp = (port: number): Traffic => ({ kind: "tcp", port });
+const udp = (port: number): Traffic => ({ kind: "udp", port });
+const BASIC: readonly Traffic[] = [tcp(PORT.main), udp(PORT.main), { kind: "icmp" }];
+const ALL: readonly Traffic[] = [...BASIC, tcp(PORT.barred), udp(PORT.barred), udp(PORT.other), { kind: "stray" }];
+const FORGED: readonly Traffic[] = [udp(PORT.main), { kind: "icmp" }, { kind: "stray" }];
+const FLOW_PAIRS = [
+  ["a", "b"],
+  ["a-v6", "b-v6"],
+  ["c", "b"],
+  ["guests", "inner"],
+  ["a", "c"],
+] as const;
+
+/** The prefix by which other sites address a LAN. If it is no network and another LAN has the same addresses, nothing does. */
+export function prefixOf(setup: Setup, state: State, lan: Lan): string {
+  const isShared = lansOf(setup).some(({ name, real }) => name !== lan.name && real === lan.real);
+  return isShared || networkNamed(state, lan.name)?.isMapped === true ? lan.mapped : lan.real;
+}
+
+export function newFlows(setup: Setup, state: State): Probe[] {
+  const lans = lansOf(setup);
+  const machineIn = (lan: Lan, number: number = HOST.main): Server => ({
+    destination: addressIn(prefixOf(setup, state, lan), number),
+    to: { type: "machine", lan },
+  });
+  const farFrom = (from: Lan) =>
+    lans.filter((to) => to.site !== from.site && familyOf(to.real) === familyOf(from.real));
+  const working = setup.hosts
+    .map(({ name }) => name)
+    .filter((name) => gatewaysOf(state, siteOf(name)).includes(name) && name !== state.failure?.gateway);
+  const gatewaysIn = (lan: Lan): Server[] =>
+    working
+      .filter((gateway) => connectedLans(setup, gateway).some(({ name }) => name === lan.name))
+      .flatMap((gateway) =>
+        [...new Set([OWN_NUMBER[gateway], ...(gateway === activeGateway(state, lan.site) ? [ROUTER] : [])])].map(
+          (number): Server => ({ ...machineIn(lan, number), to: { type: "gateway", lan, gateway } }),
+        ),
+      );
+  const fromMachines = lans.flatMap((from) => {
+    const client = clientIn(from, HOST.main);
+    const isOwn = (prefix: string) => lans.some(({ site, real }) => site === from.site && real === prefix);
+    return [
+      ...farFrom(from).flatMap((to) => [
+        ...probesOf(client, machineIn(to), ALL),
+        ...probesOf(clientIn(from, HOST.outsidePart), machineIn(to), [udp(PORT.main)]),
+        ...probesOf(client, machineIn(to, HOST.outsidePart), [tcp(PORT.main)]),
+        ...(from.link === "lan0" && from.name !== "inner" ? gatewaysIn(to) : []).flatMap((gateway) =>
+          probesOf(client, gateway, BASIC),
+        ),
+        ...(prefixOf(setup, state, to) === to.real || isOwn(to.real)
+          ? []
+          : probesOf(
+              client,
+              { destination: addressIn(to.real, HOST.main), to: { type: "real-address", lan: to } },
+              BASIC,
+            )),
+      ]),
+      ...(from.site === "b" ? [] : publicProbes(client, from)),
+      ...(from.site === "b" || familyOf(from.real) === 6 ? [] : probesOf(client, served(setup), BASIC)),
+    ];
+  });
+  const fromGateways = working.flatMap((gateway) =>
+    lans
+      .filter(({ site }) => site !== siteOf(gateway))
+      .flatMap((to) => probesOf({ place: gateway }, machineIn(to), BASIC)),
+  );
+  // A machine claims an address of the server's own LAN, or of the third site.
+  const forged = lans
+    .filter(({ name }) => ["a", "c", "b-v6"].includes(name))
+    .flatMap((from) =>
+      farFrom(from).flatMap((to) =>
+        farFrom(from)
+          .filter((claimed) => claimed.name === to.name || (claimed.site !== to.site && claimed.link === "lan0"))
+          .flatMap((claimed) => {
+            const source = addressIn(prefixOf(setup, state, claimed), 9);
+            return probesOf({ place: from.machine, source }, machineIn(to), FORGED);
+          }),
+      ),
+    );
+  // Without a service that leads on, only the hub's own rights could carry these.
+  const throughHub = state.services.includes("direct") || setup.hasSameAddresses ? [] : ["10.71.1.9", "10.201.1.9"];
+  const lent = throughHub.flatMap((source) => probesOf({ place: "pc-c", source }, served(setup), FORGED));
+  return [...fromMachines, ...fromGateways, ...forged, ...lent];
+}
+
+const clientIn = (from: Lan, number: number): Client => ({
+  place: from.machine,
+  source: addressIn(from.real, number),
+  from,
+});
+
+const lanNamed = (setup: Setup, name: string): Lan => lansOf(setup).find((lan) => lan.name === name) as Lan;
+
+function served(setup: Setup): Server {
+  const lan = lanNamed(setup, "b");
+  return { destination: addressIn(lan.real, HOST.served), to: { type: "served", lan } };
+}
+
+function publicProbes(client: Client, { real }: Lan): Probe[] {
+  const family = familyOf(real);
+  const atExit = [tcp(PORT.main), udp(PORT.main), tcp(PORT.other), udp(PORT.other)];
+  return [
+    ...probesOf(client, { destination: WEB[family], to: { type: "web" } }, BASIC),
+    ...probesOf(client, { destination: addressIn(PUBLIC_LAN[family], HOST.main), to: { type: "public-lan" } }, BASIC),
+    ...(family === 4 ? probesOf(client, { destination: PUBLIC_ADDRESS, to: { type: "public-address" } }, atExit) : []),
+  ];
+}
+
+function probesOf(client: Client, server: Server, traffic: readonly Traffic[]): Probe[] {
+  const source = client.source === undefined ? "" : ` ${client.from === undefined ? "forging " : ""}${client.source}`;
+  return traffic.map(({ kind, port }) => ({
+    name: `${kind}${port === undefined ? "" : `/${port}`} from ${client.place}${source} to ${server.destination}`,
+    ...{ kind, ...(port === undefined ? {} : { port }), ...client, ...server },
+  }));
+}
+
+/** Each pair of LANs has addresses of its own, because connection tracking tells ESP flows apart by nothing else. */
+export function runningFlows({ seed, setup }: History, state: State): Probe[] {
+  const firstPort = FIXED_PORTS.first + (seed % 50) * 20;
+  const flow = (client: Client, server: Server, traffic: Traffic & Pick<Probe, "sourcePort">, to: string): Probe => ({
+    ...{ name: `running ${traffic.kind} from ${client.from?.name} to ${to}`, ...client, ...server, ...traffic },
+  });
+  const answered = (sourcePort: number) => [
+    tcp(PORT.main),
+    { ...udp(PORT.main), sourcePort },
+    { kind: "icmp" } as const,
+  ];
+  const between = FLOW_PAIRS.flatMap(([one, other], at) => {
+    // Each history has the first pair, and two of the others.
+    if (at > 0 && (at + seed) % 4 > 1) return [];
+    const [number, port] = [HOST.firstFlow + at, firstPort + 2 * at];
+    return [[one, other] as const, [other, one] as const].flatMap(([near, far]) => {
+      const lan = lanNamed(setup, far);
+      const client = clientIn(lanNamed(setup, near), number);
+      const server: Server = {
+        destination: addressIn(prefixOf(setup, state, lan), number),
+        to: { type: "machine", lan },
+      };
+      const paired = [{ kind: "phone", port, sourcePort: port }, { kind: "esp" }] as const;
+      const single =
+        near === one ? [...answered(port + 1), { kind: "lookups", port: PORT.main } as const] : [tcp(PORT.main)];
+      return [
+        ...single.map((traffic) => flow(client, server, traffic, far)),
+        ...paired.map((traffic) => ({
+          ...flow(client, server, traffic, far),
+          partner: `running ${traffic.kind} from ${far} to ${near}`,
+        })),
+      ];
+    });
+  });
+  const web: Server = { destination: WEB[4], to: { type: "web" } };
+  const [a, c] = [clientIn(lanNamed(setup, "a"), HOST.main), clientIn(lanNamed(setup, "c"), HOST.main)];
+  return [
+    ...between,
+    ...answered(firstPort + 18).map((traffic) => flow(a, web, traffic, "the web")),
+    ...answered(firstPort + 19).map((traffic) => flow(seed % 2 === 0 ? a : c, served(setup), traffic, "the service")),
+  ];
+}

@@ -1,0 +1,235 @@
+/**
+ * The reference: plain routers with the state's rules in nftables. Each gateway's `arx-0` is a cable to the router `core`, which
+ * stands for a provider's private network. The gateways filter and masquerade. The core maps addresses, without state.
+ */
+import {
+  addressIn,
+  cidrOf,
+  connectedLans,
+  type Family,
+  familyOf,
+  type Gateway,
+  type Host,
+  lansOf,
+  OWN_NUMBER,
+  type Place,
+  PUBLIC_ADDRESS,
+  SERVED,
+  type Setup,
+  siteOf,
+  UPLINK_NUMBER,
+} from "./layout.ts";
+import { ip, type Sites, shell, withLength } from "./sites.ts";
+import {
+  activeGateway,
+  cidrAt,
+  gatewaysOf,
+  internetClients,
+  internetGateway,
+  type Network,
+  type Permission,
+  permissionsOf,
+  SERVICES,
+  type State,
+  visiblePrefix,
+} from "./state.ts";
+
+const FAMILIES = [4, 6] as const;
+const PUBLIC = { 4: "!= 10.0.0.0/8", 6: "2000::/3" } as const;
+/** Marks the routes and rules that change with the state. */
+const PROTOCOL = "protocol 99";
+const FLUSH = FAMILIES.map((family) => `ip -${family} rule flush ${PROTOCOL}`).join("\n");
+
+/** Lays the cables. Returns a function that gives the routers a state. */
+export async function joinByRouters(sites: Sites, setup: Setup): Promise<(state: State) => Promise<void>> {
+  await shell(
+    sites,
+    "core",
+    "sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1",
+    ip(
+      setup.hosts.flatMap(({ name }) => [
+        `link add to-${name} up type veth peer name arx-0 netns ${sites.name(name)}`,
+        ...FAMILIES.flatMap((family) => [
+          `address add ${withLength(cableEnd(name, family, "core"))} dev to-${name}`,
+          `route add default via ${cableEnd(name, family)} table ${UPLINK_NUMBER[name]}`,
+        ]),
+      ]),
+    ),
+  );
+  await Promise.all(setup.hosts.map(({ name }) => shell(sites, name, cableScript(setup, name))));
+  const scriptByPlace = new Map<Place, string>();
+  const run = async (place: Place, script: string) => {
+    if (scriptByPlace.get(place) !== script) await shell(sites, place, script);
+    scriptByPlace.set(place, script);
+  };
+  return async (state) => {
+    const gateways = setup.hosts.map((host) => run(host.name, gatewayScript(setup, state, host)));
+    await Promise.all([run("core", coreScript(state)), ...gateways]);
+  };
+}
+
+const cableEnd = (gateway: Gateway, family: Family, end: "core" | "gateway" = "gateway"): string =>
+  `${family === 4 ? `10.72.${UPLINK_NUMBER[gateway]}.` : `fd72:${UPLINK_NUMBER[gateway]}::`}${end === "core" ? 1 : 2}`;
+const ipOf = (address: string): string => (familyOf(address) === 6 ? "ip6" : "ip");
+const table = (chains: string): string =>
+  `nft -f - <<EOF\nadd table inet plain\ndelete table inet plain\ntable inet plain {\n${chains}\n}\nEOF`;
+const chain = (name: string, hook: string, rules: readonly string[]): string =>
+  `chain ${name} {\n${hook === "" ? "" : `type ${hook};`}\n${rules.join("\n")}\n}`;
+
+/** All addresses that other sites may ever have lead to the core. */
+function cableScript(setup: Setup, gateway: Gateway): string {
+  const own = lansOf(setup).flatMap(({ site, real }) => (site === siteOf(gateway) ? [real] : []));
+  const others = lansOf(setup).flatMap(({ real, mapped }) => [real, mapped].filter((prefix) => !own.includes(prefix)));
+  const routed = [...new Set(others.map(cidrOf)), "10.72.0.0/16"];
+  return ip([
+    "link set arx-0 up",
+    ...FAMILIES.flatMap((family) => [
+      `address add ${withLength(cableEnd(gateway, family))} dev arx-0`,
+      `route add default via ${cableEnd(gateway, family, "core")} table 200`,
+    ]),
+    ...routed.map((cidr) => `route add ${cidr} via ${cableEnd(gateway, familyOf(cidr), "core")}`),
+  ]);
+}
+
+/** A gateway's own address leads to that gateway, and the rest of a network to the first gateway that works. */
+function coreScript(state: State): string {
+  const lookUp = (priority: number, selector: string, gateway: Gateway) =>
+    `rule add priority ${priority} ${selector} table ${UPLINK_NUMBER[gateway]} ${PROTOCOL}`;
+  const services = state.services.map((name) => SERVICES[name]);
+  const rules = [
+    ...services.map(({ entry, exit }) => lookUp(10, `from ${cableEnd(entry, 4)} to ${SERVED}`, exit)),
+    ...state.networks.flatMap((network) => [
+      ...(network.name === "inner" ? [] : gatewaysOf(state, network.site)).map((gateway) =>
+        lookUp(20, `to ${addressIn(visiblePrefix(network), OWN_NUMBER[gateway])}`, gateway),
+      ),
+      lookUp(30, `to ${cidrOf(visiblePrefix(network))}`, activeGateway(state, network.site)),
+    ]),
+    ...state.internet.map((family) =>
+      lookUp(40_000, `to ${family === 4 ? "0.0.0.0/0" : "::/0"}`, internetGateway(state)),
+    ),
+  ];
+  const { failure } = state;
+  const mapped = state.networks.filter(({ isMapped }) => isMapped);
+  const links = ({ site }: Network) => `{ ${gatewaysOf(state, site).map((gateway) => `"to-${gateway}"`)} }`;
+  const rewrite = (field: string, from: string, to: string) => {
+    const address = `${ipOf(from)} ${field}`;
+    return `${address} ${cidrOf(from)} ${address} set ${address} & ${familyOf(from) === 6 ? "::ff" : "0.0.0.255"} | ${to}0`;
+  };
+  const chains = [
+    chain("arriving", "filter hook prerouting priority raw", [
+      ...(failure === undefined || failure.kind === "cut-off" ? [] : [`iifname "to-${failure.gateway}" drop`]),
+      "ip daddr 10.72.0.0/16 accept",
+      ...mapped.map((network) => `iifname ${links(network)} ${rewrite("saddr", network.real, network.mapped)}`),
+    ]),
+    chain("leaving", "filter hook postrouting priority 0", [
+      ...(failure === undefined || failure.kind === "cut-off" ? [] : [`oifname "to-${failure.gateway}" drop`]),
+      ...mapped.map((network) => rewrite("daddr", network.mapped, network.real)),
+    ]),
+  ];
+  return [FLUSH, policyRules(rules), table(chains.join("\n"))].join("\n");
+}
+
+const policyRules = (rules: readonly string[]): string =>
+  FAMILIES.map((family) => ip(rules.filter((rule) => familyOf(rule) === family)).replace("ip", `ip -${family}`)).join(
+    "\n",
+  );
+
+function gatewayScript(setup: Setup, state: State, host: Host): string {
+  const clients = internetClients(state).filter(({ network }) => network.site === siteOf(host.name));
+  const rules = clients.flatMap((client) => {
+    const selector = `from ${cidrAt(client.network.site, client)} iif ${client.network.link}`;
+    return [
+      `rule add priority 100 ${selector} table main suppress_prefixlength 0 ${PROTOCOL}`,
+      `rule add priority 101 ${selector} table 200 ${PROTOCOL}`,
+    ];
+  });
+  return [FLUSH, policyRules([...new Set(rules)]), table(gatewayChains(setup, state, host).join("\n"))].join("\n");
+}
+
+function gatewayChains(setup: Setup, state: State, host: Host): string[] {
+  const site = siteOf(host.name);
+  const isMember = gatewaysOf(state, site).includes(host.name);
+  const isServed = (network: Network) => isMember && network.site === site && (host.hasNamespace || !network.isMapped);
+  const served = state.networks.filter(isServed);
+  const permissions = permissionsOf(state);
+  const outgoing = permissions.filter(({ from }) => isServed(from.network));
+  const incoming = permissions.filter(({ to }) =>
+    to === "internet" ? isMember && site === "b" : isServed(to.network),
+  );
+  const services = state.services.map((name) => SERVICES[name]);
+  // An entry gives a service's packets the address of its cable, by which the core and the exit know them.
+  const entering = services.some(({ entry }) => entry === host.name) ? [`ip daddr ${SERVED}`] : [];
+  const exiting = services.flatMap(({ entry, exit }) => (exit === host.name ? `ip saddr ${cableEnd(entry, 4)}` : []));
+  const isOpen = ({ name, link, isMapped }: Network) =>
+    link === "lan0" && name !== "inner" && (host.allowHost === "real" || (host.allowHost === "mapped" && isMapped));
+  const matches = (permission: Permission, source = cidrAt(site, permission.from)): string[] => {
+    const { to, ports } = permission;
+    const destination = to === "internet" ? PUBLIC[familyOf(source)] : cidrAt(site, to);
+    const addresses = `${ipOf(source)} saddr ${source} ${ipOf(source)} daddr ${destination}`;
+    return portMatches(ports, familyOf(source)).map((match) => `${addresses} ${match}`);
+  };
+  const toInternet = incoming.filter(({ to }) => to === "internet").flatMap((one) => matches(one));
+  const ownPrograms = outgoing.flatMap((permission) => {
+    const { network, isPart } = permission.from;
+    const hasAddress = !isPart && connectedLans(setup, host.name).some(({ name }) => name === network.name);
+    if (!hasAddress || permission.to === "internet") return [];
+    const address = addressIn(network.real, OWN_NUMBER[host.name]);
+    const unbound = matches(permission, cableEnd(host.name, familyOf(address)));
+    return unbound.map((match) => `${match} snat ${ipOf(address)} to ${address}`);
+  });
+  const KNOWN = "ct state established,related accept";
+  const accept = (match: string) => `${match} accept`;
+  return [
+    chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : matches(one))).map(accept)),
+    chain("forward", "filter hook forward priority -10", [
+      'iifname != "arx-0" accept',
+      KNOWN,
+      ...exiting
+        .flatMap((match) => (site === "b" ? [match] : entering.map((onward) => `${match} ${onward}`)))
+        .map(accept),
+      "jump to_networks",
+      ...toInternet.map((match) => `oifname != { "lan0", "guest0", "arx-0" } ${match} accept`),
+      ...toInternet
+        .filter((match) => match.startsWith("ip "))
+        .map((match) => accept(match.replace(`ip daddr ${PUBLIC[4]}`, `ct original ip daddr ${PUBLIC_ADDRESS}`))),
+      "drop",
+    ]),
+    chain("input", "filter hook input priority -10", [
+      'iifname != "arx-0" accept',
+      KNOWN,
+      "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+      ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),
+      "drop",
+    ]),
+    // The host's own source NAT spares what goes to other sites, as docs/firewalls.md says.
+    chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
+      'oifname != "arx-0" accept',
+      ...entering.map((match) => `${match} masquerade`),
+      ...ownPrograms,
+      "snat ip to ip saddr",
+    ]),
+    chain("exit_nat", "nat hook postrouting priority srcnat + 10", [
+      'iifname != "arx-0" accept',
+      ...exiting.map((match) => `${match} masquerade`),
+      `ct original ip daddr ${PUBLIC_ADDRESS} masquerade`,
+      ...served.filter((one) => one.isMasqueraded).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} masquerade`),
+      ...FAMILIES.map((family) => `${family === 4 ? "ip" : "ip6"} daddr ${PUBLIC[family]} masquerade`),
+    ]),
+    chain("leaving", "filter hook postrouting priority srcnat + 20", [
+      'oifname != "arx-0" accept',
+      KNOWN,
+      "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+      ...[...entering, ...outgoing.flatMap((one) => matches(one))].map(accept),
+      "drop",
+    ]),
+  ];
+}
+
+function portMatches(ports: string, family: Family): string[] {
+  return ports.split(",").map((item) => {
+    const [protocol, range] = item.split("/");
+    if (protocol === "all") return "";
+    if (range !== undefined) return `${protocol} dport ${range}`;
+    return `meta l4proto ${protocol === "icmp" && family === 6 ? "ipv6-icmp" : protocol}`;
+  });
+}

@@ -1,0 +1,164 @@
+/** Builds the layout in namespaces, and does to it what happens in both worlds: host configurations and failures. */
+import { mkdir } from "node:fs/promises";
+import type { World } from "../../../packages/dataplane/test/system/support/world.ts";
+import type { Configuration } from "../gateway/configurations.ts";
+import {
+  addressIn,
+  connectedLans,
+  FLOW_ADDRESSES,
+  familyOf,
+  type Gateway,
+  HOST,
+  HOST_CONFIGURATIONS,
+  type Host,
+  lansOf,
+  MACHINES,
+  OWN_NUMBER,
+  type Place,
+  PORT,
+  PUBLIC_ADDRESS,
+  PUBLIC_LAN,
+  ROUTER,
+  type Setup,
+  siteOf,
+  uplinkOf,
+  WEB,
+} from "./layout.ts";
+import { activeGateway, EMPTY, type Failure, type State } from "./state.ts";
+
+export type Sites = World<Place>;
+
+export const AGENT_PORT = 8080;
+const FORWARD = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1";
+const SETTINGS = `sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.default.keep_addr_on_down=1 \
+  net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.default.send_redirects=0; ip link set lo up`;
+const PORT_FORWARD = `nft 'add table ip forwards; add chain ip forwards in { type nat hook prerouting priority dstnat; }
+  add rule ip forwards in ip daddr ${PUBLIC_ADDRESS} meta l4proto { tcp, udp } th dport ${PORT.other} dnat to 10.71.3.10'`;
+
+export const placesOf = ({ hosts }: Setup): Place[] => ["wire", ...hosts.map(({ name }) => name), ...MACHINES];
+
+export const shell = (sites: Sites, place: Place, ...scripts: string[]): Promise<string> =>
+  sites.inside(place, "sh", "-ec", scripts.join("\n"));
+
+/** A script that runs these commands of `ip` in one process. */
+export const ip = (lines: readonly string[]): string => `ip -batch - <<EOF\n${lines.join("\n")}\nEOF`;
+
+export const withLength = (address: string): string => `${address}/${familyOf(address) === 6 ? 64 : 24}`;
+
+export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
+  await Promise.all(placesOf(setup).map((place) => shell(sites, place, SETTINGS)));
+  await shell(sites, "wire", FORWARD, wireScript(sites, setup));
+  await Promise.all([
+    ...MACHINES.map((machine) => shell(sites, machine, machineScript(setup, machine))),
+    ...setup.hosts.map(async (host) => {
+      await shell(sites, host.name, FORWARD, gatewayScript(setup, host.name));
+      await configure(sites, setup, host, false);
+      if (siteOf(host.name) === "b") await shell(sites, host.name, "ip route add 10.71.4.0/24 via 10.71.3.10");
+    }),
+  ]);
+  await shell(sites, activeGateway(EMPTY, "b"), sharedAddresses("add"));
+}
+
+/** The wire's namespace also holds the switches of all LANs. A port's name is the machine's and the link's. */
+function wireScript(sites: Sites, { hosts }: Setup): string {
+  const ports: [Place, link: string, bridge: string][] = [
+    ...hosts.flatMap(({ name }): [Place, string, string][] => [
+      [name, "wan0", "internet"],
+      [name, "lan0", `lan-${siteOf(name)}`],
+      [name, "guest0", `guests-${siteOf(name)}`],
+    ]),
+    ...(["a", "b", "c"] as const).map((site): [Place, string, string] => [`pc-${site}`, "eth0", `lan-${site}`]),
+    ...(["a", "b"] as const).map((site): [Place, string, string] => [`guest-${site}`, "eth0", `guests-${site}`]),
+    ["pc-b", "eth1", "lan-inner"],
+    ["inner", "eth0", "lan-inner"],
+  ];
+  const links = ip([
+    ...[...new Set(ports.map(([, , bridge]) => bridge))].map(
+      (name) => `link add ${name} up type bridge mcast_snooping 0`,
+    ),
+    ...ports.map(
+      ([place, link, bridge]) =>
+        `link add ${place}.${link} up master ${bridge} type veth peer name ${link} netns ${sites.name(place)}`,
+    ),
+    ...["10.70.0.1/24", "fd70::1/64", WEB[4], WEB[6]].map((address) => `address add ${address} dev internet`),
+    `route add ${PUBLIC_ADDRESS} via ${uplinkOf("b")}`,
+  ]);
+  // Like a provider, the wire forwards nothing from private addresses.
+  return `${links}\nnft 'add table ip provider; add chain ip provider forward { type filter hook forward priority 0; }
+    add rule ip provider forward oifname "internet" ip saddr != 10.70.0.0/24 drop'`;
+}
+
+function machineScript(setup: Setup, machine: Place): string {
+  const own = lansOf(setup).flatMap((lan) => (lan.machine === machine ? [lan.real] : []));
+  const prefixes = machine === "guest-b" ? Object.values(PUBLIC_LAN) : own;
+  const flows = Array.from({ length: FLOW_ADDRESSES }, (_, at) => HOST.firstFlow + at);
+  const numbers = [HOST.main, ...flows, HOST.outsidePart, HOST.served];
+  const router = machine === "guest-b" ? OWN_NUMBER.b : ROUTER;
+  const script = ip([
+    "link set eth0 up",
+    ...prefixes.flatMap((prefix) => [
+      ...numbers.map((number) => `address add ${withLength(addressIn(prefix, number))} dev eth0`),
+      `route add default via ${addressIn(prefix, router)}`,
+    ]),
+    ...(machine === "pc-b" ? ["link set eth1 up", "address add 10.71.4.1/24 dev eth1"] : []),
+  ]);
+  return machine === "pc-b" ? `${script}\n${FORWARD}` : script;
+}
+
+function gatewayScript(setup: Setup, gateway: Gateway): string {
+  const publicLan = siteOf(gateway) === "b" ? Object.values(PUBLIC_LAN) : [];
+  const lans = [...connectedLans(setup, gateway), ...publicLan.map((real) => ({ real, link: "guest0" }))];
+  return ip([
+    ...["wan0", "lan0", "guest0"].map((link) => `link set ${link} up`),
+    ...([4, 6] as const).map((family) => `address add ${withLength(uplinkOf(gateway, family))} dev wan0`),
+    ...["10.70.0.1", "fd70::1"].map((router) => `route add default via ${router}`),
+    ...lans.map(({ real, link }) => `address add ${withLength(addressIn(real, OWN_NUMBER[gateway]))} dev ${link}`),
+    ...(gateway === "b" ? [`address add ${PUBLIC_ADDRESS} dev wan0`] : []),
+    ...(gateway === "c" ? ["address add 10.71.7.1/24 dev guest0"] : []),
+  ]);
+}
+
+/** Applies a host's configuration. With `isReload`, flushes the ruleset first, and loads only the configuration's rules. */
+export async function configure(sites: Sites, setup: Setup, host: Host, isReload: boolean): Promise<void> {
+  const { setup: once = "", rules = "", daemon }: Configuration = HOST_CONFIGURATIONS[host.configuration];
+  const folder = `${sites.folder}/${host.name}-configuration`;
+  await mkdir(folder, { recursive: true });
+  const lan = connectedLans(setup, host.name)[0]?.real.slice(0, -1);
+  const guest = { a: "10.71.9", b: PUBLIC_LAN[4].slice(0, -1), c: "10.71.7" }[siteOf(host.name)];
+  const variables = `export LAN=${lan} GUEST=${guest} UPLINK=${uplinkOf(host.name)} DIR=${folder} XTABLES_LOCKFILE=${folder}/lock`;
+  // The configurations open only the data plane's ports.
+  const withAgent = rules
+    .replace("tcp dport 61000", `tcp dport { ${AGENT_PORT}, 61000 }`)
+    .replace("allow 61000/tcp", `allow ${AGENT_PORT},61000/tcp`);
+  // A daemon reloads its own table, and flushes no other.
+  if (isReload && daemon !== undefined) return;
+  const forwards = host.name === "b" ? PORT_FORWARD : "";
+  await shell(sites, host.name, variables, isReload ? "nft flush ruleset" : once, withAgent, forwards);
+  if (daemon !== undefined) await sites.start(host.name, "sh", "-ec", `${variables}\n${daemon}`).waitFor(/^ready$/m);
+}
+
+/** Lets gateways fail and return. Like VRRP, it keeps the shared address of site b on the first gateway that works. */
+export async function moveCables(sites: Sites, before: State, after: State): Promise<void> {
+  if (before.failure !== after.failure) {
+    const returning = before.failure === undefined ? [] : portCommands(before.failure, true);
+    const failing = after.failure === undefined ? [] : portCommands(after.failure, false);
+    await shell(sites, "wire", ip([...returning, ...failing]));
+  }
+  const [from, to] = [activeGateway(before, "b"), activeGateway(after, "b")];
+  if (from === to) return;
+  await shell(sites, from, sharedAddresses("delete"));
+  await shell(sites, to, sharedAddresses("add"));
+  await shell(sites, "pc-b", "ip neighbour flush dev eth0");
+}
+
+function portCommands({ gateway, kind }: Failure, isBack: boolean): string[] {
+  if (kind === "cut-off") return [`link set ${gateway}.lan0 ${isBack ? "master lan-b" : "nomaster"}`];
+  return ["wan0", "lan0", "guest0"].map((link) => `link set ${gateway}.${link} ${isBack ? "up" : "down"}`);
+}
+
+/** As with keepalived, the host does not choose them as its source. */
+const sharedAddresses = (verb: "add" | "delete"): string =>
+  ip([
+    `address ${verb} 10.71.3.1/24 dev lan0`,
+    `address ${verb} fd71:3::1/64 dev lan0${verb === "add" ? " nodad preferred_lft 0" : ""}`,
+  ]);

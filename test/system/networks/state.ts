@@ -1,0 +1,122 @@
+/** What the operator has configured, and which gateway has failed. This follows docs/access.md, and uses none of the product's code. */
+import { cidrOf, type Family, familyOf, type Gateway, type Lan, partOf, type Site, siteOf } from "./layout.ts";
+
+export interface State {
+  readonly networks: readonly Network[];
+  /** The families in which site b offers the internet. */
+  readonly internet: readonly Family[];
+  /** The gateways of b's networks, in their order. */
+  readonly order: readonly Gateway[];
+  readonly rules: readonly Rule[];
+  readonly services: readonly ServiceName[];
+  readonly failure: Failure | undefined;
+}
+
+export interface Network extends Lan {
+  readonly isMapped: boolean;
+  readonly isMasqueraded: boolean;
+}
+
+export interface Rule {
+  readonly name: string;
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  /** As the flag `--ports` takes them. */
+  readonly ports: string;
+  readonly isProxied: boolean;
+}
+
+/** `unplugged`: all its cables. `crashed`: its programs end, too. `cut-off`: the switch drops its frames, and its carrier stays. */
+export interface Failure {
+  readonly gateway: Gateway;
+  readonly kind: "unplugged" | "crashed" | "cut-off";
+}
+
+/** Both lead to the same addresses at b, so together they make a hub of a. */
+export const SERVICES = { direct: { entry: "a", exit: "b" }, "to-hub": { entry: "c", exit: "a" } } as const;
+export type ServiceName = keyof typeof SERVICES;
+
+/** The group of the networks at a and c. */
+export const BRANCHES = "branches";
+export const INTERNET = { 4: "internet", 6: "internet-v6" } as const;
+export const EMPTY: State = { networks: [], internet: [], order: ["b"], rules: [], services: [], failure: undefined };
+
+/** A network, or its part. */
+export interface Selection {
+  readonly network: Network;
+  readonly isPart: boolean;
+}
+
+/** Clients that a rule lets connect to servers at another site. */
+export interface Permission {
+  readonly from: Selection;
+  readonly to: Selection | "internet";
+  readonly ports: string;
+}
+
+/** The prefix by which other sites know a network. */
+export const visiblePrefix = ({ isMapped, mapped, real }: Network): string => (isMapped ? mapped : real);
+export const networkNamed = (state: State, name: string): Network | undefined =>
+  state.networks.find((network) => network.name === name);
+export const gatewaysOf = (state: State, site: Site): readonly Gateway[] => (site === "b" ? state.order : [site]);
+
+/** The gateway that carries a site's traffic: the first that works. */
+export function activeGateway(state: State, site: Site): Gateway {
+  return gatewaysOf(state, site).find((name) => name !== state.failure?.gateway) ?? gatewaysOf(state, site)[0] ?? site;
+}
+
+/** A gateway that has lost only its LAN still reaches the internet. */
+export const internetGateway = (state: State): Gateway =>
+  state.failure?.kind === "cut-off" ? (state.order[0] ?? "b") : activeGateway(state, "b");
+
+/** Whether the host is the gateway of some network. */
+export function isGateway(state: State, gateway: Gateway): boolean {
+  const site = siteOf(gateway);
+  const hasNetwork = state.networks.some((one) => one.site === site) || (site === "b" && state.internet.length > 0);
+  return hasNetwork && gatewaysOf(state, site).includes(gateway);
+}
+
+/** The LANs that an item of a rule's side stands for. */
+export function select({ networks }: State, selector: string): Selection[] {
+  return networks.flatMap((network): Selection[] => {
+    if (selector === partOf(visiblePrefix(network))) return [{ network, isPart: true }];
+    const isNamed = [network.name, "all", network.site === "b" ? "" : BRANCHES].includes(selector);
+    return isNamed ? [{ network, isPart: false }] : [];
+  });
+}
+
+/** Whether each item of the rule stands for something. */
+export const isResolved = (state: State, { from, to }: Rule): boolean =>
+  [...from, ...to].every(
+    (selector) => select(state, selector).length > 0 || state.internet.some((family) => INTERNET[family] === selector),
+  );
+
+export function permissionsOf(state: State): Permission[] {
+  return state.rules.flatMap((rule) =>
+    rule.from
+      .flatMap((selector) => select(state, selector))
+      .flatMap((from) => {
+        const { site, real } = from.network;
+        const servers = rule.to
+          .flatMap((selector) => select(state, selector))
+          .filter(({ network }) => network.site !== site && familyOf(network.real) === familyOf(real));
+        const internet = site !== "b" && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
+        return [...servers, ...internet].map((to) => ({ from, to, ports: rule.ports }));
+      }),
+  );
+}
+
+/** The clients that have lost their site's own way to the internet. */
+export const internetClients = (state: State): Selection[] =>
+  permissionsOf(state).flatMap(({ from, to }) => (to === "internet" ? [from] : []));
+
+/** The addresses of a selection, as a site sees them. */
+export function cidrAt(site: Site, { network, isPart }: Selection): string {
+  return (isPart ? partOf : cidrOf)(network.site === site ? network.real : visiblePrefix(network));
+}
+
+/** Whether a selection contains an address of its own site. */
+export function hasAddress({ network: { real }, isPart }: Selection, address: string): boolean {
+  const number = Number.parseInt(address.slice(real.length), familyOf(real) === 6 ? 16 : 10);
+  return address.startsWith(real) && (!isPart || (number >= 8 && number < 16));
+}

@@ -1,0 +1,53 @@
+/** Notes the packets that gateways send to their uplinks, and finds those that must not travel in the clear. */
+import { familyOf, type Gateway, SERVED, type Setup, siteOf, WEB } from "./layout.ts";
+import { type Sites, shell } from "./sites.ts";
+import { hasAddress, internetClients, isGateway, SERVICES, type State, visiblePrefix } from "./state.ts";
+
+interface Packet {
+  readonly gateway: Gateway;
+  readonly source: string;
+  readonly destination: string;
+  readonly protocol: string;
+}
+
+/**
+ * Returns a function that describes the forbidden packets since its last call. A packet is forbidden if each of the given
+ * states forbids it: the gateways may have known any of them.
+ */
+export async function watchWire(sites: Sites, setup: Setup): Promise<(states: readonly State[]) => Promise<string[]>> {
+  const sets = setup.hosts.flatMap(({ name }) =>
+    ["ip", "ip6"].map((ip) => ({ gateway: name, ip, name: `${name}_${ip}` })),
+  );
+  const declarations = sets.map(
+    ({ name, ip }) => `set ${name} { typeof ${ip} saddr . ${ip} daddr . meta l4proto; flags dynamic; }`,
+  );
+  const rules = sets.map(
+    ({ gateway, name, ip }) => `iifname "${gateway}.wan0" add @${name} { ${ip} saddr . ${ip} daddr . meta l4proto }`,
+  );
+  const table = `table bridge watch {\n${declarations.join("\n")}\nchain sent {\ntype filter hook prerouting priority 0;
+    ip daddr 10.70.0.0/24 return\nip6 daddr { fd70::/64, fe80::/10, ff00::/8 } return\n${rules.join("\n")}\n}\n}`;
+  await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
+  return async (states) => {
+    const flush = sets.map(({ name }) => `flush set bridge watch ${name}`).join("; ");
+    const listed = await shell(sites, "wire", "nft list table bridge watch", `nft '${flush}'`);
+    const packets = [...listed.matchAll(/set (\w+)_ip6? \{[^}]*?elements = \{([^}]*)/g)].flatMap(
+      ([, gateway, all = ""]) =>
+        all.split(",").map((element): Packet => {
+          const [source = "", destination = "", protocol = ""] = element.trim().split(" . ");
+          return { gateway: gateway as Gateway, source, destination, protocol };
+        }),
+    );
+    return packets
+      .filter((packet) => states.every((state) => isForbidden(state, packet)))
+      .map((one) => `in the clear: ${one.gateway} sent ${one.protocol} from ${one.source} to ${one.destination}`);
+  };
+}
+
+function isForbidden(state: State, { gateway, source, destination }: Packet): boolean {
+  const isServed = destination === SERVED.replace("96/27", "100");
+  if (isServed && state.services.some((name) => SERVICES[name].entry === gateway)) return true;
+  if (!isGateway(state, gateway)) return false;
+  if (destination === WEB[familyOf(destination)])
+    return internetClients(state).some((one) => one.network.site === siteOf(gateway) && hasAddress(one, source));
+  return state.networks.some((one) => destination.startsWith(one.real) || destination.startsWith(visiblePrefix(one)));
+}
