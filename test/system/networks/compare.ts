@@ -9,9 +9,17 @@ import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
 import { commandsBetween } from "./commands.ts";
 import { type Call, callsTo } from "./helper.ts";
 import { type History, type Step, setupText, stepText } from "./history.ts";
-import { type Expected, fateOf, inquiriesOf, probeDifferences, wrongAnswers } from "./judge.ts";
+import {
+  differenceOf,
+  type Expected,
+  fateOf,
+  type Inquiry,
+  inquiriesOf,
+  type Situation,
+  wrongAnswerOf,
+} from "./judge.ts";
 import { type Host, PORT, type Setup } from "./layout.ts";
-import { newFlows, type Outcomes, type Probe, runningFlows } from "./probes.ts";
+import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
 import { joinByRouters } from "./routers.ts";
 import { configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
 import { EMPTY, type State } from "./state.ts";
@@ -54,11 +62,24 @@ interface Progress extends Observation {
   readonly differences: readonly string[];
 }
 
+/** What must hold after a step. */
+interface Check {
+  readonly now: Situation;
+  readonly probes: readonly Probe[];
+  readonly flows: readonly Probe[];
+  readonly expected: Expected;
+  /** What must become of the TCP connections from before the step. */
+  readonly fates: readonly { readonly name: string; readonly fate: "lasts" | "ends" }[];
+  readonly connections: Observation["connections"];
+}
+
 const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [] };
 const SHOWN_DIFFERENCES = 12;
 const GIVE_WAY_MS = 15_000;
-const PAUSE_MS = 700;
+const FIRST_PAUSE_MS = 800;
+const PAUSE_MS = 150;
+const LEAST_LOOKS = 5;
 
 /** Begins to build the worlds. */
 export function makeWorlds(setup: Setup, options: Options): Worlds {
@@ -139,7 +160,7 @@ async function playStep(
   const now = { setup, state };
   const [probes, flows] = [newFlows(setup, state), runningFlows(history, state)];
   await Promise.all([moveCables(plain.sites, before, state), plain.apply(state)]);
-  let expected = await betweenRouters(plain.probes, [...probes, ...flows], 15);
+  const expected = await betweenRouters(plain.probes, [...probes, ...flows], 15);
 
   const oldFlows = runningFlows(history, before);
   const fates = flows.flatMap((flow, index) => {
@@ -153,36 +174,70 @@ async function playStep(
   await arctic.probes("run_flows", flows, patient);
 
   const endsAt = performance.now() + options.settleLimitMs + (state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0);
+  const seen = await settle(stage, { now, probes, flows, expected, fates, connections: last.connections }, endsAt);
+  const differences = [...seen.differences];
+  if (differences.length === 0) {
+    const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
+    differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, endsAt)));
+  }
+  const states = [...last.states, state];
+  const clear = await stage.clearPackets(states);
+  return { ...seen, states: state.failure ? states : [state], differences: [...clear, ...differences] };
+}
+
+/**
+ * Sends all probes, and repeats those that differ until they agree. If some differed, the step had not reached every gateway, so
+ * it does all this once more.
+ */
+async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): Promise<Omit<Progress, "states">> {
+  const { now, probes, flows, fates } = check;
+  let { expected } = check;
+  let pending = [...flows, ...probes];
+  let isLastPass = false;
+  const outcomes: Record<string, Outcome | undefined> = {};
   for (let look = 1; ; look += 1) {
-    await sleep(PAUSE_MS);
-    const seen = await arctic.probes<Observation>("observe", probes, awaitedOf(expected), Math.min(400 * look, 1400));
-    const differences = [
-      ...fates.flatMap(({ name, fate }) => {
-        const isOpen = seen.connections[name] === last.connections[name];
-        return isOpen === (fate === "lasts")
-          ? []
-          : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
-      }),
-      ...probeDifferences(now, [...flows, ...probes], expected, seen.outcomes),
-    ];
-    if (differences.length === 0) {
-      const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
-      differences.push(...wrongAnswers(inquiries, await arctic.cluster.ask(inquiries.map(({ question }) => question))));
+    await sleep(look === 1 ? FIRST_PAUSE_MS : PAUSE_MS);
+    const sent = pending.filter((probe) => !flows.includes(probe));
+    const limitMs = Math.min(500 * look, 3_000);
+    const seen = await arctic.probes<Observation>("observe", sent, awaitedOf(pending, expected), limitMs);
+    for (const { name } of pending) outcomes[name] = seen.outcomes[name];
+    pending = pending.filter((probe) => differenceOf(now, probe, expected, outcomes) !== undefined);
+    const connections = fates.flatMap(({ name, fate }) => {
+      const isOpen = seen.connections[name] === check.connections[name];
+      return isOpen === (fate === "lasts") ? [] : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
+    });
+    const isEqual = pending.length + connections.length === 0;
+    if (isEqual ? look === 1 || isLastPass : performance.now() > endsAt && look >= LEAST_LOOKS) {
+      const differing = pending.filter(({ name, partner = name }) => name <= partner);
+      const texts = differing.flatMap((probe) => differenceOf(now, probe, expected, outcomes) ?? []);
+      return { outcomes, connections: seen.connections, differences: [...connections, ...texts] };
     }
-    if (differences.length === 0 || performance.now() > endsAt) {
-      const states = [...last.states, state];
-      const clear = await stage.clearPackets(states);
-      return { ...seen, states: state.failure ? states : [state], differences: [...clear, ...differences] };
+    if (isEqual) [pending, isLastPass, look] = [[...flows, ...probes], true, 1];
+    else {
+      // A connection that may end may also go on as it began. Only its successor has to match.
+      const outdated = pending.filter(
+        (one) => one.kind === "tcp" && flows.includes(one) && !fates.some(({ name }) => name === one.name),
+      );
+      await arctic.probes(
+        "reconnect",
+        outdated.map(({ name }) => name),
+      );
     }
-    // A connection that may end may also go on as it began. Only its successor has to match.
-    const free = flows.filter(({ kind, name }) => kind === "tcp" && !patient.includes(name));
-    const outdated = free.filter((flow) => probeDifferences(now, [flow], expected, seen.outcomes).length > 0);
-    await arctic.probes(
-      "reconnect",
-      outdated.map(({ name }) => name),
-    );
     // On a busy machine, the routers may have been too slow for their short wait.
-    if (look % 3 === 0) expected = await betweenRouters(plain.probes, [...probes, ...flows], 150);
+    if (look === LEAST_LOOKS - 1) expected = await betweenRouters(plain.probes, [...probes, ...flows], 200);
+  }
+}
+
+/** Repeats the questions with wrong answers: a peer may not yet have heard of the step. */
+async function wrongAnswersUntil(cluster: Cluster, inquiries: readonly Inquiry[], endsAt: number): Promise<string[]> {
+  let pending = inquiries;
+  for (let look = 1; ; look += 1) {
+    const answers = await cluster.ask(pending.map(({ question }) => question));
+    const texts = pending.map((inquiry, at) => wrongAnswerOf(inquiry, answers[at]));
+    pending = pending.filter((_, at) => texts[at] !== undefined);
+    if (pending.length === 0 || (performance.now() > endsAt && look >= LEAST_LOOKS))
+      return texts.flatMap((text) => text ?? []);
+    await sleep(FIRST_PAUSE_MS);
   }
 }
 
@@ -194,9 +249,9 @@ async function betweenRouters(call: Call, probes: readonly Probe[], quietMs: num
 }
 
 /** The field of each outcome that comes last. */
-const awaitedOf = ([first, second]: Expected): [string, string][] =>
-  Object.entries(first).flatMap(([name, outcome]) =>
-    second[name] === undefined ? [] : [[name, outcome?.isAnswered === true ? "isAnswered" : "at"]],
+const awaitedOf = (probes: readonly Probe[], [first, second]: Expected): [string, string][] =>
+  probes.flatMap(({ name }) =>
+    first[name] && second[name] ? [[name, first[name].isAnswered === true ? "isAnswered" : "at"]] : [],
   );
 
 async function act({ setup, arctic }: Stage, before: State, { state, event }: Step, mayRetry = false): Promise<void> {

@@ -170,7 +170,15 @@ function ruleFrom(dice: Dice, state: State, name: string): Rule[] {
   const servers = isToInternet ? state.internet.map((family) => INTERNET[family]) : sideWith(to);
   const clients = isToInternet && familyOf(from.real) === 6 ? [BRANCHES] : sideWith(from);
   const ports = dice.pick(PORTS);
-  return [{ name, from: clients, to: servers, ports, isProxied: !/all|tcp/.test(ports) || dice.chance(0.8) }];
+  return [
+    {
+      name,
+      from: clients,
+      to: servers,
+      ports,
+      isProxied: !/all|tcp/.test(ports) || dice.chance(0.8),
+    },
+  ];
 }
 
 type Change = (dice: Dice, state: State, setup: Setup) => Step;

@@ -35,20 +35,14 @@ export interface Inquiry {
 
 const QUESTIONS_PER_STEP = { "access check": 12, trace: 1 } as const;
 
-export function probeDifferences(
-  now: Situation,
-  probes: readonly Probe[],
-  expected: Expected,
-  seen: Outcomes,
-): string[] {
-  return probes.flatMap((probe) => {
-    const names = probe.partner === undefined ? [probe.name] : [probe.name, probe.partner];
-    const textIn = (outcomes: Outcomes) =>
-      names.map((name) => outcomeText(now, probe, outcomes[name])).join(", and back ");
-    const accepted = [...new Set(expected.map(textIn))];
-    if (accepted.includes(textIn(seen)) || (probe.partner !== undefined && probe.partner < probe.name)) return [];
-    return [`${probe.name}: between routers ${accepted.join(" or ")}; through Arctic ${textIn(seen)}`];
-  });
+/** Describes how a probe differs from the routers, if it does. A flow is judged together with its partner. */
+export function differenceOf(now: Situation, probe: Probe, expected: Expected, seen: Outcomes): string | undefined {
+  const names = probe.partner === undefined ? [probe.name] : [probe.name, probe.partner];
+  const textIn = (outcomes: Outcomes) =>
+    names.map((name) => outcomeText(now, probe, outcomes[name])).join(", and back ");
+  const accepted = [...new Set(expected.map(textIn))];
+  if (accepted.includes(textIn(seen))) return undefined;
+  return `${probe.name}: between routers ${accepted.join(" OR ")}; through Arctic ${textIn(seen)}`;
 }
 
 function outcomeText(now: Situation, { to, kind }: Probe, { at, source = "", isAnswered }: Outcome = {}): string {
@@ -73,7 +67,13 @@ function ownerOf({ setup, state }: Situation, address: string): string {
 }
 
 /** What a step must do to a TCP connection that was open before it. `undefined`: it may last or end. */
-export function fateOf(flow: Probe, before: State, after: State, was: Outcome = {}, is: Outcome = {}) {
+export function fateOf(
+  flow: Probe,
+  before: State,
+  after: State,
+  was: Outcome = {},
+  is: Outcome = {},
+): "lasts" | "ends" | undefined {
   if (flow.kind !== "tcp" || was.isAnswered !== true) return undefined;
   const sites = sitesOnPath(flow, before);
   const isFailing = [before, after].some(({ failure }) => failure && sites.includes(siteOf(failure.gateway)));
@@ -159,10 +159,7 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
   });
 }
 
-export function wrongAnswers(inquiries: readonly Inquiry[], answers: readonly Answer[]): string[] {
-  return inquiries.flatMap(({ probe, question, verdict }, at) => {
-    const answer = answers[at];
-    if (answer?.verdict === verdict || answer?.verdict === "unknown") return [];
-    return [`${probe.name} ${verdict}, but ${question.command} on ${question.peer} says: ${answer?.text}`];
-  });
+export function wrongAnswerOf({ probe, question, verdict }: Inquiry, answer: Answer | undefined): string | undefined {
+  if (answer?.verdict === verdict || answer?.verdict === "unknown") return undefined;
+  return `${probe.name} ${verdict}, but ${question.command} on ${question.peer} says: ${answer?.text}`;
 }

@@ -7,7 +7,7 @@ answer came back.
 import ctypes, json, os, selectors, socket, struct, sys, time
 
 NAMESPACES, PORTS = json.loads(sys.argv[1]), json.loads(sys.argv[2])
-TICK_S, RECONNECT_S, STALLED_S = 0.25, 0.5, 1.5
+TICK_S, RECONNECT_S, STALLED_S, LINGER_S = 0.4, 0.7, 3, 0.2
 ESP, IP_PKTINFO, IPV6_TRANSPARENT, CLONE_NEWNET, NETLINK_NETFILTER = 50, 8, 75, 0x40000000, 12
 V4, V6 = socket.AF_INET, socket.AF_INET6
 ICMP, ECHO, ECHO_REPLY = {V4: 1, V6: 58}, {V4: 8, V6: 128}, {V4: 0, V6: 129}
@@ -240,10 +240,13 @@ def observe(probes, awaited, limit_ms):
         sender.send(may_reconnect=False)
         if at % 16 == 15:
             handle_events(0)
-    ends_at = began_at + limit_ms / 1000
+    while awaited and time.monotonic() < began_at + limit_ms / 1000:
+        handle_events(0.02)
+        while awaited and awaited[-1][1] in outcomes.get(awaited[-1][0], ()):
+            awaited.pop()
+    # What should not arrive is no slower than what has.
+    ends_at = time.monotonic() + LINGER_S
     while time.monotonic() < ends_at:
-        if awaited and all(field in outcomes.get(name, ()) for name, field in awaited):
-            awaited, ends_at = [], time.monotonic() + TICK_S / 2
         handle_events(0.02)
     for sender in senders:
         sender.close()

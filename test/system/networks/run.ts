@@ -18,6 +18,7 @@ export async function playHistories(
   const groups = [...Map.groupBy(seeds, setupNumberOf).values()];
   const open = new Set<Worlds>();
   const results: Result[] = [];
+  let isEnding = false;
   const playGroup = async (waiting: number[]) => {
     const [first = 0] = waiting;
     const worlds = makeWorlds(historyOf(first).setup, options);
@@ -31,12 +32,13 @@ export async function playHistories(
     }
     await worlds.destroy();
     open.delete(worlds);
-    if (waiting.length > 0) groups.unshift(waiting);
+    if (waiting.length > 0 && !isEnding) groups.unshift(waiting);
   };
   const work = async () => {
     for (let group = groups.shift(); group !== undefined; group = groups.shift()) await playGroup(group);
   };
   const cleanUp = async () => {
+    isEnding = true;
     groups.length = 0;
     await Promise.all([...open].map((worlds) => worlds.destroy()));
   };
