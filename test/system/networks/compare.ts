@@ -7,7 +7,6 @@ import { fileURLToPath } from "node:url";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
 import { commandsBetween } from "./commands.ts";
-import { type Call, callsTo } from "./helper.ts";
 import { type History, type Step, setupText, stepText } from "./history.ts";
 import {
   differenceOf,
@@ -21,7 +20,7 @@ import {
 import { type Host, PORT, type Setup } from "./layout.ts";
 import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
 import { joinByRouters } from "./routers.ts";
-import { configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
+import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
 import { EMPTY, type State } from "./state.ts";
 import { watchWire } from "./wire.ts";
 

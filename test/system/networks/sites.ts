@@ -1,6 +1,7 @@
-/** Builds the layout in namespaces, and does to it what happens in both worlds: host configurations and failures. */
+/** Builds the layout in namespaces, runs programs there, and does what happens in both worlds: host configurations and failures. */
 import { mkdir } from "node:fs/promises";
-import type { World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { createInterface } from "node:readline";
+import type { Child, World } from "../../../packages/dataplane/test/system/support/world.ts";
 import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,
@@ -162,3 +163,22 @@ const sharedAddresses = (verb: "add" | "delete"): string =>
     `address ${verb} 10.71.3.1/24 dev lan0`,
     `address ${verb} fd71:3::1/64 dev lan0${verb === "add" ? " nodad preferred_lft 0" : ""}`,
   ]);
+
+/** Calls a function of a helper program. Calls must not overlap. */
+export type Call = <T>(name: string, ...parameters: unknown[]) => Promise<T>;
+
+/** Speaks to a program that answers each JSON line on its input with one on its output. */
+export function callsTo(child: Child): Call {
+  const { stdin, stdout } = child.process;
+  if (stdin === null || stdout === null) throw new Error("the helper has no pipes");
+  // If the program has ended, the next call says so.
+  stdin.on("error", () => {});
+  const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
+  return async (...request) => {
+    stdin.write(`${JSON.stringify(request)}\n`);
+    const { done, value } = await lines.next();
+    if (done !== true) return JSON.parse(value);
+    await child.ended;
+    throw new Error(`a helper has ended: ${child.output().slice(-1500)}`);
+  };
+}
