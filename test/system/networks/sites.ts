@@ -179,6 +179,6 @@ export function callsTo(child: Child): Call {
     const { done, value } = await lines.next();
     if (done !== true) return JSON.parse(value);
     await child.ended;
-    throw new Error(`a helper has ended: ${child.output().slice(-1500)}`);
+    throw new Error(`a helper has ended: ${child.output().replace(/^(?:[[{].*|null)\n/gm, "")}`);
   };
 }
