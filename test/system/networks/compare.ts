@@ -22,7 +22,7 @@ import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from 
 import { joinByRouters } from "./routers.ts";
 import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
 import { EMPTY, type State } from "./state.ts";
-import { watchWire } from "./wire.ts";
+import { clearPackets, type Packet, watchWire } from "./wire.ts";
 
 export interface Options {
   /** How long a difference may last after a step. Gossip and failover take their time, more so on a busy machine. */
@@ -45,7 +45,7 @@ interface Stage {
   readonly setup: Setup;
   readonly arctic: { readonly sites: Sites; readonly probes: Call; readonly cluster: Cluster };
   readonly plain: { readonly sites: Sites; readonly probes: Call; readonly apply: (state: State) => Promise<void> };
-  readonly clearPackets: (states: readonly State[]) => Promise<string[]>;
+  readonly sentPackets: () => Promise<Packet[]>;
 }
 
 interface Observation {
@@ -113,7 +113,7 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   return {
     setup,
     plain: { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) },
-    clearPackets: await watchWire(sites, setup),
+    sentPackets: await watchWire(sites, setup),
     arctic: { sites, probes, cluster: await formCluster(sites, setup) },
   };
 }
@@ -180,7 +180,7 @@ async function playStep(
     differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, endsAt)));
   }
   const states = [...last.states, state];
-  const clear = await stage.clearPackets(states);
+  const clear = await clearPacketsUntil(stage, probes, states, endsAt);
   return { ...seen, states: state.failure ? states : [state], differences: [...clear, ...differences] };
 }
 
@@ -237,6 +237,28 @@ async function wrongAnswersUntil(cluster: Cluster, inquiries: readonly Inquiry[]
     if (pending.length === 0 || (performance.now() > endsAt && look >= LEAST_LOOKS))
       return texts.flatMap((text) => text ?? []);
     await sleep(FIRST_PAUSE_MS);
+  }
+}
+
+/** What the earlier states allow may go on until every gateway has heard of the step. The rest is a difference at once. */
+async function clearPacketsUntil(
+  stage: Stage,
+  probes: readonly Probe[],
+  states: readonly State[],
+  endsAt: number,
+): Promise<string[]> {
+  for (let look = 1; ; look += 1) {
+    const packets = await stage.sentPackets();
+    const [always, now] = [clearPackets(packets, states), clearPackets(packets, states.slice(-1))];
+    if (always.length > 0) return always;
+    if (now.length === 0 || (performance.now() > endsAt && look >= LEAST_LOOKS)) return now;
+    if (look > 1) await sleep(FIRST_PAUSE_MS);
+    await stage.arctic.probes(
+      "observe",
+      probes.filter(({ kind }) => kind === "udp"),
+      [],
+      0,
+    );
   }
 }
 

@@ -1,20 +1,17 @@
 /** Notes the packets that gateways send to their uplinks, and finds those that must not travel in the clear. */
-import { familyOf, type Gateway, SERVED, type Setup, siteOf, WEB } from "./layout.ts";
+import { addressIn, familyOf, type Gateway, HOST, type Setup, siteOf, WEB } from "./layout.ts";
 import { type Sites, shell } from "./sites.ts";
 import { hasAddress, internetClients, isGateway, SERVICES, type State, visiblePrefix } from "./state.ts";
 
-interface Packet {
+export interface Packet {
   readonly gateway: Gateway;
   readonly source: string;
   readonly destination: string;
   readonly protocol: string;
 }
 
-/**
- * Returns a function that describes the forbidden packets since its last call. A packet is forbidden if each of the given
- * states forbids it: the gateways may have known any of them.
- */
-export async function watchWire(sites: Sites, setup: Setup): Promise<(states: readonly State[]) => Promise<string[]>> {
+/** Returns a function that lists the packets since its last call, each kind once. */
+export async function watchWire(sites: Sites, setup: Setup): Promise<() => Promise<Packet[]>> {
   const sets = setup.hosts.flatMap(({ name }) =>
     ["ip", "ip6"].map((ip) => ({ gateway: name, ip, name: `${name}_${ip}` })),
   );
@@ -27,24 +24,26 @@ export async function watchWire(sites: Sites, setup: Setup): Promise<(states: re
   const table = `table bridge watch {\n${declarations.join("\n")}\nchain sent {\ntype filter hook prerouting priority 0;
     ip daddr 10.70.0.0/24 return\nip6 daddr { fd70::/64, fe80::/10, ff00::/8 } return\n${rules.join("\n")}\n}\n}`;
   await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
-  return async (states) => {
+  return async () => {
     const flush = sets.map(({ name }) => `flush set bridge watch ${name}`).join("; ");
     const listed = await shell(sites, "wire", "nft list table bridge watch", `nft '${flush}'`);
-    const packets = [...listed.matchAll(/set (\w+)_ip6? \{[^}]*?elements = \{([^}]*)/g)].flatMap(
-      ([, gateway, all = ""]) =>
-        all.split(",").map((element): Packet => {
-          const [source = "", destination = "", protocol = ""] = element.trim().split(" . ");
-          return { gateway: gateway as Gateway, source, destination, protocol };
-        }),
+    return [...listed.matchAll(/set (\w+)_ip6? \{[^}]*?elements = \{([^}]*)/g)].flatMap(([, gateway, all = ""]) =>
+      all.split(",").map((element): Packet => {
+        const [source = "", destination = "", protocol = ""] = element.trim().split(" . ");
+        return { gateway: gateway as Gateway, source, destination, protocol };
+      }),
     );
-    return packets
-      .filter((packet) => states.every((state) => isForbidden(state, packet)))
-      .map((one) => `in the clear: ${one.gateway} sent ${one.protocol} from ${one.source} to ${one.destination}`);
   };
 }
 
+/** Describes the packets that each of these states forbids: the gateways may have acted on any of them. */
+export const clearPackets = (packets: readonly Packet[], states: readonly State[]): string[] =>
+  packets
+    .filter((packet) => states.every((state) => isForbidden(state, packet)))
+    .map((one) => `in the clear: ${one.gateway} sent ${one.protocol} from ${one.source} to ${one.destination}`);
+
 function isForbidden(state: State, { gateway, source, destination }: Packet): boolean {
-  const isServed = destination === SERVED.replace("96/27", "100");
+  const isServed = destination === addressIn("10.71.3.", HOST.served);
   if (isServed && state.services.some((name) => SERVICES[name].entry === gateway)) return true;
   if (!isGateway(state, gateway)) return false;
   if (destination === WEB[familyOf(destination)])
