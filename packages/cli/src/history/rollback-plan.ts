@@ -23,12 +23,12 @@ export function rollbackPlan(changes: readonly Change[], { subjects, peers }: Co
   const keptServices = new Set<string>();
 
   for (const [key, own] of Map.groupBy(changes.toReversed(), ({ type, subject_id }) => `${type} ${subject_id}`)) {
-    const { type, name, before } = own[0] as Change;
+    const { type, name, before, was_unproxied } = own[0] as Change;
     const present = presentByKey.get(key);
     if (type === "peer" && present !== undefined && before !== undefined) {
       steps.push({ type, present, wanted: withChangesUndone(present.settings, own) });
     } else if (type === "service" || type === "network" || type === "rule") {
-      const wanted = before && withPeersMapped(before, successor);
+      const wanted = before && withPeersMapped({ ...before, ...(was_unproxied && { proxy: false }) }, successor);
       const isRevoked = own.some(
         ({ revoked, was_blocked }) => was_blocked || (revoked !== undefined && successor(revoked) === revoked),
       );

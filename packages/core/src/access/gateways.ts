@@ -65,7 +65,9 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const problem = hasFeature(body, "access")
     ? undefined
     : `the gateway ${name} does not know networks: upgrade Arctic there`;
-  return { name, problem, needsProxy: !hasFeature(body, "gateway"), links, faults };
+  // A peer cannot announce the feature before it has a data plane.
+  const needsProxy = body.pegasus !== undefined && !hasFeature(body, "gateway");
+  return { name, problem, needsProxy, links, faults };
 }
 
 function announcedBy({ addresses }: PeerBody): string[] {

@@ -130,8 +130,10 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
     revoked === owner &&
     policy.requiresApproval &&
     !isApproved(policy, { id, owner, body: before } as unknown as LiveRecord);
+  const { proxy, ...restorable } = before ?? {};
   return {
     ...change,
+    ...(proxy === false && { before: restorable, was_unproxied: true }),
     summary: summaryOf(change, details, record, nameOf),
     ...(isBlocked ? { was_blocked: true } : {}),
   };

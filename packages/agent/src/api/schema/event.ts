@@ -72,6 +72,8 @@ const changeSchema = z.object({
   revoked: z.string().optional(),
   /** Present if a service that ended with its source peer lacked an approval. */
   was_blocked: z.boolean().optional(),
+  /** The rule had `proxy: false`. `before` lacks that field, because the command of 0.3 could not roll back to it. */
+  was_unproxied: z.boolean().optional(),
 });
 export type Change = z.infer<typeof changeSchema>;
 
