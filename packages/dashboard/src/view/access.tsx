@@ -1,10 +1,10 @@
 import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
 import { useMemo, useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
-import { checkAccess, useRefusals } from "../api/use-refusals.ts";
 import { nameOf } from "../state/findings.ts";
 import { type Reach, reachBetween } from "../state/reach.ts";
 import type { State } from "../state/store.ts";
+import { checkAccess, useRefusals } from "../state/use-refusals.ts";
 import { Card, Field, Refusal, StateBadge, Table } from "./parts.tsx";
 
 /** With more columns, a cell is only a mark. */

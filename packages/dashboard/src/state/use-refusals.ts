@@ -1,7 +1,7 @@
 import type { AccessVerdict } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
-import type { Reach, Sample } from "../state/reach.ts";
-import { request } from "./request.ts";
+import { request } from "../api/request.ts";
+import type { Reach, Sample } from "./reach.ts";
 
 /** No event tells when a gateway's report changes. */
 const ASK_EVERY_MS = 15_000;
