@@ -1,6 +1,6 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
-import { decide, type Flow } from "../contract/decide.ts";
+import { decide } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
@@ -72,12 +72,11 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
   const foreign = new Prefixes(captures.foreign);
-  const isCarried = (flow: Flow): boolean => decide(table, flow, host).type === "carried";
   return (entry) => {
     const { original, reply, zone } = entry;
     // Pegasus ends the TCP connections that it may no longer carry, and their resets need the entry.
     if ((original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) || (zone !== 0 && zone !== VETH_ZONE)) return false;
-    if (entry.hasLabel(LABEL.toVeth) || entry.hasLabel(LABEL.ofInterface)) return false;
+    if (entry.isExpected || entry.hasLabel(LABEL.toVeth) || entry.hasLabel(LABEL.ofInterface)) return false;
     // The packet as the host routed it: after destination NAT, and before source NAT.
     const routed = { ...original, destination: reply.source, port: reply.sourcePort };
     const wasCaptured = entry.hasLabel(LABEL.captured);
@@ -89,10 +88,12 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
         decide(table, { ...original, destination, from: {} }, host),
       );
       const legs = verdicts.flatMap((verdict) => (verdict.type === "carried" ? verdict.legs : []));
-      if (legs.length === 0) return !isCarried(reply);
+      // A server may answer a service's client from another port.
+      const request = legs.length === 0 ? decide(table, reply, host) : undefined;
+      if (request?.type === "carried" && !request.legs[0].byRules) return false;
       return legs.every(({ fullyTransparent }) => fullyTransparent === entry.hasLabel(MASQUERADE_LABEL));
     }
-    if (wasCaptured) return !isCarried({ ...routed, source: reply.destination });
+    if (wasCaptured) return decide(table, { ...routed, source: reply.destination }, host).type !== "carried";
     const isBetweenSites =
       foreign.longestAround(single(original.source)) !== undefined &&
       table.networks.some(({ real }) => isInCidr(real, reply.source));

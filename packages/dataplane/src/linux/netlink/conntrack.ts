@@ -27,6 +27,8 @@ export interface TrackedFlow {
   /** Of the original direction. */
   readonly zone: number;
   readonly hasSeenReply: boolean;
+  /** Whether a helper of the firewall has admitted it, as part of another connection. */
+  readonly isExpected: boolean;
   hasLabel(bit: number): boolean;
 }
 
@@ -38,6 +40,7 @@ const IPCTNL_MSG_CT_DELETE = (1 << 8) | 2;
 const CTA = { original: 1, reply: 2, status: 3, mark: 8, zone: 18, labels: 22 } as const;
 const CTA_TUPLE = { ip: 1, protocol: 2, zone: 3 } as const;
 const CTA_PROTO = { number: 1, sourcePort: 2, port: 3 } as const;
+const IPS_EXPECTED = 1;
 const IPS_SEEN_REPLY = 2;
 const NFGENMSG_BYTES = 4;
 
@@ -69,11 +72,13 @@ function flowFrom(body: Buffer): TrackedFlow | undefined {
   const originalParts = valuesIn(values.get(CTA.original));
   const [original, reply] = [tupleFrom(originalParts), tupleFrom(valuesIn(values.get(CTA.reply)))];
   if (original === undefined || reply === undefined) return undefined;
+  const status = values.get(CTA.status)?.readUInt32BE() ?? 0;
   const labels = values.get(CTA.labels);
   return {
     ...{ original, reply, mark: values.get(CTA.mark)?.readUInt32BE() ?? 0 },
     zone: (values.get(CTA.zone) ?? originalParts.get(CTA_TUPLE.zone))?.readUInt16BE() ?? 0,
-    hasSeenReply: ((values.get(CTA.status)?.readUInt32BE() ?? 0) & IPS_SEEN_REPLY) !== 0,
+    hasSeenReply: (status & IPS_SEEN_REPLY) !== 0,
+    isExpected: (status & IPS_EXPECTED) !== 0,
     hasLabel: (bit) => (((labels?.[bit >> 3] ?? 0) >> (bit & 7)) & 1) === 1,
   };
 }

@@ -1,0 +1,80 @@
+import { expect, test } from "vitest";
+import type { NetworkPlan } from "../../../src/contract/plan.ts";
+import { LABEL } from "../../../src/gateway/host-marks.ts";
+import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
+import { MASQUERADE_LABEL } from "../../../src/planning/mark.ts";
+import { gatewayPlan, IN, ip, OUT, stateOf } from "./example.ts";
+
+const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
+const MAPPED = gatewayPlan({ cidr: "10.1.0.0/24", as: "10.201.0.0/24" });
+const MASQUERADED = {
+  ...LAN,
+  services: LAN.services.map((one) => ({ ...one, fully_transparent: one.role === "entry" })),
+};
+const WITHOUT_RULES = gatewayPlan({ cidr: "10.1.0.0/24" }, { matches: [] });
+const WITHOUT_NETWORK = {
+  ...gatewayPlan({ cidr: "10.1.0.0/24" }, { captured: [{ dest_cidr: "10.3.0.0/24" }] }),
+  services: [],
+};
+const PLANS = { LAN, MAPPED, MASQUERADED, WITHOUT_RULES, WITHOUT_NETWORK };
+
+/** `SOURCE DESTINATION` of the first packet, and of its reply if NAT has changed them. */
+function entry(text: string, labels: number[] = [], more: Partial<TrackedFlow> = {}, protocol = 17): TrackedFlow {
+  const [source = "", destination = "", replySource = destination, replyDestination = source] = text.split(" ");
+  const tuple = (from: string, to: string) => ({
+    source: ip(from),
+    destination: ip(to),
+    protocol,
+    port: 5060,
+    sourcePort: 5060,
+  });
+  return {
+    ...{ original: tuple(source, destination), reply: tuple(replySource, replyDestination) },
+    ...{ mark: 0, zone: 0, hasSeenReply: true, isExpected: false, hasLabel: (bit) => labels.includes(bit), ...more },
+  };
+}
+
+const keptBy = (isOutdated: (plan: NetworkPlan) => boolean): string =>
+  Object.entries(PLANS)
+    .flatMap(([name, plan]) => (isOutdated(plan) ? [] : name))
+    .join(" ");
+
+const ALL = Object.keys(PLANS).join(" ");
+
+test.each([
+  ["a flow to the internet", entry("10.1.0.7 198.51.100.1 198.51.100.1 203.0.113.2"), ALL],
+  ["a flow to the gateway", entry("10.1.0.7 10.1.0.1"), ALL],
+  ["a visitor of a port forward", entry("198.51.100.1 203.0.113.2 10.1.0.7 198.51.100.1"), ALL],
+  ["a flow in another program's zone", entry("10.1.0.7 10.2.0.9", [], { zone: 5 }), ALL],
+  ["an open TCP connection", entry("10.1.0.7 10.2.0.9", [LABEL.captured], {}, 6), ALL],
+  ["a flow into the veth", entry("10.1.0.7 10.2.0.9", [LABEL.captured]), "LAN MAPPED MASQUERADED"],
+  ["a flow that is older than its route", entry("10.1.0.7 10.2.0.9 10.2.0.9 203.0.113.2"), "WITHOUT_NETWORK"],
+  ["the far site's flow by the uplink", entry("10.2.0.9 10.1.0.7", [LABEL.outside]), "WITHOUT_NETWORK"],
+  ["a flow out of the veth", entry("10.2.0.9 10.1.0.7", [LABEL.fromVeth]), "LAN MAPPED"],
+  [
+    "a masqueraded one",
+    entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, MASQUERADE_LABEL]),
+    "MASQUERADED",
+  ],
+  ["one that 0.3 has mapped on the host", entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9", [LABEL.fromVeth]), ""],
+])("the host keeps %s only under the plans that would treat it the same", (_, flow, expected) => {
+  expect(keptBy((plan) => stateOf(plan).outdatedFlows().host(flow))).toBe(expected);
+});
+
+test.each([
+  ["a flow into the tunnel", OUT, entry("10.1.0.7 10.2.0.9"), "LAN MASQUERADED"],
+  ["a mapped one", OUT, entry("10.1.0.7 10.2.0.9 10.2.0.9 10.201.0.7"), "MAPPED"],
+  ["a flow out of the tunnel", IN, entry("10.2.0.9 10.1.0.7"), "LAN"],
+  ["a masqueraded one", IN, entry("10.2.0.9 10.1.0.7", [MASQUERADE_LABEL]), "MASQUERADED"],
+  ["a mapped one", IN, entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9"), "MAPPED"],
+  ["one in the zone of its peer, as 0.3 has it", IN, entry("10.2.0.9 10.1.0.7", [], { zone: 1 }), ""],
+])("the inner namespace keeps %s only under the plans that would treat it the same", (_, id, flow, expected) => {
+  const mark = stateOf(LAN).markByService.get(id) ?? 0;
+  expect(
+    keptBy((plan) =>
+      stateOf(plan)
+        .outdatedFlows()
+        .inner({ ...flow, mark }),
+    ),
+  ).toBe(expected);
+});
