@@ -9,6 +9,7 @@ import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
+import { OperationQueue } from "./operation-queue.ts";
 import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
 import { hasWorkersInPlace } from "./pegasus/workers/former-workers.ts";
 import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
@@ -66,13 +67,10 @@ export class Dataplane {
   readonly #stored: StoredPlan;
   /** The plan in force. */
   #plan = EMPTY_PLAN;
-  #queue: Promise<unknown> = Promise.resolve();
-  /** The number of queued and running operations. */
-  #tasks = 0;
+  readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
   #isSilenced = false;
-  #isStopping = false;
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
     const { state, runner, inner, host, log } = options;
@@ -85,7 +83,7 @@ export class Dataplane {
       inner,
       onLost: (reason) => {
         log.error({ reason }, "tunnel_process_lost");
-        if (!this.#isStopping) void this.#tick();
+        if (!this.#queue.isClosed) void this.#tick();
       },
     });
     const within = inner?.within ?? HERE;
@@ -103,7 +101,7 @@ export class Dataplane {
     this.#leases = new LeasedAddresses({
       state,
       log,
-      onChange: () => void this.#enqueue(() => this.#makeCurrent(this.#plan)).catch(() => {}),
+      onChange: () => void this.#queue.add(() => this.#makeCurrent(this.#plan)).catch(() => {}),
     });
     this.#guard = new KernelGuard({
       // During an operation the kernel's changes are the data plane's own.
@@ -116,7 +114,7 @@ export class Dataplane {
       takeTcpUse: () => this.#pegasus?.takeUse() ?? [],
       setTcpRate: (service, bitsPerSecond) => this.#pegasus?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
-        this.#enqueue(() => this.#reconciler.setClassRate(limit, bitsPerSecond)).catch(() => {}),
+        this.#queue.add(() => this.#reconciler.setClassRate(limit, bitsPerSecond)).catch(() => {}),
       nowMs: () => performance.now(),
     });
   }
@@ -154,7 +152,7 @@ export class Dataplane {
     };
     // Without a readable plan, the kernel keeps its safeguards until the agent sends one.
     if (plan === undefined) await startPegasus();
-    else await this.#enqueue(() => this.#makeCurrent(plan, startPegasus));
+    else await this.#queue.add(() => this.#makeCurrent(plan, startPegasus));
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
     this.#guard.start();
   }
@@ -176,12 +174,12 @@ export class Dataplane {
   }
 
   get #isIdle(): boolean {
-    return this.#tasks === 0 && (hasTraffic(this.#plan) || (this.#options.uplinks?.ranking.length ?? 0) > 0);
+    return this.#queue.isIdle && (hasTraffic(this.#plan) || (this.#options.uplinks?.ranking.length ?? 0) > 0);
   }
 
   apply(plan: NetworkPlan): Promise<Observation> {
     this.agentSeen();
-    return this.#enqueue(async () => {
+    return this.#queue.add(async () => {
       this.#isSilenced = false;
       await this.#stored.set(plan);
       return this.#makeCurrent(plan);
@@ -189,7 +187,7 @@ export class Dataplane {
   }
 
   observe(): Promise<Observation> {
-    return this.#enqueue(() => this.#observe());
+    return this.#queue.add(() => this.#observe());
   }
 
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
@@ -213,14 +211,14 @@ export class Dataplane {
 
   /** With `remove`, deletes everything that the data plane created. Otherwise the refusing rules stay. */
   async stop(remove: boolean): Promise<void> {
-    this.#isStopping = true;
+    const drained = this.#queue.close();
     clearInterval(this.#timer);
     clearTimeout(this.#pollTimer);
     this.#guard.stop();
     this.#twins.stop();
     this.#rotation.stop();
     this.#limits.stop();
-    await Promise.all([this.#options.uplinks?.stop(), this.#queue.catch(() => {})]);
+    await Promise.all([this.#options.uplinks?.stop(), drained]);
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
@@ -268,10 +266,12 @@ export class Dataplane {
 
   /** Sends traffic to other exits or by other uplinks, first TCP. */
   async #applyAgain(changed: "exits" | "uplinks"): Promise<void> {
-    await this.#enqueue(async () => {
-      await this.#applyPegasus(this.#plan);
-      await this.#applyKernel(this.#plan);
-    }).catch(this.#failed(`${changed}_not_followed`));
+    await this.#queue
+      .add(async () => {
+        await this.#applyPegasus(this.#plan);
+        await this.#applyKernel(this.#plan);
+      })
+      .catch(this.#failed(`${changed}_not_followed`));
   }
 
   async #observe(): Promise<Observation> {
@@ -324,8 +324,8 @@ export class Dataplane {
     const isSilent = silentMs > agentSilenceLimitMs;
     try {
       if (isSilent && !this.#isSilenced) log.warn({ silent_hours: Math.round(silentMs / 3_600_000) }, "agent_silent");
-      if (isSilent !== this.#isSilenced) await this.#enqueue(() => this.#silence(isSilent));
-      else await this.#enqueue(() => this.#repair());
+      if (isSilent !== this.#isSilenced) await this.#queue.add(() => this.#silence(isSilent));
+      else await this.#queue.add(() => this.#repair());
       await this.#rotation.beginIfOld(Date.now());
       this.#pollTunnel();
     } catch (error) {
@@ -370,12 +370,13 @@ export class Dataplane {
   #pollTunnel(): void {
     clearTimeout(this.#pollTimer);
     const delayMs = this.#tunnel.pollDelayMs;
-    if (this.#isStopping || delayMs === undefined) return;
+    if (this.#queue.isClosed || delayMs === undefined) return;
     this.#pollTimer = setTimeout(() => {
-      this.#enqueue(async () => {
-        await this.#tunnel.poll();
-        if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
-      })
+      this.#queue
+        .add(async () => {
+          await this.#tunnel.poll();
+          if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
+        })
         .catch(this.#failed("tunnel_key_failed"))
         .finally(() => this.#pollTunnel());
     }, delayMs);
@@ -384,20 +385,7 @@ export class Dataplane {
   /** Logs why work in the background failed. */
   #failed(event: string): (error: unknown) => void {
     return (error) => {
-      if (!this.#isStopping) this.#options.log.error({ reason: messageOf(error) }, event);
+      if (!this.#queue.isClosed) this.#options.log.error({ reason: messageOf(error) }, event);
     };
-  }
-
-  /** Refuses work once the data plane is stopping: it would bring back what the stop removes. */
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#isStopping) return Promise.reject(new Error("the data plane is stopping"));
-    this.#tasks += 1;
-    const result = this.#queue.then(work, work);
-    this.#queue = result
-      .catch(() => {})
-      .finally(() => {
-        this.#tasks -= 1;
-      });
-    return result;
   }
 }

@@ -1,12 +1,12 @@
 import { type Cidr, everything, formatAddress, type IpAddress, isInCidr, single } from "../addresses/cidr.ts";
+import { realRules } from "../contract/mapped-addresses.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { AddressSets, TO_SERVER } from "../nftables/access-chains.ts";
+import { allowedHostMatches } from "../nftables/exit-chains.ts";
 import type { TableParts } from "../nftables/nft.ts";
-import { allowedHostMatches } from "../nftables/nft-chains.ts";
 import { addressIn, FAMILIES, FAMILY, intervalSet } from "../nftables/nft-objects.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { addressesOn, type HostLink } from "../planning/host-links.ts";
-import { realRules } from "../planning/mapped-addresses.ts";
 import type { Captures } from "./captures.ts";
 import { hook, LAST, VETH_NAME } from "./way-back.ts";
 

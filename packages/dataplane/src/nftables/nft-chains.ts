@@ -1,36 +1,14 @@
 import { OVERLAY_NETWORK } from "../addresses/overlay.ts";
 import { SHARE_SEED } from "../contract/client-shares.ts";
-import type { ExitPolicy } from "../contract/plan.ts";
-import {
-  ENTRY_ROLE,
-  EXIT_ROLE,
-  MASQUERADE_LABEL,
-  MASQUERADE_MARK,
-  markText,
-  PEER_MASK,
-  peerMark,
-  REFUSE_ROLE,
-  TPROXY_MARK,
-} from "../planning/mark.ts";
+import { ENTRY_ROLE, EXIT_ROLE, markText, PEER_MASK, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
-import type { MatchMap, Ruleset, SharedMark } from "../planning/ruleset.ts";
+import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { countDenial, denyRest } from "./access-chains.ts";
+import { denyRest } from "./access-chains.ts";
+import { exitChains, fromNetworks } from "./exit-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
 import { mappingChains } from "./mapping-chains.ts";
-import {
-  addressIn,
-  type Chain,
-  entryLookup,
-  exitMapsWithPrefix,
-  FAMILIES,
-  FAMILY,
-  familyOf,
-  ICMPV6,
-  IS_FIRST,
-  keyExpression,
-  mapName,
-} from "./nft-objects.ts";
+import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6 } from "./nft-objects.ts";
 import {
   connectedChain,
   connectResultRules,
@@ -40,7 +18,7 @@ import {
   tproxyRules,
   untrackedRules,
 } from "./pegasus-chains.ts";
-import { ACCEPT_ANSWERS, ANSWER_CHAINS, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
+import { ANSWER_CHAINS, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
 
 /**
  * The chains of the inner table. Start reading at `capture`, in the prerouting hook:
@@ -50,9 +28,6 @@ import { ACCEPT_ANSWERS, ANSWER_CHAINS, FOLLOW_ANSWER, RETURN_ANSWERS } from "./
  *
  * `forward` drops a service's packet that would leave outside its tunnel. planning/mark.ts explains the marks.
  */
-
-/** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
-const ICMP_ERRORS_PER_SECOND = 20;
 
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
 const TO_HOST = `{ "${VETH.inner.name}", "${VETH.masqueraded.name}" }`;
@@ -111,144 +86,6 @@ function shareRules({ mark, slots }: SharedMark): string[] {
     const hash = `jhash ${ip} saddr mod ${slots.length} seed 0x${SHARE_SEED.toString(16)}`;
     return `meta mark ${markText(mark)} meta nfproto ${nf} meta mark set ${hash} map { ${choices.join(", ")} } return`;
   });
-}
-
-/** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
-function exitChains(ruleset: Ruleset): Chain[] {
-  const { exitPolicy } = ruleset;
-  const lookUp = (map: MatchMap, prefix = "exit"): string =>
-    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.byRules ? "jump rule_exit" : "goto exit_allowed"}`;
-  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
-  const toInternet = ruleset.exitMaps.filter(({ byRules, destinationLength }) => byRules && destinationLength === 0);
-  // The rules of this site's networks do not apply to packets that come from another site.
-  const borrowed = ruleset.entryMaps
-    .filter(({ byRules }) => byRules)
-    .map((map) => `${keyExpression(map)} @${mapName("entry", map)} goto exit_denied`);
-  const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
-    networks.length === 0
-      ? []
-      : FAMILIES.map((family) => {
-          const own = networks.filter((network) => familyOf(network) === family);
-          const { ip, nf } = FAMILY[family];
-          return own.length === 0
-            ? `meta nfproto ${nf} goto exit_denied`
-            : `${ip} ${direction} != { ${own.join(", ")} } goto exit_denied`;
-        });
-  return [
-    ...refusalChains(ruleset),
-    {
-      name: "exit_masqueraded",
-      // The mark tells the host across the veth. The label does so if this part runs in place.
-      rules: [`${IS_FIRST} ct label set ${MASQUERADE_LABEL}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
-    },
-    {
-      name: "exit_allowed",
-      rules: [
-        "ct mark @masqueraded goto exit_masqueraded",
-        // All other packets keep their source, untracked ones too. It must not belong to this exit's own networks.
-        ...(exitPolicy.sources.length > 0
-          ? []
-          : FAMILIES.map((family) => `${FAMILY[family].ip} saddr @site${family} goto exit_denied`)),
-        "accept",
-      ],
-    },
-    {
-      name: "exit_lookup",
-      rules: [
-        ...only("saddr", exitPolicy.sources),
-        ...borrowed,
-        ...lookUps,
-        ...countDenial(ruleset),
-        "goto exit_denied",
-      ],
-    },
-    {
-      name: "to_port_forward",
-      rules: [
-        ...only("saddr", exitPolicy.sources),
-        ...only("daddr", exitPolicy.allow),
-        ...toInternet.map((map) => lookUp(map)),
-      ],
-    },
-    {
-      name: "to_host",
-      rules: [
-        ...allowedHostMatches(exitPolicy).map((match) => `${match} goto exit_lookup`),
-        ...addressIn("daddr", ruleset.access?.portForwards ?? []).map((match) => `${match} jump to_port_forward`),
-        "goto exit_denied",
-      ],
-    },
-    {
-      name: "from_tunnel",
-      rules: [
-        "ct direction reply iifname . ct mark @tunnel_flows accept",
-        // Another gateway of the server's network may send the reply.
-        ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
-        "ct direction reply drop",
-        "meta l4proto tcp jump only_unproxied",
-        ...ACCEPT_ANSWERS,
-        ...FAMILIES.flatMap((family) => [
-          `${FAMILY[family].ip} saddr @forbidden${family} drop`,
-          `${FAMILY[family].ip} daddr @forbidden${family} goto exit_denied`,
-        ]),
-        ...FAMILIES.flatMap((family) => [
-          `${FAMILY[family].ip} saddr @host${family} drop`,
-          `${FAMILY[family].ip} daddr @host${family} goto to_host`,
-        ]),
-        "fib daddr type local drop",
-        ...FAMILIES.map(
-          (family) =>
-            `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} goto exit_denied`,
-        ),
-        ...only("daddr", exitPolicy.allow),
-        "goto exit_lookup",
-      ],
-    },
-  ];
-}
-
-/** Matches the packets that exit_allow_host lets reach the host. */
-export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
-  allowHost.map(({ cidr, protocol, port }) =>
-    [
-      `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
-      ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
-      ...(port === undefined ? [] : [`th dport ${port}`]),
-    ].join(" "),
-  );
-
-/** Matches the packets that a gateway sends from its network to one of this host's. */
-const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
-  exitMaps.filter(({ byRules }) => byRules).map((map) => `iifname . ${keyExpression(map)} @${mapName("exit", map)}`);
-
-/**
- * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's
- * mark for the client's address until the error is sent. Without an entry in the map there is no error. So only the sender
- * of a packet can receive one, and only a limited number per second.
- */
-function refusalChains({ tunnels }: Ruleset): Chain[] {
-  const byTunnel = tunnels.map(({ link, peerIndex }) => `"${link}" : goto refusal_${peerIndex}`);
-  return [
-    ...tunnels.map(({ peerIndex }) => ({
-      name: `refusal_${peerIndex}`,
-      rules: [
-        ...FAMILIES.map((family) => {
-          const { nf, ip } = FAMILY[family];
-          const wait = `add @refused${family} { ${ip} saddr : ${markText(peerMark(peerIndex))} }`;
-          return `meta nfproto ${nf} limit rate ${ICMP_ERRORS_PER_SECOND}/second burst ${ICMP_ERRORS_PER_SECOND} packets ${wait} reject with icmpx type admin-prohibited`;
-        }),
-        "drop",
-      ],
-    })),
-    {
-      name: "exit_denied",
-      rules: [
-        "fib saddr type != unicast drop",
-        ...(byTunnel.length === 0 ? [] : [`iifname vmap { ${byTunnel.join(", ")} }`]),
-        "drop",
-      ],
-    },
-  ];
 }
 
 function prerouting(ruleset: Ruleset): Chain[] {

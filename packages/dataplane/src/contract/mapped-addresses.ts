@@ -1,6 +1,6 @@
 import { contains, overlaps, without } from "@arctic/core/match";
 import { type Cidr, moved, outermost } from "../addresses/cidr.ts";
-import type { RouteTable, Rule } from "../contract/route-table.ts";
+import type { RouteTable, Rule } from "./route-table.ts";
 
 /** Rewrites lists of addresses for packets on one side of the mapping. */
 

@@ -1,0 +1,160 @@
+import type { ExitPolicy } from "../contract/plan.ts";
+import { MASQUERADE_LABEL, MASQUERADE_MARK, markText, peerMark } from "../planning/mark.ts";
+import type { MatchMap, Ruleset } from "../planning/ruleset.ts";
+import { countDenial } from "./access-chains.ts";
+import {
+  addressIn,
+  type Chain,
+  exitMapsWithPrefix,
+  FAMILIES,
+  FAMILY,
+  familyOf,
+  ICMPV6,
+  IS_FIRST,
+  keyExpression,
+  mapName,
+} from "./nft-objects.ts";
+import { ACCEPT_ANSWERS } from "./udp-answers.ts";
+
+/** The chains of the inner table that judge packets from other sites. */
+
+/** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
+const ICMP_ERRORS_PER_SECOND = 20;
+
+/** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
+export function exitChains(ruleset: Ruleset): Chain[] {
+  const { exitPolicy } = ruleset;
+  const lookUp = (map: MatchMap, prefix = "exit"): string =>
+    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.byRules ? "jump rule_exit" : "goto exit_allowed"}`;
+  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
+  const toInternet = ruleset.exitMaps.filter(({ byRules, destinationLength }) => byRules && destinationLength === 0);
+  // The rules of this site's networks do not apply to packets that come from another site.
+  const borrowed = ruleset.entryMaps
+    .filter(({ byRules }) => byRules)
+    .map((map) => `${keyExpression(map)} @${mapName("entry", map)} goto exit_denied`);
+  const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
+    networks.length === 0
+      ? []
+      : FAMILIES.map((family) => {
+          const own = networks.filter((network) => familyOf(network) === family);
+          const { ip, nf } = FAMILY[family];
+          return own.length === 0
+            ? `meta nfproto ${nf} goto exit_denied`
+            : `${ip} ${direction} != { ${own.join(", ")} } goto exit_denied`;
+        });
+  return [
+    ...refusalChains(ruleset),
+    {
+      name: "exit_masqueraded",
+      // The mark tells the host across the veth. The label does so if this part runs in place.
+      rules: [`${IS_FIRST} ct label set ${MASQUERADE_LABEL}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
+    },
+    {
+      name: "exit_allowed",
+      rules: [
+        "ct mark @masqueraded goto exit_masqueraded",
+        // All other packets keep their source, untracked ones too. It must not belong to this exit's own networks.
+        ...(exitPolicy.sources.length > 0
+          ? []
+          : FAMILIES.map((family) => `${FAMILY[family].ip} saddr @site${family} goto exit_denied`)),
+        "accept",
+      ],
+    },
+    {
+      name: "exit_lookup",
+      rules: [
+        ...only("saddr", exitPolicy.sources),
+        ...borrowed,
+        ...lookUps,
+        ...countDenial(ruleset),
+        "goto exit_denied",
+      ],
+    },
+    {
+      name: "to_port_forward",
+      rules: [
+        ...only("saddr", exitPolicy.sources),
+        ...only("daddr", exitPolicy.allow),
+        ...toInternet.map((map) => lookUp(map)),
+      ],
+    },
+    {
+      name: "to_host",
+      rules: [
+        ...allowedHostMatches(exitPolicy).map((match) => `${match} goto exit_lookup`),
+        ...addressIn("daddr", ruleset.access?.portForwards ?? []).map((match) => `${match} jump to_port_forward`),
+        "goto exit_denied",
+      ],
+    },
+    {
+      name: "from_tunnel",
+      rules: [
+        "ct direction reply iifname . ct mark @tunnel_flows accept",
+        // Another gateway of the server's network may send the reply.
+        ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
+        "ct direction reply drop",
+        "meta l4proto tcp jump only_unproxied",
+        ...ACCEPT_ANSWERS,
+        ...FAMILIES.flatMap((family) => [
+          `${FAMILY[family].ip} saddr @forbidden${family} drop`,
+          `${FAMILY[family].ip} daddr @forbidden${family} goto exit_denied`,
+        ]),
+        ...FAMILIES.flatMap((family) => [
+          `${FAMILY[family].ip} saddr @host${family} drop`,
+          `${FAMILY[family].ip} daddr @host${family} goto to_host`,
+        ]),
+        "fib daddr type local drop",
+        ...FAMILIES.map(
+          (family) =>
+            `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} goto exit_denied`,
+        ),
+        ...only("daddr", exitPolicy.allow),
+        "goto exit_lookup",
+      ],
+    },
+  ];
+}
+
+/** Matches the packets that exit_allow_host lets reach the host. */
+export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
+  allowHost.map(({ cidr, protocol, port }) =>
+    [
+      `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
+      ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
+      ...(port === undefined ? [] : [`th dport ${port}`]),
+    ].join(" "),
+  );
+
+/** Matches the packets that a gateway sends from its network to one of this host's. */
+export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
+  exitMaps.filter(({ byRules }) => byRules).map((map) => `iifname . ${keyExpression(map)} @${mapName("exit", map)}`);
+
+/**
+ * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's
+ * mark for the client's address until the error is sent. Without an entry in the map there is no error. So only the sender
+ * of a packet can receive one, and only a limited number per second.
+ */
+function refusalChains({ tunnels }: Ruleset): Chain[] {
+  const byTunnel = tunnels.map(({ link, peerIndex }) => `"${link}" : goto refusal_${peerIndex}`);
+  return [
+    ...tunnels.map(({ peerIndex }) => ({
+      name: `refusal_${peerIndex}`,
+      rules: [
+        ...FAMILIES.map((family) => {
+          const { nf, ip } = FAMILY[family];
+          const wait = `add @refused${family} { ${ip} saddr : ${markText(peerMark(peerIndex))} }`;
+          return `meta nfproto ${nf} limit rate ${ICMP_ERRORS_PER_SECOND}/second burst ${ICMP_ERRORS_PER_SECOND} packets ${wait} reject with icmpx type admin-prohibited`;
+        }),
+        "drop",
+      ],
+    })),
+    {
+      name: "exit_denied",
+      rules: [
+        "fib saddr type != unicast drop",
+        ...(byTunnel.length === 0 ? [] : [`iifname vmap { ${byTunnel.join(", ")} }`]),
+        "drop",
+      ],
+    },
+  ];
+}

@@ -1,0 +1,34 @@
+/** Runs one operation at a time, in the order of their arrival. */
+export class OperationQueue {
+  #last: Promise<unknown> = Promise.resolve();
+  /** The number of queued and running operations. */
+  #count = 0;
+  #isClosed = false;
+
+  get isIdle(): boolean {
+    return this.#count === 0;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Refuses work once it is closed: that would bring back what the data plane's stop removes. */
+  add<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) return Promise.reject(new Error("the data plane is stopping"));
+    this.#count += 1;
+    const result = this.#last.then(work, work);
+    this.#last = result
+      .catch(() => {})
+      .finally(() => {
+        this.#count -= 1;
+      });
+    return result;
+  }
+
+  /** Resolves when the queued operations have ended. */
+  close(): Promise<unknown> {
+    this.#isClosed = true;
+    return this.#last;
+  }
+}
