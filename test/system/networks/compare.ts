@@ -11,6 +11,7 @@ import { type History, type Step, setupText, stepText } from "./history.ts";
 import {
   differenceOf,
   type Expected,
+  failedControls,
   fateOf,
   type Inquiry,
   inquiriesOf,
@@ -209,7 +210,11 @@ async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): P
     if (isEqual ? look === 1 || isLastPass : performance.now() > endsAt && look >= LEAST_LOOKS) {
       const differing = pending.filter(({ name, partner = name }) => name <= partner);
       const texts = differing.flatMap((probe) => differenceOf(now, probe, expected, outcomes) ?? []);
-      return { outcomes, connections: seen.connections, differences: [...connections, ...texts] };
+      return {
+        outcomes,
+        connections: seen.connections,
+        differences: [...failedControls(now, probes, expected), ...connections, ...texts],
+      };
     }
     if (isEqual) [pending, isLastPass, look] = [[...flows, ...probes], true, 1];
     else {
@@ -263,16 +268,19 @@ async function clearPacketsUntil(
 }
 
 async function betweenRouters(call: Call, probes: readonly Probe[], quietMs: number): Promise<Expected> {
-  const first = await call<Outcomes>("fresh", probes, quietMs);
+  const first = await call<Outcomes>("fresh", probes, quietMs, false);
   const paired = probes.filter(({ partner }) => partner !== undefined);
-  const reversed = await call<Outcomes>("fresh", paired.toReversed(), quietMs);
-  return [first, { ...first, ...Object.fromEntries(paired.map(({ name }) => [name, reversed[name]])) }];
+  const withPairs = async (ordered: readonly Probe[], isCrossing: boolean): Promise<Outcomes> => {
+    const outcomes = await call<Outcomes>("fresh", ordered, quietMs, isCrossing);
+    return { ...first, ...Object.fromEntries(paired.map(({ name }) => [name, outcomes[name]])) };
+  };
+  return [first, await withPairs(paired.toReversed(), false), await withPairs(paired, true)];
 }
 
 /** The field of each outcome that comes last. */
-const awaitedOf = (probes: readonly Probe[], [first, second]: Expected): [string, string][] =>
+const awaitedOf = (probes: readonly Probe[], expected: Expected): [string, string][] =>
   probes.flatMap(({ name }) =>
-    first[name] && second[name] ? [[name, first[name].isAnswered === true ? "isAnswered" : "at"]] : [],
+    expected.every((outcomes) => outcomes[name]) ? [[name, expected[0][name]?.isAnswered ? "isAnswered" : "at"]] : [],
   );
 
 async function act({ setup, arctic }: Stage, before: State, { state, event }: Step, mayRetry = false): Promise<void> {

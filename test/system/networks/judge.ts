@@ -5,6 +5,7 @@ import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,
   connectedLans,
+  HOST,
   HOST_CONFIGURATIONS,
   type Lan,
   OWN_NUMBER,
@@ -16,15 +17,24 @@ import {
 } from "./layout.ts";
 import { type Outcome, type Outcomes, type Probe, prefixOf } from "./probes.ts";
 import type { Answer, Question } from "./questions.ts";
-import { activeGateway, gatewaysOf, hasAddress, internetClients, networkNamed, SERVICES, type State } from "./state.ts";
+import {
+  activeGateway,
+  gatewaysOf,
+  hasAddress,
+  internetClients,
+  networkNamed,
+  permissionsOf,
+  SERVICES,
+  type State,
+} from "./state.ts";
 
 export interface Situation {
   readonly setup: Setup;
   readonly state: State;
 }
 
-/** What probes see between fresh routers. The two differ in which end of a pair of flows sent first. */
-export type Expected = readonly [Outcomes, Outcomes];
+/** What probes see between fresh routers. They differ in which end of a pair of flows sent first: one, the other, or both at once. */
+export type Expected = readonly [Outcomes, Outcomes, Outcomes];
 
 /** A question, and the verdict that fits what its probe saw. */
 export interface Inquiry {
@@ -64,6 +74,23 @@ function ownerOf({ setup, state }: Situation, address: string): string {
     );
   });
   return owners.length === 0 ? address : `the gateway ${owners.map(({ name }) => name).join(" or ")}`;
+}
+
+/** Two worlds that carry nothing would agree, too. No host configuration bars the main machines of a and b from each other. */
+export function failedControls({ setup, state }: Situation, probes: readonly Probe[], [outcomes]: Expected): string[] {
+  const isOpen = permissionsOf(state).some(
+    ({ from, to, ports }) =>
+      from.network.name === "a" && to !== "internet" && to.network.name === "b" && ports === "all",
+  );
+  if (!isOpen || state.failure !== undefined || setup.hosts.some(({ hasNamespace }) => !hasNamespace)) return [];
+  const isMain = (address = "") => address.endsWith(`.${HOST.main}`);
+  return probes
+    .filter(
+      ({ from, to, port }) =>
+        from?.name === "a" && to.type === "machine" && to.lan.name === "b" && port !== PORT.barred,
+    )
+    .filter(({ kind, source, destination }) => kind !== "stray" && isMain(source) && isMain(destination))
+    .flatMap(({ name }) => (outcomes[name]?.isAnswered === true ? [] : [`${name} fails between the routers`]));
 }
 
 /** What a step must do to a TCP connection that was open before it. `undefined`: it may last or end. */

@@ -44,7 +44,7 @@ def from_address(family, address):
 
 def note(data, **seen):
     for line in data.split(b"<")[1:]:
-        name, _, number = line.rstrip(b">").decode(errors="replace").rpartition("@")
+        name, _, number = line.partition(b">")[0].decode(errors="replace").rpartition("@")
         if number == str(current_round):
             outcomes.setdefault(name, {}).update(seen)
 
@@ -104,6 +104,7 @@ class Sender:
         self.probe, self.kind, self.family = probe, probe["kind"], V6 if ":" in probe["destination"] else V4
         self.echo_id = last_echo_id = last_echo_id % 65535 + 1
         self.socket, self.connection, self.heard_at, self.is_patient = None, 0, 0, False
+        self.hop_limit = 64
 
     def send(self, may_reconnect=True):
         try:
@@ -118,6 +119,10 @@ class Sender:
 
     def payload(self):
         return f"<{self.probe['name']}@{current_round}>".encode()
+
+    def ancillary(self):
+        option = (socket.SOL_IP, socket.IP_TTL) if self.family == V4 else (socket.IPPROTO_IPV6, socket.IPV6_HOPLIMIT)
+        return [(*option, struct.pack("i", self.hop_limit))]
 
     def open(self, kind, events, handler):
         self.socket = open_socket(self.probe["place"], self.family, kind)
@@ -141,7 +146,7 @@ class Sender:
             self.close()
         if self.socket is None:
             self.open(socket.SOCK_DGRAM, selectors.EVENT_READ, on_datagram)
-        self.socket.sendto(self.payload(), (self.probe["destination"], self.probe["port"]))
+        self.socket.sendmsg([self.payload()], self.ancillary(), 0, (self.probe["destination"], self.probe["port"]))
 
     def send_tcp(self, may_reconnect):
         silent_s = time.monotonic() - self.heard_at
@@ -188,7 +193,7 @@ class Sender:
             if self.family == V4:
                 packet = packet[:2] + struct.pack("!H", -int.from_bytes(packet, "big") % 0xFFFF) + packet[4:]
         source = from_address(self.family, self.probe["source"]) if "source" in self.probe else []
-        raw_sockets[self.probe["place"], self.family, protocol].sendmsg([packet], source, 0, (self.probe["destination"], 0))
+        raw_sockets[self.probe["place"], self.family, protocol].sendmsg([packet], source + self.ancillary(), 0, (self.probe["destination"], 0))
 
 
 next_tick_at, has_input = 0, False
@@ -253,7 +258,7 @@ def observe(probes, awaited, limit_ms):
     return {"outcomes": outcomes, "connections": {name: flow.connection for name, flow in flows.items()}}
 
 
-def fresh(probes, quiet_ms):
+def fresh(probes, quiet_ms, is_crossing):
     """Empties connection tracking, and sends the probes in their order. The kernel forwards at once, so silence ends the wait."""
     def send(senders):
         for sender in senders:
@@ -268,7 +273,12 @@ def fresh(probes, quiet_ms):
                 netlink.send(struct.pack("IHHII4x", 20, 1 << 8 | 2, 1, 0, 0))  # IPCTNL_MSG_CT_DELETE without a tuple
     senders = [Sender(probe) for probe in probes]
     # What two ends see of each other is settled once both have sent.
-    send([sender for sender in senders if sender.kind in ("phone", "esp")])
+    paired = [sender for sender in senders if sender.kind in ("phone", "esp")]
+    # If the first packets cross, each gateway sees its own side's first. A low hop limit ends them behind that gateway.
+    for hop_limit in (3, 64) if is_crossing else (64,):
+        for sender in paired:
+            sender.hop_limit = hop_limit
+        send(paired)
     begin_round()
     send(senders)
     for sender in senders:

@@ -182,6 +182,12 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
   return [
     chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : matches(one))).map(accept)),
     chain("forward", "filter hook forward priority -10", [
+      // A router maps addresses by NAT, which cannot translate what it does not track. The core could.
+      ...served
+        .filter(({ isMapped }) => isMapped)
+        .flatMap(({ real }) =>
+          ["saddr", "daddr"].map((field) => `ct state invalid ${ipOf(real)} ${field} ${cidrOf(real)} drop`),
+        ),
       'iifname != "arx-0" accept',
       KNOWN,
       ...exiting
@@ -219,7 +225,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       'oifname != "arx-0" accept',
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
-      ...[...entering, ...outgoing.flatMap((one) => matches(one))].map(accept),
+      ...[...entering.map((match) => `ct state new ${match}`), ...outgoing.flatMap((one) => matches(one))].map(accept),
       "drop",
     ]),
   ];
