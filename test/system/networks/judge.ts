@@ -51,7 +51,11 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
   const textIn = (outcomes: Outcomes) =>
     names.map((name) => outcomeText(now, probe, outcomes[name])).join(", and back ");
   const accepted = [...new Set(expected.map(textIn))];
-  if (accepted.includes(textIn(seen))) return undefined;
+  // Each direction of a pair may follow another order, as long as no packet is lost by that.
+  const arrivesAsInSomeOrder = (name: string) =>
+    seen[name] !== undefined &&
+    expected.some((outcomes) => outcomeText(now, probe, outcomes[name]) === outcomeText(now, probe, seen[name]));
+  if (accepted.includes(textIn(seen)) || names.every(arrivesAsInSomeOrder)) return undefined;
   return `${probe.name}: between routers ${accepted.join(" OR ")}; through Arctic ${textIn(seen)}`;
 }
 
