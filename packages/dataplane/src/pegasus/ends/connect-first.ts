@@ -32,6 +32,8 @@ export interface ConnectFirstOptions {
 const MAX_PENDING = 4096;
 /** A client that scans a network must not use up the limit for all others. */
 const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
+/** Younger attempts may exceed that while there is room: their answers are on the way. */
+const BURST_MS = 2000;
 /** How long the client may take to answer once the exit has connected. */
 const ANSWER_MS = 5000;
 /**
@@ -89,7 +91,7 @@ export class ConnectFirst {
     const ofSource = this.#pendingBySource.get(source) ?? new Set();
     const isFull = this.#pendingByClient.size >= MAX_PENDING;
     const [oldest] = ofSource.size >= MAX_PENDING_PER_CLIENT ? ofSource : isFull ? this.#pendingByClient.values() : [];
-    oldest?.abandon("cancelled");
+    if (isFull || (oldest?.ageMs ?? 0) > BURST_MS) oldest?.abandon("cancelled");
   }
 
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
@@ -130,6 +132,10 @@ class PendingConnection {
     this.#client = client;
     this.#options = options;
     this.#waitForClient(REPEAT_MS);
+  }
+
+  get ageMs(): number {
+    return performance.now() - this.#startedAt;
   }
 
   /** The service whose exit connects at present. */
@@ -178,7 +184,7 @@ class PendingConnection {
     }
     // The client may have begun anew from the same port.
     this.#client.packet = packet;
-    this.#waitForClient(performance.now() - this.#startedAt + REPEAT_MS);
+    this.#waitForClient(this.ageMs + REPEAT_MS);
   }
 
   /** Ends the attempt at the exit, too, and tells the client nothing. */
