@@ -1,7 +1,7 @@
 /** Notes the packets that gateways send to their uplinks, and finds those that must not travel in the clear. */
 import { addressIn, familyOf, type Gateway, HOST, type Setup, siteOf, WEB } from "./layout.ts";
 import { type Sites, shell } from "./sites.ts";
-import { hasAddress, internetClients, isGateway, SERVICES, type State, visiblePrefix } from "./state.ts";
+import { hasAddress, internetClients, isGateway, type Network, SERVICES, type State, visiblePrefix } from "./state.ts";
 
 export interface Packet {
   readonly gateway: Gateway;
@@ -48,5 +48,10 @@ function isForbidden(state: State, { gateway, source, destination }: Packet): bo
   if (!isGateway(state, gateway)) return false;
   if (destination === WEB[familyOf(destination)])
     return internetClients(state).some((one) => one.network.site === siteOf(gateway) && hasAddress(one, source));
-  return state.networks.some((one) => destination.startsWith(one.real) || destination.startsWith(visiblePrefix(one)));
+  // Others may use the real addresses of a mapped network, too. So only the gateway's networks must not send there.
+  const isFromNetwork = state.networks.some((one) => one.site === siteOf(gateway) && source.startsWith(one.real));
+  const hasDestination = (one: Network): boolean =>
+    destination.startsWith(visiblePrefix(one)) ||
+    (destination.startsWith(one.real) && (isFromNetwork || one.site === siteOf(gateway)));
+  return state.networks.some(hasDestination);
 }

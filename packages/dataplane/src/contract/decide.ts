@@ -81,7 +81,8 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
     const denial = `no access rule lets ${from} reach ${portsOf(flow)} of ${to} from this host: ${advice}`;
     return refused(faultAt(flow.source, host) ?? denial);
   }
-  if (unmapped.some((cidr) => isIn(cidr, flow.destination)))
+  const isFromNetwork = table.networks.some(({ real }) => isInCidr(real, flow.source));
+  if (isFromNetwork && unmapped.some((cidr) => isIn(cidr, flow.destination)))
     return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
   const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
   if (near === undefined)

@@ -225,7 +225,9 @@ const names = (links: readonly string[]): string => `{ ${links.map((link) => `"$
 
 function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }: HostRuleset): Chain[] {
   const remembered = new Prefixes(exitNetworks);
-  const inside = routes.filter(({ network }) => remembered.longestAround(network) !== undefined);
+  const inside = routes.filter(
+    ({ network, selectors }) => selectors?.length !== 0 && remembered.longestAround(network) !== undefined,
+  );
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
   const refusals = [...byLength.values()].map((networks) => ({
     rank: networks[0]?.prefix ?? 0,

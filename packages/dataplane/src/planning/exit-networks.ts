@@ -4,7 +4,7 @@ import type { Site } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
 import type { ServiceFault } from "./desired.ts";
-import type { HostConfig, HostInfo } from "./host-info.ts";
+import type { HostConfig, HostInfo, HostRoute } from "./host-info.ts";
 import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 import { unroutedNetworks } from "./site.ts";
 
@@ -17,8 +17,15 @@ const MAX_REMEMBERED = 4096;
 
 /** Adds the host's present networks to those that it had before, and leaves out those that no exit leads into. Pure. */
 export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetworks }: HostInfo): Cidr[] {
-  const present = [...connectedNetworksOf(links), ...routes.filter((route) => route.links.length > 0)];
-  const all = [...present.map(({ network }) => network), ...exitNetworks.flatMap((text) => parseCidr(text) ?? [])];
+  const usable = routes.filter(({ network, links }) => network.prefix > 0 && links.length > 0);
+  const forAll = usable.filter(({ selectors }) => selectors === undefined);
+  const present = [...connectedNetworksOf(links), ...forAll].map(({ network }) => network);
+  // A route of a policy table adds no network of its own inside one that all packets reach.
+  const reached = new Prefixes(present);
+  const isInner = ({ network }: HostRoute): boolean => reached.longestAround(network) !== undefined;
+  const inner = new Set(usable.filter(isInner).map(({ network }) => formatCidr(network)));
+  const others = [...usable.map(({ network }) => formatCidr(network)), ...exitNetworks];
+  const all = [...present, ...others.flatMap((text) => (inner.has(text) ? [] : (parseCidr(text) ?? [])))];
   const known = distinct(all.filter(({ prefix }) => prefix > 0));
   const destinations = table
     .legsBy("exit")
