@@ -14,7 +14,6 @@ export type GatewayRecord = GatewayReport & { readonly is_partial?: true };
 export const gatewayReportKind: KindDefinition = {
   ...stateReportKind,
   name: GATEWAY_REPORT,
-  isDeletable: true,
   checkBody: () => undefined,
 };
 

@@ -27,11 +27,12 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     if (gateway === undefined) return held;
     const isGateway = peer.policy.networks.some(({ peer_ids }) => peer_ids.includes(peer.identity.peerId));
     const isNeeded = isGateway || planned.some(({ role }) => role === "exit");
-    return isNeeded && gateway !== "unsupported" ? fittedReport(gateway) : undefined;
+    // A deleted record could never be written again, so an empty one stands for none.
+    return isNeeded && gateway !== "unsupported" ? fittedReport(gateway) : held && {};
   });
 }
 
-/** @param wanted returns the body that the record should have, or `undefined` if there should be none */
+/** @param wanted returns the body that the record should have, or `undefined` while none is needed */
 function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?: object) => object | undefined): void {
   const id = peer.identity.peerId;
   let fullAtMs = 0;
@@ -42,14 +43,13 @@ function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?:
     const record = peer.node.registry.get(kind, id, id);
     const held = record === undefined || isTombstone(record) ? undefined : record.body;
     const report = wanted(held);
-    const body = report && jsonFromBody(report);
-    if (canonicalJson(held ?? null) === canonicalJson(body ?? null)) return;
+    if (report === undefined) return;
+    const body = jsonFromBody(report);
+    if (canonicalJson(held ?? null) === canonicalJson(body)) return;
     if (peer.storageError !== undefined) return;
     try {
       // A write that is refused, for example just after the start, is tried again after the next observation.
-      const rejection = peer.feed(
-        body === undefined ? { type: "delete", kind, id } : { type: "write", kind, id, body },
-      );
+      const rejection = peer.feed({ type: "write", kind, id, body });
       if (rejection === undefined) fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

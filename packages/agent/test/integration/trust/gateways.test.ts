@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { type GatewayReport, networkPlanSchema } from "@arctic/dataplane";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient } from "../../../src/api/client/index.ts";
@@ -52,6 +53,16 @@ describe("gateways' reports", () => {
     expect(accessAt(LYON)).toMatchObject({ unmapped: ["10.1.0.0/24"], networks: [{ cidr: "10.2.0.0/24" }] });
     expect(accessAt(HQ)?.unmapped).toBeUndefined();
     for (const at of [HQ, LYON]) networkPlanSchema.parse(cluster.dataplane(at).plan);
+  });
+
+  it("return when a host becomes a gateway again", async () => {
+    await operator.putNetwork("hq", { ...hq(), peer_ids: [idOf(HQ)] });
+    await expect.poll(() => accessAt(TWIN)).toBeUndefined();
+    await sleep(1_500);
+    await operator.putNetwork("hq", hq());
+    await expect.poll(() => accessAt(HQ)?.networks[0]?.twin_addresses).toEqual(["10.1.0.2"]);
+    report(TWIN, { probed: { reached: [], missed: ["10.1.0.8"] } });
+    await expect.poll(() => cluster.dataplane(HQ).twins).toMatchObject([{ missed: ["10.1.0.8"] }]);
   });
 
   it("bring a gateway the probes of its twins only, cut to the size of a record", async () => {
