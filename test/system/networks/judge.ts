@@ -55,6 +55,10 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
   const arrivesAsInSomeOrder = (name: string) =>
     seen[name] !== undefined &&
     expected.some((outcomes) => outcomeText(now, probe, outcomes[name]) === outcomeText(now, probe, seen[name]));
+  // If the server sends first, its gateway takes the client's packets for answers, which it does not masquerade.
+  const isMasqueraded = (name: string) => outcomeText(now, probe, expected[0][name]).includes("from the gateway");
+  if (names.length === 2 && names.some(isMasqueraded) && names.every((name) => seen[name]?.at !== undefined))
+    return undefined;
   if (accepted.includes(textIn(seen)) || names.every(arrivesAsInSomeOrder)) return undefined;
   return `${probe.name}: between routers ${accepted.join(" OR ")}; through Arctic ${textIn(seen)}`;
 }
