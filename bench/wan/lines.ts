@@ -23,17 +23,19 @@ export const DEFAULT_LINES = [
 /** The emulator holds 32,768 packets in each direction. */
 const MOST_MEGABITS_UNDER_WAY = 350;
 
-/** Reads `ROUND_TRIP_MS,LOSS_PERCENT,DOWN_MBIT[/UP_MBIT],QUEUE_MS[,halves]`. */
+/** Reads `ROUND_TRIP_MS,LOSS_PERCENT,DOWN_MBIT[/UP_MBIT],QUEUE_MS[,fades=MS][,halves]`. */
 export function parseLine(text: string): WanLine {
-  const found = /^([^,]+),([^,]+),([^,/]+)(?:\/([^,]+))?,([^,]+)(,halves)?$/.exec(text);
-  if (found === null) refuse(`--line: "${text}" is not ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,halves].`);
-  const [, roundTrip = "", loss = "", down = "", up = down, queue = "", halves] = found;
+  const found = /^([^,]+),([^,]+),([^,/]+)(?:\/([^,]+))?,([^,]+)(?:,fades=([^,]+))?(,halves)?$/.exec(text);
+  if (found === null)
+    refuse(`--line: "${text}" is not ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,fades=MS][,halves].`);
+  const [, roundTrip = "", loss = "", down = "", up = down, queue = "", fade = "0", halves] = found;
   const line = {
     roundTripMs: numberFlag("line", roundTrip, 1),
     lossPercent: numberFlag("line", loss, 0),
     downMbit: numberFlag("line", down, 0.1),
     upMbit: numberFlag("line", up, 0.1),
     queueMs: numberFlag("line", queue, 1),
+    fadeMs: numberFlag("line", fade, 0),
     halves: halves !== undefined,
   };
   if ((line.downMbit * (line.roundTripMs / 2 + line.queueMs)) / 1000 > MOST_MEGABITS_UNDER_WAY)
@@ -41,9 +43,9 @@ export function parseLine(text: string): WanLine {
   return line;
 }
 
-export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, halves }: WanLine): string {
+export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fadeMs, halves }: WanLine): string {
   const rate = `${downMbit.toLocaleString("en-US")}${upMbit === downMbit ? "" : `/${upMbit}`}`;
-  const loss = lossPercent === 0 ? "" : `, ${lossPercent} % loss`;
+  const loss = lossPercent === 0 ? "" : `, ${lossPercent} % loss${fadeMs ? ` in fades of ${fadeMs} ms` : ""}`;
   return `${rate}${halves ? ` → ${downMbit / 2}` : ""} Mbit/s, ${roundTripMs} ms${loss}, queue ${queueMs} ms`;
 }
 

@@ -10,6 +10,8 @@ export interface Line {
   readonly upMbit: number;
   /** The line drops packets that would wait longer. */
   readonly queueMs: number;
+  /** The line loses its share of packets in fades of this mean length. Without it, or with 0, it loses them at random. */
+  readonly fadeMs?: number;
 }
 
 /** The directions in which a line drops every packet, while its links stay up. */
@@ -52,8 +54,8 @@ export async function emulateLine<H extends string>(
   };
 }
 
-function settingsOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs }: Line, cut?: Cut): string[] {
+function settingsOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fadeMs = 0 }: Line, cut?: Cut): string[] {
   const direction = (name: Cut, mbit: number) =>
-    [roundTripMs / 2, cut === name || cut === "both" ? 100 : lossPercent, mbit, queueMs].map(String);
+    [roundTripMs / 2, cut === name || cut === "both" ? 100 : lossPercent, mbit, queueMs, fadeMs].map(String);
   return [...direction("up", upMbit), ...direction("down", downMbit)];
 }

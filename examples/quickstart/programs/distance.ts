@@ -3,10 +3,11 @@ import { readFileSync, readSync } from "node:fs";
 import koffi from "koffi";
 
 /**
- * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS]`: connects two network interfaces by an emulated
- * long-distance link. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most
- * RATE_MBIT. It drops packets that would wait longer than QUEUE_MS (100). Four more numbers set the direction from right
- * to left apart. A line of such numbers on standard input changes the link.
+ * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS [FADE_MS]]`: connects two network interfaces by an
+ * emulated long-distance link. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most
+ * RATE_MBIT. It drops packets that would wait longer than QUEUE_MS (100). With FADE_MS, it loses the same share in
+ * fades of that mean length, and nothing between them. Four or five numbers, given twice, set the direction from right to
+ * left apart. A line of such numbers on standard input changes the link.
  */
 
 const [leftName = "", rightName = "", ...given] = process.argv.slice(2);
@@ -36,8 +37,8 @@ const ppoll = library.func("int ppoll(void *fds, unsigned long count, const void
 
 /** One direction: a ring of packets that the kernel writes into and reads from. */
 class Direction {
-  /** Delay, loss, rate and queue. */
-  settings: readonly number[] = [];
+  /** Delay, loss, rate, queue and the length of fades. */
+  #settings: readonly number[] = [];
   readonly #from: number;
   readonly #to: number;
   readonly #packets = Buffer.allocUnsafeSlow(SLOTS * SLOT_BYTES);
@@ -50,6 +51,8 @@ class Direction {
   #sent = 0;
   /** When the link has finished the last packet, at its rate. */
   #busyUntil = 0;
+  /** The current or the next fade, in ms. */
+  #fade = { from: 0, until: 0 };
 
   constructor(from: number, to: number) {
     this.#from = from;
@@ -66,6 +69,11 @@ class Direction {
     }
   }
 
+  configure(settings: readonly number[]): void {
+    this.#settings = settings;
+    this.#fade = { from: 0, until: performance.now() };
+  }
+
   /** Receives the packets that have arrived. */
   receive(): void {
     const slot = this.#received % SLOTS;
@@ -73,12 +81,12 @@ class Direction {
     if (room === 0) return;
     const count = recvmmsg(this.#from, this.#messagesAt + slot * MMSGHDR_BYTES, room, MSG_DONTWAIT, null);
     const now = performance.now();
-    const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100] = this.settings;
+    const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100, fadeMs = 0] = this.#settings;
     for (let at = slot; at < slot + count; at += 1) {
       const bytes = this.#messages.readUInt32LE(at * MMSGHDR_BYTES + 56);
       this.#setLength(at, bytes);
       const startsAt = Math.max(now, this.#busyUntil);
-      const isLost = Math.random() * 100 < lossPercent || startsAt - now > queueMs;
+      const isLost = this.#loses(now, lossPercent / 100, fadeMs) || startsAt - now > queueMs;
       if (!isLost) this.#busyUntil = startsAt + ((bytes - VNET_BYTES) * 8) / (rateMbit * 1000);
       this.#dueAt[at] = isLost ? 0 : this.#busyUntil + delayMs;
     }
@@ -103,12 +111,23 @@ class Direction {
     return Number.POSITIVE_INFINITY;
   }
 
+  /** Fades and the gaps between them have exponential lengths, as in Gilbert's model of burst errors. */
+  #loses(now: number, share: number, fadeMs: number): boolean {
+    if (fadeMs === 0 || share === 0 || share >= 1) return Math.random() < share;
+    while (this.#fade.until <= now) {
+      const from = this.#fade.until + exponential((fadeMs * (1 - share)) / share);
+      this.#fade = { from, until: from + exponential(fadeMs) };
+    }
+    return now >= this.#fade.from;
+  }
+
   #setLength(slot: number, bytes: number): void {
     this.#parts.writeUInt32LE(bytes, slot * IOVEC_BYTES + 8);
   }
 }
 
 const isWithin = (dueAt: number, now: number): boolean => dueAt > 0 && dueAt <= now;
+const exponential = (mean: number): number => -Math.log(1 - Math.random()) * mean;
 
 function open(name: string): number {
   const fd = socket(AF_PACKET, SOCK_RAW, ETH_P_ALL);
@@ -147,8 +166,9 @@ function segmentPackets(name: string): string {
 }
 
 function configure(words: readonly string[]): void {
+  const [numbers, half] = [words.map(Number), words.length / 2];
   for (const [at, direction] of directions.entries())
-    direction.settings = words.slice(words.length > 4 ? at * 4 : 0).map(Number);
+    direction.configure(words.length > 5 ? numbers.slice(at * half, (at + 1) * half) : numbers);
 }
 
 const [left, right] = [open(segmentPackets(leftName)), open(segmentPackets(rightName))];
