@@ -1,6 +1,6 @@
 import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
 import { routed } from "../../packages/dataplane/test/system/support/plans.ts";
-import { makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
+import { makeHosts, makeWorld, type World } from "../../packages/dataplane/test/system/support/world.ts";
 import { type EmulatedLine, emulateLine, type Line } from "../../test/support/emulated-line.ts";
 import { BUILT, type Testbed, testbedOf } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
@@ -18,24 +18,42 @@ const BUFFERS = { stock: [6 << 20, 4 << 20], tuned: [64 << 20, 64 << 20] } as co
 
 export async function wanTestbed(line: Line, main: string = BUILT): Promise<WanTestbed> {
   const pair = await startPair([], main);
+  // The line stands before the service exists: a connection that has seen a shorter line misleads BBR for a while.
+  return withLine(pair, line, async () => {
+    await pair.apply([routed("entry")], [routed("exit")]);
+    await Promise.all([pair.active("a"), pair.active("b")]);
+  });
+}
+
+/** The same hosts without data planes. Only the plain routes reach the server. */
+export async function plainTestbed(line: Line): Promise<WanTestbed> {
+  const world = await makeWorld();
+  return { ...(await withLine({ world, destroy: world.destroy }, line, async () => {})), name: "plain" };
+}
+
+/** Puts the line between the gateways, and then runs `start`. Destroys the sites if either fails. */
+async function withLine(
+  sites: Pick<Pair, "world" | "destroy">,
+  line: Line,
+  start: () => Promise<void>,
+): Promise<WanTestbed> {
   let outside: World<"line"> | undefined;
   const destroy = async (): Promise<void> => {
-    await pair.destroy();
+    await sites.destroy();
     await outside?.destroy();
   };
   try {
     outside = await makeHosts(["line"]);
-    const { change } = await connect(pair, outside, line);
-    return { ...testbedOf("arctic", pair.world, [/pegasus-worker/], async () => undefined), change, destroy };
+    const { change } = await connect(sites.world, outside, line);
+    await start();
+    return { ...testbedOf("arctic", sites.world, [/pegasus-worker/], async () => undefined), change, destroy };
   } catch (error) {
     await destroy();
     throw error;
   }
 }
 
-/** The line stands before the service exists: a connection that has seen a shorter line misleads BBR for a while. */
-async function connect(pair: Pair, outside: World<"line">, line: Line): Promise<EmulatedLine> {
-  const { world } = pair;
+async function connect(world: World, outside: World<"line">, line: Line): Promise<EmulatedLine> {
   await world.inside("a", "ip", "link", "del", "wan0");
   const end = (host: "a" | "b") => ({ namespace: world.name(host), link: "wan0", cidr: `${GATEWAYS[host]}/24` });
   const emulated = await emulateLine(outside, "line", { site: end("a"), far: end("b") }, line);
@@ -46,8 +64,6 @@ async function connect(pair: Pair, outside: World<"line">, line: Line): Promise<
     await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
   }
   await Promise.all([serveDownloads(world, "server"), serveCalls(world)]);
-  await pair.apply([routed("entry")], [routed("exit")]);
-  await Promise.all([pair.active("a"), pair.active("b")]);
   return emulated;
 }
 
