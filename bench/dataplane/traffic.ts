@@ -48,7 +48,8 @@ export function call(world: World, server: string, seconds: number, calls = 1, a
   return reportOf(world, "client", [...CALL, server, PORT, ...[seconds, calls, afterS].map(String)]);
 }
 
-async function reportOf<H extends string, T>(world: World<H>, host: H, argv: readonly string[]): Promise<T> {
+/** Runs a program that prints one JSON value. Throws if it fails. */
+export async function reportOf<H extends string, T>(world: World<H>, host: H, argv: readonly string[]): Promise<T> {
   const child = world.start(host, ...argv);
   await child.ended;
   if (child.process.exitCode !== 0) throw new Error(`${argv.join(" ")} failed:\n${child.output()}`);

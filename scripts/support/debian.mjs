@@ -26,6 +26,7 @@ export const benchPackages = {
   pegasus: [...trafficPackages, "haproxy", "iperf3", "openssl"],
   dashboard: ["chromium"],
   wan: [...trafficPackages, "kcptun"],
+  office: [...trafficPackages, "samba", "smbclient"],
   relay: trafficPackages,
   uplinks: [...trafficPackages, "mptcpize"],
   tempest: [...trafficPackages, "iperf3"],

@@ -1,0 +1,82 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { call, download, mbitOf, reportOf } from "../dataplane/traffic.ts";
+import { watchLoad } from "./load.ts";
+import { OFFICE, OFFICE_PORT, type OfficeTestbed, serverOf } from "./testbeds.ts";
+import { isPlain, type Trial, worksOf } from "./trials.ts";
+import { WORKS, type Work } from "./works.ts";
+
+/** Runs one trial on its testbed. */
+
+/** One work's figures from one trial. */
+export interface Measured {
+  readonly work: Work;
+  readonly seconds: number;
+  readonly waitsMs: readonly number[];
+  /** A call's packets without an echo. */
+  readonly lost: number;
+  /** NaN without a download. */
+  readonly downloadMbit: number;
+  /** What crossed the line, with headers and repairs. */
+  readonly downMbit: number;
+  readonly upMbit: number;
+  /** The load of the whole machine. */
+  readonly processors: number;
+}
+
+export interface Timing {
+  readonly warmUpS: number;
+  readonly seconds: number;
+}
+
+/** The programs do not start at the same instant. The download lasts this much longer, so it covers all of the work. */
+const SKEW_S = 1;
+
+/** Throws if a connection fails. */
+export async function measure(testbed: OfficeTestbed, trial: Trial, timing: Timing): Promise<Measured[]> {
+  await untilQuiet(testbed);
+  if (isPlain(trial.way)) testbed.change(trial.line);
+  const works = Promise.all(worksOf(trial).map((work) => waitsOf(testbed, work, serverOf(trial.way), timing)));
+  const parts = [works, downloadMbitOf(testbed, trial, timing), usageOf(testbed, timing)] as const;
+  // After a failure, the other programs still have to end before the next trial gets this line.
+  await Promise.allSettled(parts);
+  const [waits, downloadMbit, usage] = await Promise.all(parts);
+  return waits.map((one) => ({ ...one, ...usage, downloadMbit, seconds: timing.seconds }));
+}
+
+const QUIET = { bytes: 10_000, forMs: 300, tries: 50 };
+
+/** Waits until the rest of the last download has crossed the line. */
+async function untilQuiet({ crossed }: OfficeTestbed): Promise<void> {
+  for (let tries = 0; tries < QUIET.tries; tries += 1) {
+    const before = crossed().down;
+    await sleep(QUIET.forMs);
+    if (crossed().down - before < QUIET.bytes) return;
+  }
+  throw new Error("the line is still busy with the last trial");
+}
+
+async function waitsOf({ world }: OfficeTestbed, work: Work, server: string, { warmUpS, seconds }: Timing) {
+  if (work !== "call") {
+    const argv = [...OFFICE, "ask", server, OFFICE_PORT, `${warmUpS}`, `${seconds}`, JSON.stringify(WORKS[work])];
+    const waitsMs: number[] = await reportOf(world, "client", argv);
+    return { work, waitsMs, lost: 0 };
+  }
+  const { packets } = await call(world, server, warmUpS + seconds);
+  const counted = packets.slice((warmUpS * 1000) / WORKS.call.everyMs);
+  const waitsMs = counted.flatMap(({ round_trip_ms }) => round_trip_ms ?? []);
+  return { work, waitsMs, lost: counted.length - waitsMs.length };
+}
+
+async function downloadMbitOf({ world }: OfficeTestbed, trial: Trial, { warmUpS, seconds }: Timing): Promise<number> {
+  if (trial.beside === "none") return Number.NaN;
+  const { step_ms, bytes } = await download(world, "client", serverOf(trial.way), warmUpS + seconds + SKEW_S);
+  return mbitOf({ step_ms, bytes: bytes.slice(0, ((warmUpS + seconds) * 1000) / step_ms) }, warmUpS);
+}
+
+async function usageOf({ crossed }: OfficeTestbed, { warmUpS, seconds }: Timing) {
+  await sleep(warmUpS * 1000);
+  const [before, load] = [crossed(), watchLoad()];
+  await sleep(seconds * 1000);
+  const mbit = (direction: "down" | "up") => ((crossed()[direction] - before[direction]) * 8) / seconds / 1e6;
+  return { downMbit: mbit("down"), upMbit: mbit("up"), processors: load() };
+}

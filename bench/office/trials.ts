@@ -1,0 +1,91 @@
+import { nameOf, type WanLine } from "../wan/lines.ts";
+import { cubicMbitOf, demandOf, fitsHalf, shouldHideLoss, type Work } from "./works.ts";
+
+/** Chooses what a run measures. */
+
+/** `lossless` is Arctic on the same line without its loss. `release` is the data plane of another checkout. */
+export const WAYS = ["cubic", "bbr", "arctic", "lossless", "release"] as const;
+export type Way = (typeof WAYS)[number];
+
+export const BESIDES = ["none", "download"] as const;
+export type Beside = (typeof BESIDES)[number];
+
+/** A row of the tables. */
+export interface Situation {
+  readonly line: WanLine;
+  readonly work: Work;
+  readonly beside: Beside;
+}
+
+/** A cell of the tables. */
+export interface Case extends Situation {
+  readonly way: Way;
+}
+
+/** What runs on one emulated line at a time. */
+export interface Trial extends Case {
+  /** A call runs beside the work, and counts as a case of its own. */
+  readonly hasCall: boolean;
+}
+
+export interface Choice {
+  readonly lines: readonly WanLine[];
+  readonly works: readonly Work[];
+  readonly besides: readonly Beside[];
+  readonly ways: readonly Way[];
+  /** Also measures work that needs more than half of its line. */
+  readonly keepsUnfit: boolean;
+  /** These ways also run where no target needs them. */
+  readonly keptWays: readonly Way[];
+}
+
+/** A call that takes more of the line would delay the work beside it. */
+const MOST_SHARED_CALL = 0.01;
+/** With less of the line, CUBIC's download is far from half of Arctic's, and so it is no rival. */
+const LEAST_CUBIC_SHARE = 0.15;
+
+export function situationsOf({ lines, works, besides, keepsUnfit }: Choice): Situation[] {
+  return lines
+    .flatMap((line) => besides.flatMap((beside) => works.map((work) => ({ line, work, beside }))))
+    .filter(({ work, line }) => keepsUnfit || fitsHalf(work, line));
+}
+
+export function casesOf(choice: Choice): Case[] {
+  const isNeeded = ({ line, work, beside, way }: Case): boolean => {
+    if (way === "lossless") return beside === "none" && shouldHideLoss(work, line);
+    if (choice.keptWays.includes(way)) return true;
+    if (way === "cubic" && beside === "download") return cubicMbitOf(line) >= line.downMbit * LEAST_CUBIC_SHARE;
+    return way !== "release" || beside === "download";
+  };
+  return situationsOf(choice)
+    .flatMap((situation) => choice.ways.map((way) => ({ ...situation, way })))
+    .filter(isNeeded);
+}
+
+/**
+ * Gives each case one trial. Beside a download, a call shares the trial of `desk`. Without a download it does not: its
+ * packets would show Arctic the line's loss, and so help the other work.
+ */
+export function trialsOf(cases: readonly Case[]): Trial[] {
+  const casesByName = new Map(cases.map((one) => [caseName(one), one]));
+  const isShared = (one: Case): boolean =>
+    one.beside === "download" &&
+    demandOf("call", one.line).share <= MOST_SHARED_CALL &&
+    (["desk", "call"] as const).every((work) => casesByName.has(caseName({ ...one, work })));
+  return [...casesByName.values()]
+    .filter((one) => one.work !== "call" || !isShared(one))
+    .map((one) => ({ ...one, hasCall: one.work === "desk" && isShared(one) }));
+}
+
+export const worksOf = ({ work, hasCall }: Trial): Work[] => (hasCall ? [work, "call"] : [work]);
+
+export const isPlain = (way: Way): way is "cubic" | "bbr" => way === "cubic" || way === "bbr";
+
+export const situationName = ({ line, work, beside }: Situation): string =>
+  `${nameOf(line)}: ${work}${beside === "none" ? "" : " beside a download"}`;
+
+export const caseName = (one: Case): string => `${situationName(one)}, ${one.way}`;
+
+/** Trials with the same name can use one testbed in turn. A data plane learns its line, so it never gets another one. */
+export const testbedName = ({ line, way }: Pick<Case, "line" | "way">): string =>
+  isPlain(way) ? "plain" : `${nameOf(line)}, ${way}`;
