@@ -22,7 +22,13 @@ export function useBbr(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, NAME, NAME.length) === 0;
 }
 
+/** Every kernel has Reno, and lets every process use it. It does not pace. */
+export function useReno(fd: number): boolean {
+  return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, RENO, RENO.length) === 0;
+}
+
 const AF_INET = 2;
 const IPPROTO_TCP = 6;
 const TCP_CONGESTION = 13;
 const NAME = Buffer.from("bbr");
+const RENO = Buffer.from("reno");

@@ -9,6 +9,12 @@ export const WAY_BACK_TABLE = "arctic_way_back";
 /** The table that moves the tunnel between uplinks. */
 export const UPLINKS_TABLE = "arctic_uplinks";
 
+/** The table that logs the packets that get a copy. */
+export const REPAIR_TABLE = "arctic_repair";
+
+/** The `SO_PRIORITY` of the links that carry small flows: interactive. */
+export const SMALL_FLOWS_PRIORITY = 6;
+
 /** The routing protocol number of all our routes and rules. */
 export const ROUTE_PROTOCOL = 97;
 

@@ -55,6 +55,7 @@ export interface FlowMux {
   /** Whether the worker has too much queued. Each flow may then queue less. */
   isBacklogged(): boolean;
   nowMs(): number;
+  roundTripMs(): number;
 }
 
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
@@ -65,6 +66,8 @@ const BACKLOGGED_READ_BYTES = 8 * 1024;
  */
 const BULK_BYTES = 64 * 1024;
 const BULK_BYTES_PER_MS = 100;
+/** A burst ends if the flow has had nothing to send for half a round trip, or for this long: its sender has waited for a request. */
+const PAUSE_MS = 30;
 
 /** A flow on a mux. The mux calls the methods that are not in {@link Flow}. */
 export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
@@ -168,6 +171,9 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
       giveBack();
       return true;
     }
+    const pauseMs = Math.min(PAUSE_MS, this.#mux.roundTripMs() / 2);
+    if (this.#queuedBytes === 0 && this.#burstBytes > 0 && this.#mux.nowMs() - this.#burstAt > pauseMs)
+      this.#burstBytes = 0;
     this.#queue.push({ bytes, giveBack });
     this.#queuedBytes += bytes.length;
     this.#mux.queued(bytes.length);

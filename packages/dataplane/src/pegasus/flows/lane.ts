@@ -10,6 +10,8 @@ export interface SessionLink extends Link {
   readonly roundTripMs: number;
   /** The most bytes to write at once. */
   readonly writeBytes: number;
+  /** Called if the link belongs to the first channel. */
+  carrySmallFlows?(): void;
 }
 
 /** Receives bytes from a link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
@@ -92,6 +94,7 @@ export class Lane implements MuxChannel {
   join(link: SessionLink, received: number): void {
     this.leave("another link took its place");
     this.link = link;
+    if (this.#number === 0) link.carrySmallFlows?.();
     this.baseRoundTripMs = Number.POSITIVE_INFINITY;
     this.measure();
     this.heardAt = this.#clock.nowMs();

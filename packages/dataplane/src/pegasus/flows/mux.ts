@@ -274,6 +274,7 @@ export class Mux {
         if (bytes > 0 && !this.#pool.isUsed && this.#options.memory.isExceeded) this.#resetLargestFlow();
       },
       nowMs: () => this.#options.nowMs(),
+      roundTripMs: () => this.#roundTripMs,
       isBacklogged: () => this.#options.memory.isBacklogged,
     };
   }

@@ -1,10 +1,22 @@
 import type { TLSSocket } from "node:tls";
+import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
+import { BurstAllowance, SHORTEST_PATH_MS } from "../flows/burst-allowance.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { Receiver } from "../flows/lane.ts";
 import { RateLimit } from "../flows/rate-limit.ts";
+import type { LinkSample } from "../metrics/link-samples.ts";
 import type { LinkHandlers, PeerLink } from "../peers/network.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import { limitRate, limitUnsent, measurePath, modelOf, type PathMeasure, tuneLinkSocket } from "./socket.ts";
+import {
+  limitRate,
+  limitUnsent,
+  measurePath,
+  modelOf,
+  type PathMeasure,
+  setPriority,
+  tuneLinkSocket,
+  withoutPacing,
+} from "./socket.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -25,6 +37,13 @@ const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 
 /** A guess that lets receive windows grow enough for two long paths. */
 const INDIRECT_ROUND_TRIP_MS = 100;
+
+/** The direct links that have written since their last sample, or still wait for acknowledgements. */
+const busyLinks = new Set<PegasusLink>();
+
+export function takeLinkSamples(): LinkSample[] {
+  return [...busyLinks].flatMap((link) => link.takeSample() ?? []);
+}
 
 export interface LinkOptions extends LinkHandlers {
   readonly socket: TLSSocket;
@@ -49,6 +68,11 @@ export class PegasusLink implements PeerLink {
   readonly #rateLimit = new RateLimit();
   /** Runs while the rate is limited. */
   #limitTimer: NodeJS.Timeout | undefined;
+  /** Present if the link carries small flows. */
+  #bursts: BurstAllowance | undefined;
+  #leastRoundTripMs = 0;
+  /** Since the last sample: the bytes written, and whether some had to wait. And the kernel's count of retransmissions then. */
+  #sampled = { bytes: 0, isBacklogged: false, resent: 0 };
   #isClosed = false;
 
   /** Takes over an authenticated socket that nothing has read from yet. */
@@ -83,9 +107,36 @@ export class PegasusLink implements PeerLink {
   /** Calls `written` when the kernel has accepted the bytes, which must not change before. */
   write(bytes: Buffer, written: () => void = () => {}): void {
     if (performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adapt();
-    this.#socket.write(bytes, (error) => {
-      if (!error) written();
-    });
+    this.#sampled.bytes += bytes.length;
+    busyLinks.add(this);
+    const write = (): boolean =>
+      this.#socket.write(bytes, (error) => {
+        if (!error) written();
+      });
+    const path = this.#bursts && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
+    if (path && this.#bursts?.take(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
+    else write();
+  }
+
+  carrySmallFlows(): void {
+    this.#bursts = new BurstAllowance();
+    setPriority(this.#socket, SMALL_FLOWS_PRIORITY);
+  }
+
+  /** Undefined if the kernel knows nothing of the path. */
+  takeSample(): LinkSample | undefined {
+    const path = this.localAddress === "127.0.0.1" ? undefined : measurePath(this.#socket);
+    if (path?.isIdle !== false) busyLinks.delete(this);
+    if (path === undefined || this.remoteAddress === undefined) return undefined;
+    const { bytes, isBacklogged, resent } = this.#sampled;
+    this.#sampled = { bytes: 0, isBacklogged: false, resent: path.segments.resent };
+    return {
+      ...{ fingerprint: this.fingerprint, address: this.remoteAddress.replace(/%.*/, ""), bytes },
+      ...{ roundTripMs: path.roundTripMs, baseMs: path.leastRoundTripMs, segmentBytes: path.segmentBytes },
+      carriesSmallFlows: this.#bursts !== undefined,
+      resent: Math.max(0, path.segments.resent - resent),
+      isBacklogged: isBacklogged || path.unsentBytes > 0,
+    };
   }
 
   close(reason: string): void {
@@ -125,6 +176,8 @@ export class PegasusLink implements PeerLink {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
+    this.#leastRoundTripMs = path.leastRoundTripMs;
+    this.#sampled.isBacklogged ||= path.unsentBytes > 0;
     this.#limitRate(path);
     const ms = Math.min(MAX_UNSENT_MS, Math.max(MIN_UNSENT_MS, path.roundTripMs));
     const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
@@ -135,7 +188,9 @@ export class PegasusLink implements PeerLink {
   }
 
   #limitRate(path: PathMeasure): void {
-    const model = path.isIdle ? undefined : modelOf(this.#socket);
+    // BBR's rate for small flows is only what they have asked for. A queue that a download builds must not slow them.
+    const isLimited = this.#bursts === undefined ? !path.isIdle : path.unsentBytes >= MIN_UNSENT_BYTES;
+    const model = isLimited ? modelOf(this.#socket) : undefined;
     const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);
     if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
     clearTimeout(this.#limitTimer);

@@ -7,7 +7,7 @@ import {
   ipv4Within,
   parseAddress,
 } from "../../addresses/cidr.ts";
-import { useBbr } from "../../linux/bbr.ts";
+import { useBbr, useReno } from "../../linux/bbr.ts";
 import { innerSocket, takeInnerSocket } from "../../linux/inner-sockets.ts";
 import {
   lastError,
@@ -143,6 +143,19 @@ export function limitUnsent(socket: net.Socket, bytes: number): void {
   if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
 }
 
+export function setPriority(socket: net.Socket, priority: number): void {
+  const fd = fdOf(socket);
+  if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_PRIORITY, priority);
+}
+
+/** Lets the kernel send a write at once, as far as the window allows. BBR then starts anew, with that window. */
+export function withoutPacing(socket: net.Socket, write: () => void): void {
+  const fd = fdOf(socket);
+  const isSwitched = fd !== undefined && useReno(fd);
+  write();
+  if (isSwitched && fdOf(socket) === fd) useBbr(fd);
+}
+
 /** Limits the rate at which the kernel sends, or lifts the limit. */
 export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
   const fd = fdOf(socket);
@@ -172,6 +185,12 @@ export interface PathMeasure extends PathSample {
   readonly bytesPerMs: number;
   /** Whether the other side has acknowledged everything. */
   readonly isIdle: boolean;
+  readonly leastRoundTripMs: number;
+  readonly unsentBytes: number;
+  readonly segmentBytes: number;
+  /** The time since the last data was sent, and the retransmission timeout. */
+  readonly silentMs: number;
+  readonly timeoutMs: number;
   /** The segments that were sent, and how many of them were sent again. */
   readonly segments: { readonly sent: number; readonly resent: number };
 }
@@ -188,6 +207,11 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
     deliveredPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
     lostShare: info.readUInt32LE(LOST_AT) / Math.max(FEWEST_PACKETS, info.readUInt32LE(UNACKED_AT)),
     isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
+    leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
+    unsentBytes: info.readUInt32LE(NOTSENT_AT),
+    segmentBytes: info.readUInt32LE(MSS_AT),
+    silentMs: info.readUInt32LE(LAST_SENT_AT),
+    timeoutMs: info.readUInt32LE(RTO_AT) / 1000,
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
 }
@@ -198,18 +222,23 @@ const FEWEST_PACKETS = 30;
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
 const info = Buffer.alloc(168);
 const infoLength = Buffer.alloc(4);
+const RTO_AT = 8;
+const MSS_AT = 16;
 const UNACKED_AT = 24;
 const LOST_AT = 32;
+const LAST_SENT_AT = 44;
 const RTT_AT = 68;
 const RESENT_AT = 100;
 const PACING_AT = 104;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
+const MIN_RTT_AT = 148;
 const DELIVERY_AT = 160;
 
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SO_REUSEADDR = 2;
+const SO_PRIORITY = 12;
 const SO_REUSEPORT = 15;
 const SO_RCVLOWAT = 18;
 const SO_MARK = 36;
