@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { LEASES_FILE } from "./dhcp/leased-addresses.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import { endWorkers } from "./pegasus/workers/start-pegasus.ts";
+import { REPAIR_TABLE, UPLINKS_TABLE } from "./planning/names.ts";
 import { type HostAccess, Reconciler } from "./reconcile/reconciler.ts";
 import {
   ALLOCATIONS_FILE,
@@ -13,7 +14,7 @@ import {
 } from "./reconcile/state-files.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
-import { removeSteering } from "./uplinks/tunnel-steering.ts";
+import { removeTable } from "./uplinks/quick-table.ts";
 
 /** Removes everything that a stopped data plane has left on the host: processes, kernel state and derived files. Keys stay. */
 export async function removeEverything(access: HostAccess): Promise<void> {
@@ -30,7 +31,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     exitReports: () => new Map(),
     hasWorkersInPlace: async () => false,
   });
-  await removeSteering(access);
+  for (const name of [UPLINKS_TABLE, REPAIR_TABLE]) await removeTable(access, name);
   await reconciler.apply(EMPTY_PLAN);
   await releaseInnerNamespace(state.path);
   const derived = [ALLOCATIONS_FILE, SYSCTLS_FILE, EXIT_NETWORKS_FILE, LEASES_FILE, "dhcp-event", "peer-keys.json"];

@@ -113,6 +113,12 @@ export const SETTINGS = [
     fallback: "off",
     help: "on: log packets that no access rule allows (client, destination, port), at most 20 a second",
   },
+  {
+    flag: "loss-repair",
+    env: "ARCTIC_LOSS_REPAIR",
+    fallback: "on",
+    help: "off: send no copies of small packets on paths that lose packets at random",
+  },
   { flag: "log-format", env: "LOG_FORMAT", fallback: "json", help: "json or text" },
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
 ] as const;
@@ -138,6 +144,8 @@ export interface RunSettings {
   readonly flowLog: boolean;
   /** Log the packets that no access rule allows. */
   readonly denialLog?: boolean;
+  /** Send copies of small packets on lossy paths. Default: true. */
+  readonly lossRepair?: boolean;
   /** The interval between regular comparisons of the kernel with the plan. */
   readonly reconcileEveryMs: number;
   /** If the agent sends nothing for this long, all services refuse their traffic. */
@@ -197,6 +205,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
     flowLog: read("flow-log", readBoolean),
     denialLog: read("denial-log", readBoolean),
+    lossRepair: read("loss-repair", readBoolean),
     logFormat: read("log-format", readLogFormat),
     logLevel: read("log-level", readLogLevel),
     action: actionFrom(given),

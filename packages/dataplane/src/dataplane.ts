@@ -22,6 +22,7 @@ import { type HostAccess, type KernelReport, Reconciler } from "./reconcile/reco
 import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { StoredPlan } from "./reconcile/stored-plan.ts";
 import { TwinWatch } from "./reconcile/twin-watch.ts";
+import { LossRepair } from "./repair/loss-repair.ts";
 import { noObservation, observationFrom } from "./report/observation.ts";
 import type { PegasusReport } from "./report/service-state.ts";
 import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
@@ -63,6 +64,7 @@ export class Dataplane {
   readonly #guard: KernelGuard;
   readonly #conflictMonitor: ConflictMonitor;
   readonly exits = initialExitStates();
+  readonly lossRepair: LossRepair | undefined;
   readonly #twins = new TwinWatch();
   readonly #stored: StoredPlan;
   /** The plan in force. */
@@ -97,6 +99,9 @@ export class Dataplane {
       yieldedNetworks: () => this.#twins.yielded,
       hasWorkersInPlace: () => hasWorkersInPlace(join(state.path, PEGASUS_FOLDER)),
     });
+    const { uplinks } = options;
+    this.lossRepair =
+      uplinks && new LossRepair({ ...options, uplinks, within, endpoints: () => this.#tunnel.endpoints });
     this.#conflictMonitor = new ConflictMonitor(options);
     this.#leases = new LeasedAddresses({
       state,
@@ -141,6 +146,7 @@ export class Dataplane {
     this.#rotation = await this.#openRotation();
     if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
     await this.#options.uplinks?.start({ tunnel: this.#tunnel, onChange: () => void this.#applyAgain("uplinks") });
+    await this.lossRepair?.start();
     const plan = await this.#stored.open();
     const found = addressesByService((await observeKernel(runner)).links);
     const leased = plan?.services.filter(usesDhcp).map(({ service_id }) => service_id);
@@ -169,6 +175,7 @@ export class Dataplane {
         this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
         void this.#applyAgain("exits");
       },
+      onLinks: (samples) => this.lossRepair?.noteLinks(samples),
       onFormerWorkerEnded: () => void this.#tick(),
     });
   }
@@ -218,7 +225,7 @@ export class Dataplane {
     this.#twins.stop();
     this.#rotation.stop();
     this.#limits.stop();
-    await Promise.all([this.#options.uplinks?.stop(), drained]);
+    await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), drained]);
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
@@ -260,6 +267,7 @@ export class Dataplane {
     const { hostInfo, desired } = report;
     this.#options.uplinks?.follow(plan, hostInfo);
     this.#twins.follow(desired.routes.networks, hostInfo, this.#options.runner, () => void this.#applyAgain("exits"));
+    if (!this.#queue.isClosed) this.lossRepair?.follow(plan);
     this.#startDhcp(report);
     return report;
   }

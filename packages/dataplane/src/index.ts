@@ -9,6 +9,7 @@ export {
   type ProbedMachines,
 } from "./contract/gateway-report.ts";
 export type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
+export type { PathRepair } from "./contract/loss-repair.ts";
 export {
   type DataplaneIdentity,
   dataplaneIdentitySchema,

@@ -134,6 +134,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
     gateway: (twins) => dataplane.gateway(twins),
+    repairs: () => dataplane.lossRepair?.report() ?? [],
     trace: (request) => traceHost(request, dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };

@@ -2,6 +2,7 @@ import { connect, type Socket } from "node:net";
 import type * as z from "zod";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
+import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
@@ -19,6 +20,8 @@ export interface DataplaneClient {
   inspect(withTexts: boolean): Promise<Inspection>;
   /** Passes on whom the other gateways reach, and returns what this one knows. A data plane of 0.3 refuses it. */
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
+  /** The loss on the way to each peer, and the cost of its repair. A data plane of 0.3 refuses it. */
+  repairs(): Promise<PathRepair[]>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -41,6 +44,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     trace: (request) => connection.call("trace", request),
     inspect: (withTexts) => connection.call("inspect", { with_texts: withTexts }),
     gateway: (request) => connection.call("gateway", request),
+    repairs: () => connection.call("repairs"),
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import * as z from "zod";
 import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
 import { inspectionSchema, inspectRequestSchema, traceRequestSchema, traceSchema } from "../contract/inspection.ts";
+import { pathRepairSchema } from "../contract/loss-repair.ts";
 import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
 import { createLineReader } from "./line-reader.ts";
 
@@ -13,6 +14,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("identity") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("observe") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("rotate_tunnel_key") }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("repairs") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("trace"), params: traceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("gateway"), params: gatewayRequestSchema }),
@@ -37,6 +39,7 @@ export const resultSchemas = {
   apply: observationSchema,
   observe: observationSchema,
   rotate_tunnel_key: dataplaneIdentitySchema,
+  repairs: z.array(pathRepairSchema),
   trace: traceSchema,
   inspect: inspectionSchema,
   gateway: gatewayReportSchema,

@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
+import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
@@ -27,6 +28,7 @@ export interface ControlHandler {
   trace(request: TraceRequest): Promise<Trace>;
   /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
+  repairs(): PathRepair[];
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
 }
 
@@ -119,6 +121,8 @@ async function perform(
       return { id, result: await dataplane.inspect(request.params.with_texts) };
     case "gateway":
       return { id, result: dataplane.gateway(request.params.twins) };
+    case "repairs":
+      return { id, result: dataplane.repairs() };
     case "apply": {
       const checked = checkPlan(request.params.plan);
       if (checked.ok) return { id, result: await dataplane.apply(checked.plan) };

@@ -6,6 +6,7 @@ import type { ExitPolicy } from "../contract/plan.ts";
 import type { RouteTableInput } from "../contract/route-table.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
 import type { OpenRequest, ResetCode } from "./flows/frame.ts";
+import type { LinkSample } from "./metrics/link-samples.ts";
 
 /**
  * The interface of Pegasus to the rest of the data plane. Pegasus accepts captured TCP connections on loopback ports
@@ -85,6 +86,8 @@ export interface PegasusOptions {
   /** A file that names the namespace for the connections of clients and servers. Default: the host's, where the links are. */
   readonly namespacePath?: string | undefined;
   readonly log: PegasusLog;
+  /** Called a few times in a second with the links that have sent anything. */
+  readonly onLinks?: (samples: readonly LinkSample[]) => void;
   readonly onFormerWorkerEnded?: () => void;
   /** Called when the state of exits has changed, with all exits that share networks with others. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;

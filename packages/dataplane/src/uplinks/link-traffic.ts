@@ -10,6 +10,11 @@ export interface Traffic {
   readonly bytesOut: number;
 }
 
+export interface LinkCounters extends Traffic {
+  readonly packetsIn: number;
+  readonly packetsOut: number;
+}
+
 interface Sample {
   readonly at: number;
   readonly byLink: ReadonlyMap<string, Traffic>;
@@ -65,12 +70,13 @@ export class LinkTraffic {
 }
 
 /** After two lines of headings, each line has a name, eight counters for receiving and eight for sending. */
-function readLinks(): Map<string, Traffic> {
+export function readLinks(): Map<string, LinkCounters> {
   const lines = readFileSync("/proc/thread-self/net/dev", "utf8").trim().split("\n").slice(2);
   return new Map(
     lines.map((line) => {
       const [name = "", ...counters] = line.trim().split(/[:\s]+/);
-      return [name, { bytesIn: Number(counters[0]), bytesOut: Number(counters[8]) }];
+      const [bytesIn = 0, packetsIn = 0, bytesOut = 0, packetsOut = 0] = [0, 1, 8, 9].map((at) => Number(counters[at]));
+      return [name, { bytesIn, packetsIn, bytesOut, packetsOut }];
     }),
   );
 }

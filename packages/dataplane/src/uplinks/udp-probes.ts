@@ -2,10 +2,10 @@ import { createHash, randomBytes } from "node:crypto";
 import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { LINE_PROBE_PREFIX } from "../gateway/uplink-routing.ts";
-import { decodeStun, encodeStun } from "../pegasus/paths/stun.ts";
+import { decodeStun, encodeStun, type ProbeCounts } from "../pegasus/paths/stun.ts";
 import { UdpPort } from "../pegasus/paths/udp-port.ts";
 import { LINE_PROBE_PORT } from "../planning/allocation.ts";
-import type { WireguardEndpoint } from "../tempest/wireguard.ts";
+import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
 /**
  * Sends the probes of uplinks, and answers those of peers. A probe is a STUN binding request (RFC 8489) to the peer's tunnel port.
@@ -18,21 +18,34 @@ export interface UdpProbe {
   readonly from: string;
   readonly to: WireguardEndpoint;
   readonly peerId: string;
+  /** Whether the peer counts it, and answers with its counts. */
+  readonly isCounted?: boolean;
 }
+
+export interface Answering {
+  /** Whether to answer probes that arrive at this address. */
+  answersAt(address: string): boolean;
+  countsFor(from: WireguardEndpoint): Omit<ProbeCounts, "probes">;
+}
+
+/** Gets the address that the peer sees. */
+type Answered = (seen: string, counts: ProbeCounts | undefined) => void;
+
+const MAX_COUNTED_SENDERS = 4_096;
 
 const ANSWER_MS = 5_000;
 
 export class UdpProbes {
-  readonly #answersAt: (address: string) => boolean;
+  readonly #answering: Answering;
+  readonly #countBySender = new Map<string, number>();
   readonly #portByAddress = new Map<string, UdpPort>();
   /** The oldest first. */
-  readonly #waitingById = new Map<string, { readonly sentAt: number; readonly answered: (seen: string) => void }>();
+  readonly #waitingById = new Map<string, { readonly sentAt: number; readonly answered: Answered }>();
   #plan: NetworkPlan | undefined;
   #ownPrefix = "";
 
-  /** @param answersAt whether to answer probes that arrive at this address. */
-  constructor(answersAt: (address: string) => boolean) {
-    this.#answersAt = answersAt;
+  constructor(answering: Answering) {
+    this.#answering = answering;
   }
 
   /** Opens a socket on each address, so that an answer leaves by the line of its probe. */
@@ -44,8 +57,8 @@ export class UdpProbes {
       this.#portByAddress.set(own, new UdpPort(own, LINE_PROBE_PORT, (bytes, from) => this.#receive(bytes, from, own)));
   }
 
-  /** Calls `answered` with the address that the peer sees, if it answers. */
-  ask(probe: UdpProbe, answered: (seen: string) => void): void {
+  /** Calls `answered` if the peer answers. */
+  ask(probe: UdpProbe, answered: Answered): void {
     const sentAt = performance.now();
     for (const [id, waiting] of this.#waitingById) {
       if (sentAt - waiting.sentAt < ANSWER_MS) break;
@@ -67,9 +80,9 @@ export class UdpProbes {
     }
   }
 
-  #request({ from, to, peerId }: UdpProbe, username?: string): string {
+  #request({ from, to, peerId, isCounted = false }: UdpProbe, username?: string): string {
     const id = prefixFor(peerId) + randomBytes(4).toString("hex");
-    const request = encodeStun({ type: "request", id, ...(username === undefined ? {} : { username }) });
+    const request = encodeStun({ type: "request", id, isCounted, ...(username === undefined ? {} : { username }) });
     this.#portByAddress.get(from)?.send(request, to.address, to.port);
     return id;
   }
@@ -79,14 +92,24 @@ export class UdpProbes {
     const sender = parseSocketAddress(from.address);
     if (message === undefined || sender === undefined || from.port === 0) return;
     if (message.type === "response") {
-      this.#waitingById.get(message.id)?.answered(formatAddress(message.seen.address));
+      this.#waitingById.get(message.id)?.answered(formatAddress(message.seen.address), message.counts);
       this.#waitingById.delete(message.id);
       return;
     }
-    if (!message.id.startsWith(this.#ownPrefix) || !this.#answersAt(own)) return;
+    if (!message.id.startsWith(this.#ownPrefix) || !this.#answering.answersAt(own)) return;
     const to = message.username === undefined ? from : this.#invited(from.address, message.username);
-    const response = encodeStun({ type: "response", id: message.id, seen: { address: sender, port: from.port } });
+    const counts = message.isCounted === true ? { counts: this.#count(from) } : {};
+    const seen = { address: sender, port: from.port };
+    const response = encodeStun({ type: "response", id: message.id, seen, ...counts });
     if (to !== undefined) this.#portByAddress.get(own)?.send(response, to.address, to.port);
+  }
+
+  #count(from: WireguardEndpoint): ProbeCounts {
+    const key = endpointText(from);
+    const probes = (this.#countBySender.get(key) ?? 0) + 1;
+    if (this.#countBySender.size >= MAX_COUNTED_SENDERS) this.#countBySender.clear();
+    this.#countBySender.set(key, probes);
+    return { probes, ...this.#answering.countsFor(from) };
   }
 
   /** The tunnel's port at the named address, if one peer has announced both addresses. */

@@ -1,19 +1,23 @@
+import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
+import type { ProbeCounts } from "../pegasus/paths/stun.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import { UPLINKS_TABLE } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
 import { type HostLine, hostLine, sourceFor, type Target, tcpTargets, udpTargets } from "./host-lines.ts";
 import type { Probe } from "./line-health.ts";
 import { LineSelector } from "./line-selector.ts";
 import { LinkTraffic } from "./link-traffic.ts";
+import { QuickTable, type QuickTableAccess } from "./quick-table.ts";
 import { askByTcp } from "./tcp-probe.ts";
-import { type Steering, type SteeringAccess, SteeringTable, steeringRules } from "./tunnel-steering.ts";
+import { STEERING_HOOK, type Steering, steeringRules } from "./tunnel-steering.ts";
 import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
 
-export interface UplinksOptions extends SteeringAccess {
+export interface UplinksOptions extends QuickTableAccess {
   readonly uplinkSettings: readonly UplinkSetting[];
   readonly host: HostConfig;
   /** Enters the namespace of the tunnel's interface. */
@@ -43,7 +47,7 @@ export class Uplinks {
   readonly #names: readonly string[];
   readonly #selector: LineSelector;
   readonly #probes: UdpProbes;
-  readonly #table: SteeringTable;
+  readonly #table: QuickTable;
   readonly #traffic: LinkTraffic;
   #user: UplinksUser | undefined;
   #known: { readonly plan: NetworkPlan; readonly hostInfo: HostInfo } | undefined;
@@ -60,14 +64,18 @@ export class Uplinks {
   #invitedAt = 0;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
+  #countTunnel: (from: WireguardEndpoint) => number = () => 0;
 
   constructor(options: UplinksOptions) {
     this.#options = options;
     this.#names = options.uplinkSettings.map(({ name }) => name);
     this.#selector = new LineSelector(options.uplinkSettings);
     // Peers must not keep an idle backup busy.
-    this.#probes = new UdpProbes((address) => !this.#standby.some(({ addresses }) => addresses.includes(address)));
-    this.#table = new SteeringTable(options);
+    this.#probes = new UdpProbes({
+      answersAt: (address) => !this.#standby.some(({ addresses }) => addresses.includes(address)),
+      countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() }),
+    });
+    this.#table = new QuickTable(options, UPLINKS_TABLE, STEERING_HOOK);
     this.#traffic = new LinkTraffic(this.#names, options.within);
   }
 
@@ -106,6 +114,26 @@ export class Uplinks {
     this.#endpoints = undefined;
     this.#surveyedAt = Number.NEGATIVE_INFINITY;
     this.#schedule(0);
+  }
+
+  /** Whether the address is one of a backup. Without an address: whether a backup carries the traffic. */
+  isBackup(address?: IpAddress): boolean {
+    if (address === undefined) return this.#selector.usable[0]?.isBackup === true;
+    const hasAddress = (name: string) => this.#lineByName.get(name)?.addresses.includes(formatAddress(address));
+    return this.#options.uplinkSettings.some(({ name, isBackup }) => isBackup && hasAddress(name));
+  }
+
+  /** Sends a probe by the best line, unless that is a backup. The peer answers with what it has counted, if it is newer than 0.3. */
+  measure({ to, peerId }: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
+    const any = to.address.includes(":") ? "::" : "0.0.0.0";
+    const from = this.#names.length === 0 ? any : sourceFor(this.usable[0], to.address);
+    if (from !== undefined && !this.isBackup())
+      this.#probes.ask({ from, to, peerId, isCounted: true }, (_, counts) => answered(counts));
+  }
+
+  /** @param count the packets that the tunnel has received from the peer at an endpoint. */
+  countTunnelBy(count: (from: WireguardEndpoint) => number): void {
+    this.#countTunnel = count;
   }
 
   /** Undefined without the setting. */

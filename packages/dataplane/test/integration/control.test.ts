@@ -38,6 +38,7 @@ const HANDLER: ControlHandler = {
   apply: async () => OBSERVATION,
   trace: async ({ source }) => ({ ...TRACE, ...(source === undefined ? {} : { source }) }),
   gateway: () => expect.fail("no test asks for it"),
+  repairs: () => [],
   inspect: async (withTexts) => (withTexts ? { ...INSPECTION, texts: [{ name: "plan", text: "{}" }] } : INSPECTION),
 };
 

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { checksumOf } from "../../addresses/checksum.ts";
 import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
@@ -114,15 +115,6 @@ export function unreachableError(first: FirstPacket): Pick<FirstPacket, "bytes" 
   header.set(addressToBytes(first.destination.address), sourceAt);
   header.set(addressToBytes(first.source.address), sourceAt + addressBytes);
   return { bytes: Buffer.concat([header, icmp]), destination: first.source };
-}
-
-/** RFC 1071. */
-function checksumOf(parts: readonly Uint8Array[]): number {
-  let sum = 0;
-  for (const part of parts)
-    for (let at = 0; at < part.length; at += 2) sum += ((part[at] ?? 0) << 8) + (part[at + 1] ?? 0);
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
-  return ~sum & 0xffff;
 }
 
 const IPPROTO_RAW = 255;

@@ -6,8 +6,17 @@ import type { Endpoint } from "../flows/frame.ts";
  * to a peer name the search for a path that they belong to, as in ICE (RFC 8445).
  */
 export type StunMessage =
-  | { readonly type: "request"; readonly id: string; readonly username?: string }
-  | { readonly type: "response"; readonly id: string; readonly seen: Endpoint };
+  | { readonly type: "request"; readonly id: string; readonly username?: string; readonly isCounted?: boolean }
+  | { readonly type: "response"; readonly id: string; readonly seen: Endpoint; readonly counts?: ProbeCounts };
+
+/** What the answering host has received from the asking one. Both numbers wrap at 32 bits. */
+export interface ProbeCounts {
+  /** The requests that asked to be counted, and the tunnel's packets. */
+  readonly probes: number;
+  readonly tunnel: number;
+  /** Whether a backup uplink carries the answering host's traffic. */
+  readonly isBackup: boolean;
+}
 
 /** The length of a transaction id, which is in lower-case hex. */
 export const STUN_ID_BYTES = 12;
@@ -19,6 +28,9 @@ const USERNAME = 0x0006;
 const XOR_MAPPED_ADDRESS = 0x0020;
 /** RFC 5780. */
 const PADDING = 0x0026;
+/** Arctic's own attribute, which others skip. It is empty in a request. */
+const COUNTS = 0xc0a1;
+const COUNTS_BYTES = 9;
 const ATTRIBUTE_HEAD_BYTES = 4;
 const FAMILIES = { 4: 1, 6: 2 } as const;
 
@@ -28,12 +40,13 @@ export function encodeStun(message: StunMessage, fullBytes = 0): Buffer {
   header.writeUInt16BE(TYPES[message.type], 0);
   header.writeUInt32BE(COOKIE, 4);
   header.write(message.id, 8, "hex");
-  const content =
+  const first =
     message.type === "response"
       ? attribute(XOR_MAPPED_ADDRESS, encodeEndpoint(message.seen, header))
       : message.username === undefined
         ? Buffer.alloc(0)
         : attribute(USERNAME, Buffer.from(message.username));
+  const content = Buffer.concat([first, ...countsOf(message)]);
   const missing = Math.floor((fullBytes - HEADER_BYTES - content.length - ATTRIBUTE_HEAD_BYTES) / 4) * 4;
   const body = missing <= 0 ? content : Buffer.concat([content, attribute(PADDING, Buffer.alloc(missing))]);
   header.writeUInt16BE(body.length, 2);
@@ -49,15 +62,30 @@ export function decodeStun(bytes: Buffer): StunMessage | undefined {
   switch (bytes.readUInt16BE(0)) {
     case TYPES.request: {
       const username = attributes.get(USERNAME)?.toString();
-      return { type: "request", id, ...(username === undefined ? {} : { username }) };
+      const counted = attributes.has(COUNTS) ? { isCounted: true } : {};
+      return { type: "request", id, ...(username === undefined ? {} : { username }), ...counted };
     }
     case TYPES.response: {
       const seen = decodeEndpoint(attributes.get(XOR_MAPPED_ADDRESS), bytes);
-      return seen === undefined ? undefined : { type: "response", id, seen };
+      return seen && { type: "response", id, seen, ...decodeCounts(attributes.get(COUNTS)) };
     }
     default:
       return undefined;
   }
+}
+
+function countsOf(message: StunMessage): Buffer[] {
+  if (message.type === "request") return message.isCounted === true ? [attribute(COUNTS, Buffer.alloc(0))] : [];
+  if (message.counts === undefined) return [];
+  const value = Buffer.alloc(COUNTS_BYTES, Number(message.counts.isBackup));
+  value.writeUInt32BE(message.counts.probes >>> 0, 0);
+  value.writeUInt32BE(message.counts.tunnel >>> 0, 4);
+  return [attribute(COUNTS, value)];
+}
+
+function decodeCounts(value: Buffer | undefined): { readonly counts?: ProbeCounts } {
+  if (value === undefined || value.length < COUNTS_BYTES) return {};
+  return { counts: { probes: value.readUInt32BE(0), tunnel: value.readUInt32BE(4), isBackup: value[8] === 1 } };
 }
 
 function attribute(type: number, value: Buffer): Buffer {

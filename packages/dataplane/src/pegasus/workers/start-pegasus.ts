@@ -33,6 +33,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     former,
     packetLog: options.packetLog,
     onExits: options.onExits ?? (() => {}),
+    onLinks: options.onLinks ?? (() => {}),
     settings: {
       identity,
       drainLimitMs: options.drainLimitMs,

@@ -2,6 +2,7 @@ import * as z from "zod";
 import type { PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
+import { linkSampleSchema } from "../metrics/link-samples.ts";
 import { count, loggedFlowSchema, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 
 /**
@@ -80,6 +81,7 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("applied"), request: count, error: text.optional() }),
   /** The state of an exit has changed. */
   z.object({ type: z.literal("exits"), reports: z.array(exitReportSchema) }),
+  z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema) }),
   z.object({ type: z.literal("use"), use: z.array(useSchema) }),
   z.object({ type: z.literal("flows"), flows: z.array(loggedFlowSchema), missed: count }),
   /** Without counts if the worker does not listen yet. */

@@ -32,6 +32,7 @@ export interface WorkerPoolOptions {
   readonly settings: Omit<StartMessage, "type" | "plan" | "worker" | "workers" | "hasFormerWorkers" | "packetLogGroup">;
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
+  readonly onLinks: WorkerProcess["onLinks"];
 }
 
 interface WorkerSlot {
@@ -179,6 +180,7 @@ export class WorkerPool {
       if (missed > 0) this.#options.log.warn({ flows: missed }, "flows_not_logged");
     };
     worker.onExits = this.#options.onExits;
+    worker.onLinks = this.#options.onLinks;
     const startedAt = performance.now();
     void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));
     const plan = this.#plan;

@@ -11,6 +11,7 @@ import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { forceBuffers } from "../link/link-socket.ts";
+import type { LinkSample } from "../metrics/link-samples.ts";
 import type { LoggedFlow, WorkerCounts } from "../metrics/worker-counts.ts";
 import type { WorkerCommand } from "./worker-command.ts";
 import {
@@ -56,6 +57,7 @@ export class WorkerProcess {
   readonly exited: Promise<string>;
   /** Called when the state of an exit has changed. */
   onExits: (reports: readonly ExitReport[]) => void = () => {};
+  onLinks: (samples: readonly LinkSample[]) => void = () => {};
 
   private constructor(command: WorkerCommand, socketPath: string, packetLogFd: number | undefined) {
     // The worker cannot open it by its path, which is in a private folder. See successor.ts.
@@ -251,6 +253,9 @@ export class WorkerProcess {
         return;
       case "socket":
         this.#send({ type: "socket_returned" });
+        return;
+      case "links":
+        this.onLinks(message.samples);
         return;
       case "exits":
         this.onExits(message.reports);

@@ -9,6 +9,7 @@ import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
 import { openRawSockets } from "../ends/syn-packet.ts";
 import { buffers } from "../flows/buffer-pool.ts";
+import { takeLinkSamples } from "../link/link.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { DataPath } from "./data-path.ts";
@@ -55,6 +56,7 @@ process.on("message", (message: ToWorker) => receive(message));
 setInterval(() => {
   reportUse();
   reportFlows();
+  reportLinks();
   tuneV8();
 }, USE_EVERY_MS).unref();
 // Node's types omit that it can pass a bare handle.
@@ -92,6 +94,11 @@ function reportUse(): void {
   const isUsed = use.some(({ bytes, waiting }) => bytes > 0 || waiting > 0);
   if (isUsed || wasUsed) send({ type: "use", use });
   wasUsed = isUsed;
+}
+
+function reportLinks(): void {
+  const samples = takeLinkSamples();
+  if (samples.length > 0) send({ type: "links", samples });
 }
 
 /** Reports the connections that have ended, if the parent logs them. */

@@ -1,0 +1,13 @@
+import * as z from "zod";
+
+/** The loss on the way from this host to a peer, and what its repair costs. */
+export const pathRepairSchema = z.object({
+  peer_id: z.string(),
+  /** The share of the latest probes that the line has lost, from 0 to 1. Copies do not hide it. Absent unless a loss was suspected. */
+  loss: z.number().min(0).optional(),
+  is_repairing: z.boolean(),
+  /** The bytes of all copies since the data plane has started, and their present rate in bits per second. */
+  copy_bytes: z.int().min(0),
+  copy_bps: z.int().min(0),
+});
+export type PathRepair = z.infer<typeof pathRepairSchema>;

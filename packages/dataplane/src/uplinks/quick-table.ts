@@ -1,0 +1,65 @@
+import type { Log } from "../linux/log.ts";
+import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { Runner } from "../linux/runner.ts";
+
+export interface QuickTableAccess {
+  readonly runner: Runner;
+  readonly generation: NftGeneration;
+  readonly log: Log;
+}
+
+/** Removes a table of the family `inet`, also one that a killed data plane left. */
+export async function removeTable({ runner, generation }: QuickTableAccess, name: string): Promise<void> {
+  if (generation.hasTable(name) === true) await runner.run(["nft", `delete table inet ${name}`]);
+}
+
+/** An nftables table with one chain, for rules that follow measurements and must not wait for the reconciler. */
+export class QuickTable {
+  readonly #access: QuickTableAccess;
+  readonly #name: string;
+  readonly #hook: string;
+  #wanted = "";
+  #written = "";
+  #generation: number | undefined;
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(access: QuickTableAccess, name: string, hook: string) {
+    this.#access = access;
+    this.#name = name;
+    this.#hook = hook;
+  }
+
+  /** Calls `written` when the kernel has the rules, unless it had them already. Of several waiting changes, the last one counts. */
+  set(rules: readonly string[], written = (): void => {}): void {
+    const [table, chain] = [`inet ${this.#name}`, `inet ${this.#name} sent`];
+    const lines = rules.map((rule) => `add rule ${chain} ${rule}`);
+    const text = [`add table ${table}`, `flush table ${table}`, `add chain ${chain} { ${this.#hook} }`, ...lines];
+    if (this.#wanted === text.join("\n")) return;
+    this.#wanted = text.join("\n");
+    this.#writing = this.#writing.then(() => this.#write()).then(written);
+  }
+
+  /** Writes the table again if another program has removed it. Fast. */
+  repair(): void {
+    const { generation } = this.#access;
+    const before = this.#generation;
+    this.#generation = generation.read();
+    if (this.#generation === before || this.#written === "" || generation.hasTable(this.#name) !== false) return;
+    this.#written = "";
+    this.#writing = this.#writing.then(() => this.#write());
+  }
+
+  async remove(): Promise<void> {
+    this.#wanted = "";
+    await this.#writing;
+    await removeTable(this.#access, this.#name);
+  }
+
+  async #write(): Promise<void> {
+    const text = this.#wanted;
+    if (text === this.#written || text === "") return;
+    const { code, stderr } = await this.#access.runner.run(["nft", "-f", "-"], text);
+    this.#written = text;
+    if (code !== 0) this.#access.log.error({ table: this.#name, reason: stderr.trim() }, "table_not_written");
+  }
+}

@@ -1,0 +1,90 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
+import { type Pair, startCarryingPair } from "../support/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
+import { missingForWorld } from "../support/world.ts";
+
+/** The line from a to b loses packets, and the way back loses none. A client pings the server all the time. */
+const SERVER = "10.71.3.2";
+const WAIT = { timeout: 60_000, interval: 200 };
+const RANDOM_LOSS = "numgen random mod 10 0 drop";
+
+describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
+  let pair: Pair;
+
+  const repairAt = async (host: "a" | "b") => (await pair.client(host).repairs())[0];
+  const isRepairing = async () => (await repairAt("a"))?.is_repairing;
+  const setChain = (host: "a" | "b", hook: string, link: string, rules: string[]) =>
+    pair.world.inside(
+      host,
+      "nft",
+      `table inet line; delete table inet line; table inet line { chain line { type filter hook ${hook} priority 0; ${rules.map((rule) => `${link} wan0 ${rule};`).join(" ")} }; }`,
+    );
+  const setLine = (...rules: string[]) => setChain("b", "prerouting", "iifname", rules);
+  const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", SERVER);
+
+  beforeAll(async () => {
+    pair = await startCarryingPair();
+    keepPinging();
+  });
+  afterAll(() => pair?.destroy());
+
+  test("costs a clean line nothing", async () => {
+    expect((await pair.ask("tcp", SERVER, 100_000)).outcome).toBe("answered");
+    await pair.ping(SERVER);
+    expect(await repairAt("a")).toMatchObject({ is_repairing: false, copy_bytes: 0 });
+  });
+
+  test("starts in the direction that loses, and still shows the line's own loss", async () => {
+    await setLine(RANDOM_LOSS);
+    await expect.poll(isRepairing, WAIT).toBe(true);
+    await expect.poll(async () => (await repairAt("a"))?.loss, WAIT).toBeGreaterThan(0.02);
+    expect((await repairAt("a"))?.copy_bytes).toBeGreaterThan(0);
+    expect(await repairAt("b")).toMatchObject({ is_repairing: false, copy_bytes: 0 });
+    expect(await pair.ping(SERVER)).not.toContain("DUP");
+  });
+
+  test.each([
+    ["ip", "10.71.2.1", "10.71.2.2"],
+    ["ip6", "fd71:2::1", "fd71:2::2"],
+  ])("carries TCP and the tunnel by the copies alone, over %s", async (family, addressA, addressB) => {
+    const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
+    await pair.client("b").apply(planOf(PEER_B, [planPeer(PEER_A, "a", [addressA], a)], [routed("exit")]));
+    await pair.client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", [addressB], b)], [routed("entry")]));
+    const other = family === "ip" ? "meta nfproto ipv6 drop" : "meta nfproto ipv4 drop";
+    await setLine(other, RANDOM_LOSS);
+    await expect
+      .poll(() => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => ""), WAIT)
+      .toContain(addressB);
+    await expect.poll(async () => (await pair.ask("tcp", SERVER, 10)).outcome, WAIT).toBe("answered");
+    // The sender marks the originals, and the line drops them all.
+    const originals = ["meta priority 0:6 meta l4proto tcp meta length > 72", "meta l4proto udp @th,64,8 4"];
+    await setChain(
+      "a",
+      "postrouting",
+      "oifname",
+      originals.map((match) => `meta priority != 0:6171 ${match} ${family} dscp set 9`),
+    );
+    await setLine(other, `${family} dscp 9 drop`, `meta l4proto udp @th,64,8 != 4 ${RANDOM_LOSS}`);
+    expect((await pair.ask("tcp", SERVER, 5_000)).outcome).toBe("answered");
+    expect(await pair.ping(SERVER)).toContain("bytes from");
+    await setChain("a", "postrouting", "oifname", []);
+  });
+
+  test("ends when the loss does", async () => {
+    await setLine();
+    await expect.poll(isRepairing, WAIT).toBe(false);
+    const before = (await repairAt("a"))?.copy_bytes;
+    await pair.ping(SERVER);
+    expect((await repairAt("a"))?.copy_bytes).toBe(before);
+  });
+
+  test("is turned off by one setting, and the loss is still measured", async () => {
+    await pair.process("a").end("SIGKILL");
+    await pair.restart("a", ["--loss-repair", "off"]);
+    await pair.apply([routed("entry")], [routed("exit")]);
+    await setLine(RANDOM_LOSS);
+    await expect.poll(async () => (await repairAt("a"))?.loss ?? 0, WAIT).toBeGreaterThan(0.02);
+    expect(await repairAt("a")).toMatchObject({ is_repairing: false, copy_bytes: 0 });
+  });
+});
