@@ -155,6 +155,13 @@ export const METRICS = {
   ]),
   peer_udp_over_tcp: gauge("1 if UDP does not pass to the peer, so that TCP links carry the tunnel", PEER),
   peer_segments_sent_total: counter("TCP segments that the services' links have sent to the peer", PEER),
+  peer_loss_ratio: gauge("The share of recent probes that the line to the peer lost. Copies do not hide it", PEER, {
+    panel: { group: "Cluster", title: "Loss of the line", unit: "percentunit", legend: "{{instance}} to {{name}}" },
+  }),
+  peer_repairing: gauge("1 while small packets to the peer are sent twice", PEER),
+  peer_repair_bytes_total: counter("Bytes of the copies that repair loss on the way to the peer", PEER, {
+    panel: { group: "Cluster", title: "Cost of repair", unit: "Bps", legend: "{{instance}} to {{name}}" },
+  }),
   peer_segments_resent_total: counter("TCP segments to the peer that were sent again, because they were lost", PEER, {
     panel: {
       group: "Cluster",

@@ -6,6 +6,7 @@ import {
   type GatewayReport,
   type NetworkPlan,
   type Observation,
+  type PathRepair,
   type ProbedMachines,
   type ServiceObservation,
   type UplinkObservation,
@@ -17,7 +18,10 @@ import { planForOldDataplane } from "./plan-from-access.ts";
 type PeerObservation = Observation["peers"][number];
 
 /** The part of the control socket's client that the rounds use. */
-export type DataplaneLink = Pick<DataplaneClient, "identity" | "apply" | "observe" | "gateway" | "onClose" | "close">;
+export type DataplaneLink = Pick<
+  DataplaneClient,
+  "identity" | "apply" | "observe" | "gateway" | "repairs" | "onClose" | "close"
+>;
 
 export interface DataplaneSyncOptions {
   readonly connect: () => Promise<DataplaneLink>;
@@ -63,6 +67,7 @@ export class DataplaneSync {
   #status: DataplaneStatus = { type: "absent", reason: "the agent has not reached arctic-dataplane yet" };
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
+  #repairByPeer = new Map<string, PathRepair>();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
   #deniedPackets: number | undefined;
@@ -124,6 +129,11 @@ export class DataplaneSync {
     return this.#linkByPeer.get(peerId);
   }
 
+  /** The data plane's last report on the loss towards a peer, and on its repair. */
+  repairTo(peerId: string): PathRepair | undefined {
+    return this.#repairByPeer.get(peerId);
+  }
+
   /** How this host's services reach a peer. */
   pathTo(peer: PeerId): TrafficPath {
     const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
@@ -170,6 +180,7 @@ export class DataplaneSync {
     try {
       this.#updateObservation(await this.#applyOrObserve(link).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
+      await this.#askRepairs(link);
     } catch (error) {
       this.#refused(link, messageOf(error));
     }
@@ -201,10 +212,16 @@ export class DataplaneSync {
     });
   }
 
+  async #askRepairs(link: DataplaneLink): Promise<void> {
+    const repairs = this.#gateway === "unsupported" ? [] : await link.repairs().catch(() => []);
+    if (this.#link === link) this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
+  }
+
   #lost(reason: string): void {
     this.#link = undefined;
     this.#observationById.clear();
     this.#linkByPeer.clear();
+    this.#repairByPeer.clear();
     this.#flowsAtMost = undefined;
     this.#uplinks = undefined;
     this.#options.log.warn("dataplane.lost", { reason });

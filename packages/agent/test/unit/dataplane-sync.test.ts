@@ -39,6 +39,7 @@ async function started(plan: NetworkPlan) {
     apply: answer("apply"),
     observe: answer("observe"),
     gateway: () => Promise.reject(new Error("it failed")),
+    repairs: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;
     },

@@ -12,6 +12,12 @@ import { type Column, oneLine, table } from "../view/table.ts";
 /** Of each list, so that all four fit on one screen. */
 const MAX_ROWS = 8;
 
+const REPAIR: Column<Site> = {
+  head: "repair",
+  cell: ({ repair_bps }) => (repair_bps === undefined ? "" : `${Math.round(repair_bps / 1000)} kbit/s`),
+  align: "right",
+};
+
 export default class Status extends ClusterCommand {
   static override summary = "Show the sites, their lines and their networks, with problems first.";
   static override description =
@@ -72,6 +78,7 @@ function overviewText(
           cell: ({ loss }) => (loss === undefined ? "" : `${(loss * 100).toFixed(1)} %`),
           align: "right",
         },
+        ...(sites.some(({ repair_bps }) => repair_bps !== undefined) ? [REPAIR] : []),
       ],
       sites,
     ),

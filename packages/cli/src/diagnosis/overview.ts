@@ -28,6 +28,8 @@ export interface Site {
   readonly line: string;
   readonly rtt_ms: number | undefined;
   readonly loss: number | undefined;
+  /** What the repair of that loss costs, in bits per second. Undefined while nothing is repaired. */
+  readonly repair_bps: number | undefined;
 }
 
 export interface Overview {
@@ -86,8 +88,8 @@ export function overviewOf(answers: Answers): Overview {
 
 function siteOf(peer: Peer, { report, peers }: Answers): Site {
   const { id, name, is_down } = peer;
-  const { rtt_ms, loss } = (is_down !== true && report.links.find(({ peer_id }) => peer_id === id)) || {};
-  return { id, name, state: is_down === true ? "down" : "up", line: lineTo(peer, peers), rtt_ms, loss };
+  const { rtt_ms, loss, repair_bps } = (is_down !== true && report.links.find(({ peer_id }) => peer_id === id)) || {};
+  return { id, name, state: is_down === true ? "down" : "up", line: lineTo(peer, peers), rtt_ms, loss, repair_bps };
 }
 
 function lineTo({ is_local, is_down, state, path, relay_id, udp_over_tcp }: Peer, peers: readonly Peer[]): string {

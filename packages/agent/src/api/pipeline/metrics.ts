@@ -17,6 +17,7 @@ export async function metricsText(context: ApiContext): Promise<string> {
     measurePeer(context, peer, read);
     measureMembers(context, peer, read);
     measureServices(peer, read);
+    measureRepairs(peer, read);
     measureUplinks(peer, read);
   }
   return `${await meters.registry.metrics()}\n${await read.registry.metrics()}`;
@@ -132,6 +133,18 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
     if (carried === undefined) continue;
     bytes.inc({ ...labels, direction: "sent" }, carried.sentBytes);
     bytes.inc({ ...labels, direction: "received" }, carried.receivedBytes);
+  }
+}
+
+function measureRepairs(peer: LocalPeer, { gauge, counter }: Readings): void {
+  const [lost, active] = [gauge("peer_loss_ratio"), gauge("peer_repairing")];
+  const bytes = counter("peer_repair_bytes_total");
+  for (const { peerId: peer_id } of peer.otherMembers()) {
+    const repair = peer.dataplane.repairTo(peer_id);
+    if (repair === undefined) continue;
+    if (repair.loss !== undefined) lost.set({ peer_id }, repair.loss);
+    active.set({ peer_id }, repair.is_repairing ? 1 : 0);
+    bytes.inc({ peer_id }, repair.copy_bytes);
   }
 }
 

@@ -101,12 +101,19 @@ function bytesOf({ role, pegasus, tempest }: ServiceObservation): [sent: number,
 }
 
 /** Prefers the kernel's measurement of the data plane's links to the round trip of gossip. */
-function pathTo(peer: LocalPeer, { peerId, rttMs }: PeerView): { rtt_ms?: number; loss?: number } {
+function pathTo(
+  peer: LocalPeer,
+  { peerId, rttMs }: PeerView,
+): Pick<Report["links"][number], "rtt_ms" | "loss" | "repair_bps"> {
   const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;
+  const repair = peer.dataplane.repairTo(peerId);
+  const resent = path === undefined || path.segments_sent === 0 ? undefined : path.segments_resent / path.segments_sent;
+  const loss = repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),
-    ...(path === undefined || path.segments_sent === 0 ? {} : { loss: path.segments_resent / path.segments_sent }),
+    ...(loss === undefined ? {} : { loss }),
+    ...(repair?.is_repairing === true ? { repair_bps: repair.copy_bps } : {}),
   };
 }
 

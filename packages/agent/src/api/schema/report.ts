@@ -52,8 +52,13 @@ const reportSchema = z.object({
       peer_id: peerId,
       state: peerStateSchema,
       rtt_ms: z.number().optional(),
-      /** The share of TCP segments that had to be sent again, from 0 to 1. Absent if no service leads there. */
+      /**
+       * The line's own loss, from 0 to 1: the share of TCP segments that had to be sent again, or of the probes while copies hide
+       * the loss from TCP. Absent if no traffic leads there.
+       */
       loss: z.number().optional(),
+      /** Present while small packets to the peer are sent twice: the copies' bits per second. */
+      repair_bps: count.optional(),
       /** Of all services between the two peers, since the data plane started. */
       bytes_sent: count,
       bytes_received: count,
