@@ -1,11 +1,11 @@
 import type { TLSSocket } from "node:tls";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
-import { BurstAllowance, SHORTEST_PATH_MS } from "../flows/burst-allowance.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { Receiver } from "../flows/lane.ts";
 import { RateLimit } from "../flows/rate-limit.ts";
 import type { LinkSample } from "../metrics/link-samples.ts";
 import type { LinkHandlers, PeerLink } from "../peers/network.ts";
+import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import {
   limitRate,
