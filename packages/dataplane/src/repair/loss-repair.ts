@@ -94,7 +94,10 @@ export class LossRepair {
       if (path === undefined) continue;
       path.loss.noteLink(sample, now);
       if (sample.carriesSmallFlows) path.segmentBytes = sample.segmentBytes;
-      else if (sample.isBacklogged) path.downloadBytes += sample.bytes;
+      else if (sample.isBacklogged) {
+        path.downloadBytes += sample.bytes;
+        path.loss.noteDownload(now);
+      }
     }
     this.#tick();
   }

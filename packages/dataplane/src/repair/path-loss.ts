@@ -14,8 +14,8 @@ const SUSPICION_MS = 5_000;
 const PAUSE_MS = { first: 5_000, longest: 60_000 } as const;
 /** A path is busy for this long after its last packet. */
 const BUSY_MS = 3_000;
-/** A delay up to this one is no queue. */
-const NOISE_MS = 1.5;
+/** A delay up to this one is no queue. Without a download of its own, a path may jitter by a tenth of its round trip. */
+const NOISE_MS = { least: 1.5, idle: 3, most: 10 } as const;
 /** A longer gap is an outage. */
 const LONGEST_GAP = 30;
 /** A path is clean again after the probes that should have had this many losses, within these bounds. */
@@ -33,6 +33,7 @@ interface Answer {
 
 export class PathLoss {
   #busyAt = Number.NEGATIVE_INFINITY;
+  #downloadAt = Number.NEGATIVE_INFINITY;
   #tunnelAt = Number.NEGATIVE_INFINITY;
   #probedAt = Number.NEGATIVE_INFINITY;
   #numbered = 0;
@@ -81,6 +82,11 @@ export class PathLoss {
     if (this.#answers.length > 0 && this.#answers.at(-1)?.counts === undefined) this.#suspect(now);
   }
 
+  /** A link has had more to send than the path took. */
+  noteDownload(now: number): void {
+    this.#downloadAt = now;
+  }
+
   /** A link has sent segments. */
   noteLink(
     link: { readonly resent: number; readonly roundTripMs: number; readonly baseMs: number },
@@ -90,7 +96,7 @@ export class PathLoss {
     this.#noteDelay(link.baseMs, now);
     if (link.resent === 0) return;
     this.#suspect(now);
-    this.#hasResentCalmly ||= link.roundTripMs - link.baseMs <= NOISE_MS + link.baseMs / 20;
+    this.#hasResentCalmly ||= link.roundTripMs - link.baseMs <= NOISE_MS.least + link.baseMs / 20;
   }
 
   /** Returns the number of a probe to send now, if one is due. */
@@ -126,7 +132,9 @@ export class PathLoss {
     const queueMs = Math.max(...latest.slice(-2)) - this.baseMs;
     // A queue may fill and drain between slow probes.
     if (now - (before?.at ?? 0) > (gap + 1) * PROBE_MS.lossy) return;
-    this.#judge(sent, lost, queueMs <= Math.max(NOISE_MS, (this.#ceilingMs - this.baseMs) / 2), now);
+    const jitterMs = Math.min(NOISE_MS.most, Math.max(NOISE_MS.idle, this.baseMs / 10));
+    const noiseMs = now - this.#downloadAt < BUSY_MS ? NOISE_MS.least : jitterMs;
+    this.#judge(sent, lost, queueMs <= Math.max(noiseMs, (this.#ceilingMs - this.baseMs) / 2), now);
   }
 
   #judge(sent: number, lost: number, isCalm: boolean, now: number): void {

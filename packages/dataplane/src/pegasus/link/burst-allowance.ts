@@ -16,6 +16,8 @@ export interface IdleSample {
 export const SHORTEST_PATH_MS = 3;
 /** A line's queue should hold this much. The allowance returns within an eighth of a round trip. */
 const BURST_BYTES = 64 * 1024;
+/** Such a write adds nothing to a long queue. */
+const SMALL_BYTES = 4 * 1024;
 const REFILL_SHARE = 1 / 8;
 
 export class BurstAllowance {
@@ -30,7 +32,7 @@ export class BurstAllowance {
     this.#at = nowMs;
     // After a pause of a whole timeout, the kernel would shrink the window of any other algorithm than BBR.
     const isWindowKept = path.silentMs < path.timeoutMs * 0.9;
-    const hasRoom = path.unsentBytes === 0 && roundTripMs < 1.5 * leastRoundTripMs + 10;
+    const hasRoom = path.unsentBytes === 0 && (bytes <= SMALL_BYTES || roundTripMs < 2 * leastRoundTripMs + 10);
     if (!isWindowKept || !hasRoom || bytes > this.#bytes) return false;
     this.#bytes -= bytes;
     return true;
