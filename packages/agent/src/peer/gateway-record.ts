@@ -1,4 +1,4 @@
-/** The record in which a network's gateway or a service's exit tells all peers what its data plane knows about its site. */
+/** The record in which a host tells all peers what its data plane knows about its site. */
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
 import { hasFeature } from "@arctic/core/access";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";

@@ -22,13 +22,12 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     // A peer that never had a service or a problem writes none.
     return held === undefined && report.newest === "" && report.problems.length === 0 ? undefined : report;
   });
+  // Also before the host is a gateway: its twin must know its addresses from the first packet on.
   keepRecord(peer, clock, GATEWAY_REPORT, (held) => {
-    const { gateway, planned } = peer.dataplane;
+    const { gateway } = peer.dataplane;
     if (gateway === undefined) return held;
-    const isGateway = peer.policy.networks.some(({ peer_ids }) => peer_ids.includes(peer.identity.peerId));
-    const isNeeded = isGateway || planned.some(({ role }) => role === "exit");
     // A deleted record could never be written again, so an empty one stands for none.
-    return isNeeded && gateway !== "unsupported" ? fittedReport(gateway) : held && {};
+    return gateway === "unsupported" ? held && {} : fittedReport(gateway);
   });
 }
 
