@@ -22,6 +22,8 @@ const LONGEST_GAP = 30;
 const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
 /** Without a loss that is proven random, copies stop after this time. */
 const PROOF_LASTS_MS = { probed: 120_000, unanswered: 30_000 } as const;
+/** If fewer packets are missing by more than this, one end has begun to count anew. */
+const MOST_OVERTAKEN = 50;
 const WINDOW = 1_000;
 const BASE_LASTS_MS = 600_000;
 
@@ -178,8 +180,10 @@ export class PathLoss {
   /** A probe may overtake the tunnel's packets. So only those that two answers in a row lack are lost. */
   #countTunnel(missing: number, now: number): void {
     const { last = missing, certain = missing } = this.#missing ?? {};
-    if (Math.min(last, missing) > certain) this.#suspect(now);
-    this.#missing = { last: missing, certain: Math.min(last, missing) };
+    const lacking = Math.min(last, missing);
+    if (lacking > certain) this.#suspect(now);
+    const hasRestarted = lacking < certain - MOST_OVERTAKEN;
+    this.#missing = { last: missing, certain: hasRestarted ? lacking : Math.max(certain, lacking) };
   }
 
   #noteDelay(delayMs: number, now: number): void {
