@@ -73,12 +73,12 @@ export function historyOf(seed: number): History {
   return { seed, setup, steps };
 }
 
-export function setupText({ hosts, hasSameAddresses }: Setup): string {
+export function setupText({ hosts, hasSameAddresses, isLossy }: Setup): string {
   const texts = hosts.map(({ name, configuration, allowHost, hasNamespace }) => {
     const allowed = allowHost === "none" ? "" : `, exit_allow_host ${allowHost}`;
     return `${name} (${configuration}${allowed}${hasNamespace ? "" : ", no namespace"})`;
   });
-  return `${texts.join(", ")}${hasSameAddresses ? "; a and c have the same addresses" : ""}`;
+  return `${texts.join(", ")}${hasSameAddresses ? "; a and c have the same addresses" : ""}${isLossy ? "; c's uplink loses packets" : ""}`;
 }
 
 export function stepText(before: State, { state, event }: Step): string {
@@ -113,7 +113,7 @@ function setupFrom(dice: Dice): Setup {
     const configuration = dice.chance(0.25) ? "blank" : dice.pick(fitting);
     return { name, configuration, allowHost: dice.pick(["none", "none", "real", "real", "mapped"]), hasNamespace };
   });
-  return { hosts, hasSameAddresses: dice.chance(0.25) };
+  return { hosts, hasSameAddresses: dice.chance(0.25), isLossy: dice.chance(0.25) };
 }
 
 function firstState(dice: Dice, setup: Setup): State {

@@ -19,6 +19,8 @@ export interface Setup {
   readonly hosts: readonly Host[];
   /** Whether the LANs of a and c have the same addresses. Both are then always mapped. */
   readonly hasSameAddresses: boolean;
+  /** Whether the uplink of c loses packets, so that c sends copies. */
+  readonly isLossy: boolean;
 }
 
 export interface Host {

@@ -10,6 +10,10 @@ export interface Packet {
   readonly protocol: string;
 }
 
+/** Many of the data plane's own probes, and a few packets of the tunnel. So copies begin, and the answers to our probes still arrive. */
+const LOSS = `iifname "c.wan0" meta l4proto udp @th,96,32 0x2112a442 numgen random mod 10 0 drop
+  iifname "c.wan0" meta l4proto udp @th,64,32 0x04000000 numgen random mod 200 0 drop`;
+
 /** Returns a function that lists the packets since its last call, each kind once. */
 export async function watchWire(sites: Sites, setup: Setup): Promise<() => Promise<Packet[]>> {
   const sets = setup.hosts.flatMap(({ name }) =>
@@ -22,6 +26,7 @@ export async function watchWire(sites: Sites, setup: Setup): Promise<() => Promi
     ({ gateway, name, ip }) => `iifname "${gateway}.wan0" add @${name} { ${ip} saddr . ${ip} daddr . meta l4proto }`,
   );
   const table = `table bridge watch {\n${declarations.join("\n")}\nchain sent {\ntype filter hook prerouting priority 0;
+    ${setup.isLossy ? LOSS : ""}
     ip daddr 10.70.0.0/24 return\nip6 daddr { fd70::/64, fe80::/10, ff00::/8 } return\n${rules.join("\n")}\n}\n}`;
   await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
   return async () => {

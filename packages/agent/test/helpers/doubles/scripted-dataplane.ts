@@ -1,11 +1,12 @@
 import { createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import type { GatewayReport, NetworkPlan, ProbedMachines } from "@arctic/dataplane";
+import type { GatewayReport, NetworkPlan, PathRepair, ProbedMachines } from "@arctic/dataplane";
 
 /** A control socket that answers as a data plane does, and changes no kernel. */
 export interface ScriptedDataplane {
   /** Without one it answers as 0.3 does. */
   report: GatewayReport | undefined;
+  repairs: readonly PathRepair[];
   /** The last ones that the agent sent. */
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
@@ -38,6 +39,7 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
     if (method === "identity") return IDENTITY;
     if (method === "apply") dataplane.plan = params.plan;
     if (method === "apply" || method === "observe") return OBSERVATION;
+    if (method === "repairs") return dataplane.report && dataplane.repairs;
     if (method !== "gateway") return undefined;
     dataplane.twins = params.twins;
     return dataplane.report;
@@ -54,7 +56,7 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
       });
   }).listen(path);
   const dataplane: ScriptedDataplane = {
-    ...{ report, plan: undefined, twins: [] },
+    ...{ report, plan: undefined, twins: [], repairs: [] },
     restart(next) {
       dataplane.report = next;
       for (const socket of sockets) socket.destroy();

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type GatewayReport, networkPlanSchema } from "@arctic/dataplane";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient } from "../../../src/api/client/index.ts";
@@ -55,14 +54,11 @@ describe("gateways' reports", () => {
     for (const at of [HQ, LYON]) networkPlanSchema.parse(cluster.dataplane(at).plan);
   });
 
-  it("return when a host becomes a gateway again", async () => {
-    await operator.putNetwork("hq", { ...hq(), peer_ids: [idOf(HQ)] });
-    await expect.poll(() => accessAt(TWIN)).toBeUndefined();
-    await sleep(1_500);
-    await operator.putNetwork("hq", hq());
+  it("return after a data plane of 0.3 has run in between", async () => {
+    cluster.dataplane(TWIN).restart(undefined);
+    await expect.poll(() => accessAt(HQ)?.networks[0]?.twin_addresses).not.toEqual(["10.1.0.2"]);
+    cluster.dataplane(TWIN).restart(reportWith(ADDRESSES[TWIN] ?? []));
     await expect.poll(() => accessAt(HQ)?.networks[0]?.twin_addresses).toEqual(["10.1.0.2"]);
-    report(TWIN, { probed: { reached: [], missed: ["10.1.0.8"] } });
-    await expect.poll(() => cluster.dataplane(HQ).twins).toMatchObject([{ missed: ["10.1.0.8"] }]);
   });
 
   it("bring a gateway the probes of its twins only, cut to the size of a record", async () => {
@@ -167,6 +163,19 @@ describe("a rule without the proxy", () => {
     await problemOf("direct").toBe("none");
     await unproxiedAt(LYON).toEqual(["tcp/23"]);
   });
+});
+
+it("the report and the metrics show the line's own loss, and the cost of its repair", async () => {
+  const { client } = cluster.at(HQ);
+  const link = async () => (await client.getReport()).links.find(({ peer_id }) => peer_id === idOf(LYON));
+  const repair = { peer_id: idOf(LYON), loss: 0.02, is_repairing: true, copy_bytes: 9_000, copy_bps: 64_000 };
+  cluster.dataplane(HQ).repairs = [repair];
+  await expect.poll(link).toMatchObject({ loss: 0.02, repair_bps: 64_000 });
+  const metrics = await client.getMetrics();
+  expect(metrics).toContain(`arctic_peer_loss_ratio{peer_id="${idOf(LYON)}"} 0.02`);
+  expect(metrics).toContain(`arctic_peer_repair_bytes_total{peer_id="${idOf(LYON)}"} 9000`);
+  cluster.dataplane(HQ).repairs = [{ ...repair, loss: 0, is_repairing: false }];
+  await expect.poll(link).not.toHaveProperty("repair_bps");
 });
 
 it("nothing is allowed through a revoked gateway", async () => {
