@@ -46,8 +46,8 @@ export class PathLoss {
   #ceilingMs = 0;
   #burst: { readonly at: number; calm: number; queued: number; lost: number } | undefined;
   #pause = { until: 0, nextMs: PAUSE_MS.first as number };
-  /** Present while the path is lossy. */
-  #proof: { until: number; calmSince: number } | undefined;
+  /** Present while the path is lossy. It is clean after `calmToGo` more probes without a loss. */
+  #proof: { until: number; calmToGo: number } | undefined;
   /** The tunnel's packets that the far end has not counted: at the last answer, and the most that were certain. */
   #missing: { last: number; certain: number } | undefined;
   #hasResentCalmly = false;
@@ -147,14 +147,13 @@ export class PathLoss {
     // A short queue may overflow between two probes. So one loss proves nothing on a path that has had queues.
     const isProven = burst !== undefined && burst.lost >= (burst.queued > burst.calm / 10 ? 3 : 1);
     if (lost > 0 && (isProven || this.#proof !== undefined)) {
-      this.#proof = { until: now + PROOF_LASTS_MS.probed, calmSince: 0 };
+      const rate = sumOf(this.#answers, (one) => one.lost) / sumOf(this.#answers, (one) => one.sent);
+      const calmToGo = Math.max(CLEAN_AFTER.fewest, Math.min(CLEAN_AFTER.most, CLEAN_AFTER.losses / rate));
+      this.#proof = { until: now + PROOF_LASTS_MS.probed, calmToGo };
       this.#burst = undefined;
     } else if (this.#proof !== undefined) {
-      this.#proof.calmSince += sent;
-      const lossy = this.#answers.slice(0, -this.#proof.calmSince);
-      const rate = sumOf(lossy, (one) => one.lost) / sumOf(lossy, (one) => one.sent) || 0;
-      const needed = Math.max(CLEAN_AFTER.fewest, Math.min(CLEAN_AFTER.most, CLEAN_AFTER.losses / rate));
-      if (this.#proof.calmSince < needed) return;
+      this.#proof.calmToGo -= sent;
+      if (this.#proof.calmToGo > 0) return;
       this.#proof = undefined;
       this.#answers = this.#answers.slice(-CLEAN_AFTER.fewest / 2);
     }
@@ -171,7 +170,7 @@ export class PathLoss {
     this.#burst = undefined;
     // UDP does not pass, so TCP's retransmissions are all that tells of loss. The copies then hide them.
     if (calm + queued === 0 && this.#hasResentCalmly)
-      this.#proof = { until: now + PROOF_LASTS_MS.unanswered, calmSince: 0 };
+      this.#proof = { until: now + PROOF_LASTS_MS.unanswered, calmToGo: CLEAN_AFTER.most };
     const isFruitless = lost === 0 && (queued > calm / 10 || this.#answers.at(-1)?.counts === undefined);
     const pauseMs = isFruitless ? this.#pause.nextMs : 0;
     this.#pause = { until: now + pauseMs, nextMs: Math.min(PAUSE_MS.longest, Math.max(PAUSE_MS.first, 2 * pauseMs)) };
