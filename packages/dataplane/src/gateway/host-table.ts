@@ -40,6 +40,9 @@ export interface HostRuleset {
 
 const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
 
+/** The map that leads a server's answer from another port to its client. */
+export const HOST_CLIENTS = "host_clients";
+
 /** The set of the destinations whose packets have lately run in a circle. */
 export const circledSet = (family: 4 | 6): string => `circled${family}`;
 
@@ -49,7 +52,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   return {
     sets: [
       ...lookups.map(({ set }) => set),
-      ...(ruleset.hasExits ? [requestMap("host_clients", "ipv4_addr")] : []),
+      ...(ruleset.hasExits ? [requestMap(HOST_CLIENTS, "ipv4_addr")] : []),
       ...FAMILIES.map((family) =>
         setOf(circledSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
       ),
@@ -322,7 +325,7 @@ const UDP_ANSWER_CHAINS: readonly Chain[] = [
     name: "udp_asked",
     rules: [
       hook("filter", "postrouting", LAST),
-      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @host_clients { ${REQUEST_KEY} : ct original ip saddr }`,
+      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @${HOST_CLIENTS} { ${REQUEST_KEY} : ct original ip saddr }`,
     ],
   },
   {
@@ -333,7 +336,7 @@ const UDP_ANSWER_CHAINS: readonly Chain[] = [
       `iifname ${VETH_NAME} return`,
       // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
       "meta l4proto udp fib daddr type local socket transparent 0 return",
-      `meta l4proto udp ${ANSWER_KEY} @host_clients ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @host_clients`,
+      `meta l4proto udp ${ANSWER_KEY} @${HOST_CLIENTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
     ],
   },
 ];

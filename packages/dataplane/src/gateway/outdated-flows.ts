@@ -72,11 +72,19 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
   const foreign = new Prefixes(captures.foreign);
+  const legsFor = (request: Tuple): readonly Leg[] =>
+    [atOtherSites(table, request.destination), request.destination].flatMap((destination) => {
+      const verdict = decide(table, { ...request, destination, from: {} }, host);
+      return verdict.type === "carried" ? verdict.legs : [];
+    });
   return (entry) => {
     const { original, reply, zone } = entry;
     // Pegasus ends the TCP connections that it may no longer carry, and their resets need the entry.
     if ((original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) || (zone !== 0 && zone !== VETH_ZONE)) return false;
-    if (entry.isExpected || entry.hasLabel(LABEL.toVeth) || entry.hasLabel(LABEL.ofInterface)) return false;
+    if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
+    // A server has begun it with an answer, so the client's packets are the replies.
+    if (entry.hasLabel(LABEL.toVeth))
+      return isTreatedOtherwise(legsFor(reply), !isSame(original.destination, reply.source));
     // The packet as the host routed it: after destination NAT, and before source NAT.
     const routed = { ...original, destination: reply.source, port: reply.sourcePort };
     const wasCaptured = entry.hasLabel(LABEL.captured);
@@ -84,14 +92,11 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
     if (entry.hasLabel(LABEL.fromVeth)) {
       // Version 0.3 mapped addresses on the host.
       if (!isSame(atThisSite(table, original.destination), original.destination)) return true;
-      const verdicts = [atOtherSites(table, original.destination), original.destination].map((destination) =>
-        decide(table, { ...original, destination, from: {} }, host),
-      );
-      const legs = verdicts.flatMap((verdict) => (verdict.type === "carried" ? verdict.legs : []));
+      const legs = legsFor(original);
       // A server may answer a service's client from another port.
       const request = legs.length === 0 ? decide(table, reply, host) : undefined;
       if (request?.type === "carried" && !request.legs[0].byRules) return false;
-      return legs.every(({ fullyTransparent }) => fullyTransparent === entry.hasLabel(MASQUERADE_LABEL));
+      return isTreatedOtherwise(legs, entry.hasLabel(MASQUERADE_LABEL));
     }
     if (wasCaptured) return decide(table, { ...routed, source: reply.destination }, host).type !== "carried";
     const isBetweenSites =
@@ -101,5 +106,8 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
     return isCaptured(answer) && (isBetweenSites || !entry.hasLabel(LABEL.outside));
   };
 }
+
+const isTreatedOtherwise = (legs: readonly Leg[], wasMasqueraded: boolean): boolean =>
+  legs.every(({ fullyTransparent }) => fullyTransparent === wasMasqueraded);
 
 const isSame = (one: IpAddress, other: IpAddress): boolean => one.value === other.value;

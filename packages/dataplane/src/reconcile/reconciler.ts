@@ -2,6 +2,7 @@ import type { ExitReports } from "../contract/exit-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type DesiredNamespace, type DesiredState, desiredState } from "../gateway/desired-state.ts";
+import { HOST_CLIENTS } from "../gateway/host-table.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { InnerNamespace } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -10,6 +11,7 @@ import type { Counts } from "../nftables/nft.ts";
 import { type Allocations, allocate } from "../planning/allocation.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import { NFT_TABLE } from "../planning/names.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
@@ -74,6 +76,9 @@ export interface KernelReport {
 /** Version 0.2 blocked forwarded packets by XFRM policies of these priorities. */
 const FORMER_POLICIES = ["97", "98"];
 
+/** On a busy host, a packet that is on its way during a change may restore an outdated conntrack entry. */
+const SECOND_LOOK_MS = 1_000;
+
 /** Makes the host's namespace and the inner one match a plan, and reports their state. Call one method at a time. */
 export class Reconciler {
   readonly #options: ReconcilerOptions;
@@ -86,6 +91,7 @@ export class Reconciler {
   /** The plan's rate and the current rate, by link and class. */
   readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
   /** Whether the host changed during the last apply, when changes count as our own. */
+  #secondLook: NodeJS.Timeout | undefined;
   #isOutdated = false;
 
   constructor(options: ReconcilerOptions) {
@@ -133,7 +139,12 @@ export class Reconciler {
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (!desired.needsWayBack) await wayBack.set(false);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
-    if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) await this.#deleteOutdatedFlows(desired);
+    if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
+      await this.#deleteOutdatedFlows(desired);
+      clearTimeout(this.#secondLook);
+      const again = (): void => void this.#deleteOutdatedFlows(this.#last?.desired ?? desired);
+      this.#secondLook = hasTraffic(plan) ? setTimeout(again, SECOND_LOOK_MS).unref() : undefined;
+    }
     this.#isOutdated = hasHostChanged(hostInfo, await this.#host.observe());
     announceAddresses(runner, desired.host, hostInfo);
     const restored = applied.flatMap(({ added, lostTables }) => [
@@ -201,12 +212,15 @@ export class Reconciler {
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */
   async #deleteOutdatedFlows(desired: DesiredState): Promise<void> {
-    const { inner, deleteFlows, log } = this.#options;
+    const { inner, deleteFlows, runner, log } = this.#options;
     const tests = desired.outdatedFlows();
     try {
       const count =
         ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.inPlace));
-      if (count > 0) log.info({ count }, "outdated_flows_deleted");
+      if (count === 0) return;
+      log.info({ count }, "outdated_flows_deleted");
+      // From this map, a server's next answer would restore its outdated entry. Only an exit has it.
+      await runner.run(["nft", "flush", "map", "inet", NFT_TABLE, HOST_CLIENTS]);
     } catch (error) {
       log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");
     }

@@ -56,6 +56,8 @@ test.each([
     entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, MASQUERADE_LABEL]),
     "MASQUERADED",
   ],
+  ["an answer from another port", entry("10.1.0.7 10.2.0.9", [LABEL.toVeth]), "LAN MAPPED"],
+  ["a masqueraded answer", entry("10.1.0.7 10.1.0.1 10.2.0.9 10.1.0.7", [LABEL.toVeth]), "MASQUERADED"],
   ["one that 0.3 has mapped on the host", entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9", [LABEL.fromVeth]), ""],
 ])("the host keeps %s only under the plans that would treat it the same", (_, flow, expected) => {
   expect(keptBy((plan) => stateOf(plan).outdatedFlows().host(flow))).toBe(expected);
