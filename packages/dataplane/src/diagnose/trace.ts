@@ -195,6 +195,8 @@ async function exitHops(
   if (verdict.type !== "carried")
     return [failing("exit", `${verdict.reason}. Change the service, the access rules or this host's exit policy`)];
   const server = verdict.destination;
+  if (verdict.legs[0].byRules && context.host.portForwards.includes(formatAddress(server)))
+    return [unknown("exit", `not tested: this host's NAT decides which ports of ${formatAddress(server)} it forwards`)];
   const exit = context.hasVeth
     ? await exitHop({ ...connection, destination: server }, context)
     : unknown("exit", IN_PLACE);
