@@ -57,11 +57,24 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
     expected.some((outcomes) => outcomeText(now, probe, outcomes[name]) === outcomeText(now, probe, seen[name]));
   // If the server sends first, its gateway takes the client's packets for answers, which it does not masquerade.
   const isMasqueraded = (name: string) => outcomeText(now, probe, expected[0][name]).includes("from the gateway");
-  if (names.length === 2 && names.some(isMasqueraded) && names.every((name) => seen[name]?.at !== undefined))
+  const serverMayBegin = names.length === 2 || (probe.kind === "udp" && isAnswerAllowed(now.state, probe));
+  if (serverMayBegin && names.some(isMasqueraded) && names.every((name) => seen[name]?.at !== undefined))
     return undefined;
   if (accepted.includes(textIn(seen)) || names.every(arrivesAsInSomeOrder)) return undefined;
   return `${probe.name}: between routers ${accepted.join(" OR ")}; through Arctic ${textIn(seen)}`;
 }
+
+/** Whether an answer that is on its way during a change passes as a flow of its own. */
+const isAnswerAllowed = (state: State, { name, from, to: target }: Probe): boolean =>
+  name.startsWith("running") &&
+  permissionsOf(state).some(
+    ({ from: server, to, ports }) =>
+      ports === "all" &&
+      to !== "internet" &&
+      to.network.name === from?.name &&
+      "lan" in target &&
+      server.network.name === target.lan.name,
+  );
 
 function outcomeText(now: Situation, { to, kind }: Probe, { at, source = "", isAnswered }: Outcome = {}): string {
   if (at === undefined) return "nothing arrives";

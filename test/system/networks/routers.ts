@@ -225,6 +225,11 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       'oifname != "arx-0" accept',
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+      // Without its namespace, a gateway carries only what comes from its LANs (docs/dataplane.md).
+      ...(host.hasNamespace ? [] : ['iifname { "lan0", "guest0" } goto from_lan', "drop"]),
+      "goto from_lan",
+    ]),
+    chain("from_lan", "", [
       ...[...entering.map((match) => `ct state new ${match}`), ...outgoing.flatMap((one) => matches(one))].map(accept),
       "drop",
     ]),

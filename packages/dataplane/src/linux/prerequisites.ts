@@ -17,7 +17,7 @@ const NEEDED = [
     name: "CAP_SYS_ADMIN",
     bit: 21,
     without:
-      "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use services, and TFTP needs Transparent Mode",
+      "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use networks or services, it maps no addresses, it passes no traffic on as a hub, and TFTP needs Transparent Mode",
   },
 ] as const;
 
