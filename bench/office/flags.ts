@@ -40,9 +40,9 @@ const OPTIONS = {
   "warm-up": { type: "string", default: "10" },
   /** A row near its target runs again at most this often, while the whole run stays within `minutes`. */
   repeats: { type: "string", default: "2" },
-  minutes: { type: "string", default: "18" },
+  minutes: { type: "string", default: "40" },
   /** Trials run at the same time while their estimated load adds up to at most this many processors. */
-  "side-by-side": { type: "string", default: "1.25" },
+  "side-by-side": { type: "string", default: "0.75" },
   /** Lists the batches, and measures nothing. */
   "dry-run": { type: "boolean", default: false },
   json: { type: "boolean" },
