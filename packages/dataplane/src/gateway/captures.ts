@@ -94,19 +94,27 @@ function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostIn
   const own = table.networks.map(({ real }) => real);
   const [named, outward] = [new Prefixes(foreign), outwardLinks(table, host)];
   const routes = host.routes.filter(({ network, selectors }) => network.prefix > 1 && selectors === undefined);
+  const connected = new Set(connectedNetworksOf(host.links).map(({ network }) => formatCidr(network)));
+  // A wider route by an uplink says as little about these addresses as the default route.
+  const leadsTo = (route: HostRoute, one: Cidr): boolean =>
+    contains(route.network, one) &&
+    (route.network.prefix === one.prefix || !leadsOutward(route, outward) || connected.has(formatCidr(route.network)));
   // A network is mapped because others use its addresses, too. They may be in use at this site.
   const isUnused = (one: Cidr): boolean =>
-    !own.some((real) => overlaps(real, one)) && !routes.some(({ network }) => contains(network, one));
+    !own.some((real) => overlaps(real, one)) && !routes.some((route) => leadsTo(route, one));
   const unmapped = table.access?.unmapped?.flatMap((text) => parseCidr(text) ?? []) ?? [];
   const destinations = [
-    ...[...unmapped, ...table.mapped.map(({ seen }) => seen)].filter(isUnused),
+    ...unmapped.filter(isUnused),
     ...host.routes
       .filter((route) => leadsOutward(route, outward) && named.longestAround(route.network) !== undefined)
       .map(({ network }) => network),
   ];
-  return own.flatMap((source) =>
+  const fromOwn = own.flatMap((source) =>
     destinations.filter(({ family }) => family === source.family).map((destination) => ({ source, destination })),
   );
+  // A packet from another site keeps such a destination if connection tracking cannot follow it.
+  const ownMapped = table.mapped.filter(({ seen }) => !own.some((real) => overlaps(real, seen)));
+  return [...fromOwn, ...ownMapped.map(({ seen }) => ({ source: undefined, destination: seen }))];
 }
 
 /** Whether the host's routing rules send a packet into the veth. A route that only some packets use counts as unused. */
