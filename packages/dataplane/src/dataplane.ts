@@ -245,19 +245,13 @@ export class Dataplane {
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
     this.#pollTunnel();
     const observation = await this.#observationOf(report);
-    this.#options.log.info(
-      {
-        services: plan.services.length,
-        peers: plan.peers.length,
-        active: observation.services.filter((service) => service.state === "active").length,
-      },
-      "plan_applied",
-    );
+    const active = observation.services.filter((service) => service.state === "active").length;
+    this.#options.log.info({ services: plan.services.length, peers: plan.peers.length, active }, "plan_applied");
     return observation;
   }
 
   async #applyKernel(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<KernelReport> {
-    const report = await this.#reconciler.apply(plan, async ({ site, faults }) => {
+    const report = await this.#reconciler.apply(this.#twins.shared.amend(plan), async ({ site, faults }) => {
       const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
       const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
       Object.assign(this.exits, { site, lostServiceIds });
@@ -307,7 +301,8 @@ export class Dataplane {
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
     const allocations = await this.#reconciler.allocationsFor(plan);
     try {
-      await this.#pegasus?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
+      const amended = this.#twins.shared.amend(plan);
+      await this.#pegasus?.apply(pegasusPlanFrom(amended, allocations, this.exits, this.#options));
       this.#pegasusError = undefined;
     } catch (error) {
       this.#pegasusError = `Pegasus did not accept the plan: ${messageOf(error)}`;

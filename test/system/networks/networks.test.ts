@@ -3,7 +3,8 @@ import { missingForWorld } from "../../../packages/dataplane/test/system/support
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { playHistories } from "./run.ts";
 
-const SEED = 13;
+/** It has two gateways that fail over, sites with the same addresses, and the internet. */
+const SEED = 37;
 
 describeUnlessMissing(await missingForWorld(), "networks and rules beside plain routers", () => {
   test("after each step of a history, probes see what they see between fresh routers", async () => {

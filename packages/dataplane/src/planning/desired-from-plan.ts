@@ -1,6 +1,7 @@
 import { without } from "@arctic/core/match";
 import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
+import { hostFactsOf } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { realRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -204,9 +205,12 @@ function rulesetFrom(
   };
 }
 
-function accessOf(table: RouteTable, { lans, port_forwards }: DesiredKernel["site"]): AccessRuleset {
+function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKernel["site"]): AccessRuleset {
   const addressesIn = (texts: readonly string[] = []) => texts.flatMap((text) => parseAddress(text) ?? []);
-  const twins = table.networks.flatMap((one) => addressesIn(one.twins)).map((one) => single(atOtherSites(table, one)));
+  const { isHostAddress } = hostFactsOf({ links });
+  const twins = table.networks
+    .flatMap((one) => addressesIn(one.twins))
+    .flatMap((one) => (isHostAddress(one) ? [] : single(atOtherSites(table, one))));
   const isToInternet = table
     .routes("exit")
     .some(({ service, destination }) => service.byRules && destination?.prefix === 0);

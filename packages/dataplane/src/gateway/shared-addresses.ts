@@ -1,0 +1,39 @@
+import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../addresses/cidr.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
+
+/** A twin's report arrives well within this time. */
+const REMEMBER_MS = 60_000;
+
+/**
+ * A shared address that leaves this gateway has probably moved to its twin. So it counts as the twin's until the twin can have
+ * reported it. Otherwise this gateway would open it meanwhile. Pure.
+ */
+export class SharedAddresses {
+  /** The time to forget each address. Infinite while the host has it. */
+  readonly #untilByAddress = new Map<string, { readonly address: IpAddress; until: number }>();
+  #last: { readonly plan: NetworkPlan; readonly amended: NetworkPlan } | undefined;
+
+  /** Takes the host's present addresses. */
+  note(addresses: readonly IpAddress[], now: number): void {
+    const before = [...this.#untilByAddress.keys()].join();
+    for (const known of this.#untilByAddress.values()) known.until = Math.min(known.until, now + REMEMBER_MS);
+    for (const address of addresses)
+      this.#untilByAddress.set(formatAddress(address), { address, until: Number.POSITIVE_INFINITY });
+    for (const [text, { until }] of this.#untilByAddress) if (until <= now) this.#untilByAddress.delete(text);
+    if (before !== [...this.#untilByAddress.keys()].join()) this.#last = undefined;
+  }
+
+  /** Adds the host's present and recent addresses to those of its twins. The present ones stay its own. */
+  amend(plan: NetworkPlan): NetworkPlan {
+    if (plan.access?.networks.some(({ twin_addresses }) => twin_addresses !== undefined) !== true) return plan;
+    if (this.#last?.plan === plan) return this.#last.amended;
+    const networks = plan.access.networks.map((network) => {
+      const real = parseCidr(network.cidr);
+      if (real === undefined || network.twin_addresses === undefined) return network;
+      const own = [...this.#untilByAddress].flatMap(([text, { address }]) => (isInCidr(real, address) ? text : []));
+      return { ...network, twin_addresses: [...new Set([...network.twin_addresses, ...own])] };
+    });
+    this.#last = { plan, amended: { ...plan, access: { ...plan.access, networks } } };
+    return this.#last.amended;
+  }
+}
