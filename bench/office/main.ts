@@ -33,9 +33,8 @@ const copies = await withTestbeds(async (open) => {
   const opener = openerOf(open, release);
   const pool = new TestbedPool(opener);
   const copy = await prepareCopies(opener, smb.lines, smb.ways);
-  await pool.prepare(planned[0] ?? []);
-  // The copies mostly wait for round trips, so they run beside the first batches.
-  const [copied] = await Promise.all([copy(), run(pool, planned)]);
+  const copied = await copy();
+  await run(pool, planned);
   for (let round = 1; round <= repeats; round += 1) {
     const stages = repeatsWithin(minutes * 60 - process.uptime());
     announce(`repeat ${round}`, stages);
