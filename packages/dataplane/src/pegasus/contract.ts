@@ -2,11 +2,11 @@ import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
 import type { Site } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
+import type { LinkSample } from "../contract/loss-repair.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 import type { RouteTableInput } from "../contract/route-table.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
 import type { OpenRequest, ResetCode } from "./flows/frame.ts";
-import type { LinkSample } from "./metrics/link-samples.ts";
 
 /**
  * The interface of Pegasus to the rest of the data plane. Pegasus accepts captured TCP connections on loopback ports

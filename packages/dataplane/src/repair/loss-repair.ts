@@ -1,10 +1,9 @@
 import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
-import type { PathRepair } from "../contract/loss-repair.ts";
+import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { hook } from "../gateway/way-back.ts";
 import type { Within } from "../linux/namespace.ts";
 import { openPacketLog, type PacketLog, receivePackets } from "../linux/netlink/packet-log.ts";
-import type { LinkSample } from "../pegasus/metrics/link-samples.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE, vxlanName } from "../planning/names.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";

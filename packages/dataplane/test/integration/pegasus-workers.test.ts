@@ -37,6 +37,7 @@ test("Pegasus reports why its workers do not start, until one does", async () =>
       folder,
       packetLog: undefined,
       onExits: () => {},
+      onLinks: () => {},
     },
     former: await FormerWorkers.find(folder, log),
     settings: {} as WorkerPoolOptions["settings"],

@@ -1,9 +1,9 @@
 import type { TLSSocket } from "node:tls";
+import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { Receiver } from "../flows/lane.ts";
 import { RateLimit } from "../flows/rate-limit.ts";
-import type { LinkSample } from "../metrics/link-samples.ts";
 import type { LinkHandlers, PeerLink } from "../peers/network.ts";
 import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
 import { fdOf, readInto } from "./node-internals.ts";

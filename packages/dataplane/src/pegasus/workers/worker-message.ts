@@ -1,8 +1,8 @@
 import * as z from "zod";
+import { linkSampleSchema } from "../../contract/loss-repair.ts";
 import type { PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
-import { linkSampleSchema } from "../metrics/link-samples.ts";
 import { count, loggedFlowSchema, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 
 /**

@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { getCompileCacheDir } from "node:module";
 import { basename, dirname } from "node:path";
 import type { ExitReport } from "../../contract/exit-report.ts";
+import type { LinkSample } from "../../contract/loss-repair.ts";
 import { HUNG, makesProgress, watchForHang } from "../../linux/hangs.ts";
 import { libc } from "../../linux/libc.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
@@ -11,7 +12,6 @@ import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { forceBuffers } from "../link/link-socket.ts";
-import type { LinkSample } from "../metrics/link-samples.ts";
 import type { LoggedFlow, WorkerCounts } from "../metrics/worker-counts.ts";
 import type { WorkerCommand } from "./worker-command.ts";
 import {
