@@ -11,7 +11,6 @@ import type { Counts } from "../nftables/nft.ts";
 import { type Allocations, allocate } from "../planning/allocation.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
-import { NFT_TABLE } from "../planning/names.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
@@ -140,7 +139,8 @@ export class Reconciler {
     if (!desired.needsWayBack) await wayBack.set(false);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
     if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
-      await this.#deleteOutdatedFlows(desired);
+      // From that map, a server's next answer would restore its outdated entry.
+      if ((await this.#deleteOutdatedFlows(desired)) > 0) await this.#host.table.flushMap(HOST_CLIENTS).catch(() => {});
       clearTimeout(this.#secondLook);
       const again = (): void => void this.#deleteOutdatedFlows(this.#last?.desired ?? desired);
       this.#secondLook = hasTraffic(plan) ? setTimeout(again, SECOND_LOOK_MS).unref() : undefined;
@@ -211,18 +211,17 @@ export class Reconciler {
   }
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */
-  async #deleteOutdatedFlows(desired: DesiredState): Promise<void> {
-    const { inner, deleteFlows, runner, log } = this.#options;
+  async #deleteOutdatedFlows(desired: DesiredState): Promise<number> {
+    const { inner, deleteFlows, log } = this.#options;
     const tests = desired.outdatedFlows();
     try {
       const count =
         ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.inPlace));
-      if (count === 0) return;
-      log.info({ count }, "outdated_flows_deleted");
-      // From this map, a server's next answer would restore its outdated entry. Only an exit has it.
-      await runner.run(["nft", "flush", "map", "inet", NFT_TABLE, HOST_CLIENTS]);
+      if (count > 0) log.info({ count }, "outdated_flows_deleted");
+      return count;
     } catch (error) {
       log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");
+      return 0;
     }
   }
 

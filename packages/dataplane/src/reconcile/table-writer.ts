@@ -59,6 +59,13 @@ export class TableWriter {
     return false;
   }
 
+  /** Removes the elements that packets have added to a map, if the table has it. */
+  async flushMap(name: string): Promise<void> {
+    const written = await this.#verifiedTable();
+    if (written?.parts.sets.some((set) => set.name === name) !== true) return;
+    await this.#commit(`flush map inet ${NFT_TABLE} ${name}\n`, written.parts, written.generation);
+  }
+
   isMissing(): boolean {
     return this.mayHaveChanged() && this.#options.generation.hasTable(NFT_TABLE) === false;
   }
