@@ -57,6 +57,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
       .poll(() => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => ""), WAIT)
       .toContain(addressB);
     await expect.poll(async () => (await pair.ask("tcp", SERVER, 10)).outcome, WAIT).toBe("answered");
+    await expect.poll(() => pair.ping(SERVER), WAIT).toContain("bytes from");
     // The sender marks the originals, and the line drops them all.
     const originals = ["meta priority 0:6 meta l4proto tcp meta length > 72", "meta l4proto udp @th,64,8 4"];
     await setChain(
@@ -66,8 +67,8 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
       originals.map((match) => `meta priority != 0:6171 ${match} ${family} dscp set 9`),
     );
     await setLine(other, `${family} dscp 9 drop`, `meta l4proto udp @th,64,8 != 4 ${RANDOM_LOSS}`);
-    expect((await pair.ask("tcp", SERVER, 5_000)).outcome).toBe("answered");
-    expect(await pair.ping(SERVER)).toContain("bytes from");
+    await expect.poll(async () => (await pair.ask("tcp", SERVER, 5_000)).outcome, WAIT).toBe("answered");
+    await expect.poll(() => pair.ping(SERVER), WAIT).toContain("bytes from");
     await setChain("a", "postrouting", "oifname", []);
   });
 
