@@ -261,7 +261,7 @@ export class Dataplane {
     const { hostInfo, desired } = report;
     this.#options.uplinks?.follow(plan, hostInfo);
     this.#twins.follow(desired.routes.networks, hostInfo, this.#options.runner, () => void this.#applyAgain("exits"));
-    if (!this.#queue.isClosed) this.lossRepair?.follow(plan);
+    if (!this.#queue.isClosed) await this.lossRepair?.follow(plan);
     this.#startDhcp(report);
     return report;
   }

@@ -1,4 +1,5 @@
 import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
+import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { hook } from "../gateway/way-back.ts";
@@ -78,9 +79,11 @@ export class LossRepair {
     return this.#table.remove();
   }
 
-  follow({ peers }: NetworkPlan): void {
-    this.#peers = peers;
-    if (this.#timer === undefined && peers.length > 0) this.#tick();
+  /** Resolves when the kernel has no table that the plan does not need. */
+  async follow(plan: NetworkPlan): Promise<void> {
+    this.#peers = hasTraffic(plan) ? plan.peers : [];
+    if (this.#peers.length === 0) await this.stop();
+    else if (this.#timer === undefined) this.#tick();
   }
 
   /** Takes what the workers' links have sent lately. */
@@ -119,7 +122,9 @@ export class LossRepair {
 
   async stop(): Promise<void> {
     clearTimeout(this.#timer);
+    this.#timer = undefined;
     this.#peers = [];
+    this.#pathByAddress.clear();
     this.#copied = new Set();
     this.#sender.close();
     await this.#table.remove();
@@ -178,12 +183,13 @@ export class LossRepair {
     const { lossRepair, uplinks, host, log } = this.#options;
     const isOn = lossRepair !== false && !uplinks.isBackup();
     const lossy = [...this.#pathByAddress].flatMap(([address, { loss }]) => (isOn && loss.needsCopies ? address : []));
-    const packets = lossy.length === 0 ? this.#packets : this.#openLog();
-    if (packets === undefined) return;
+    const packets = lossy.length === 0 ? undefined : this.#openLog();
+    if (packets === undefined && this.#copied.size === 0) return;
     for (const address of new Set([...lossy, ...this.#copied]))
       if (lossy.includes(address) !== this.#copied.has(address))
         log.info({ address }, this.#copied.has(address) ? "loss_repair_ended" : "loss_repair_started");
     this.#copied = new Set(lossy);
+    if (packets === undefined) return void this.#table.remove();
     this.#table.set(copyRules(lossy, host.tunnelPort, packets.group));
     this.#table.repair();
   }

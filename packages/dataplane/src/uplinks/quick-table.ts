@@ -49,10 +49,13 @@ export class QuickTable {
     this.#writing = this.#writing.then(() => this.#write());
   }
 
-  async remove(): Promise<void> {
+  remove(): Promise<void> {
     this.#wanted = "";
-    await this.#writing;
-    await removeTable(this.#access, this.#name);
+    this.#writing = this.#writing.then(() => {
+      this.#written = "";
+      return removeTable(this.#access, this.#name);
+    });
+    return this.#writing;
   }
 
   async #write(): Promise<void> {

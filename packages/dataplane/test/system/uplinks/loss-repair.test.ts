@@ -21,6 +21,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
       `table inet line; delete table inet line; table inet line { chain line { type filter hook ${hook} priority 0; ${rules.map((rule) => `${link} wan0 ${rule};`).join(" ")} }; }`,
     );
   const setLine = (...rules: string[]) => setChain("b", "prerouting", "iifname", rules);
+  const table = () => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => "");
   const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", SERVER);
 
   beforeAll(async () => {
@@ -39,7 +40,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await setLine(RANDOM_LOSS);
     await expect.poll(isRepairing, WAIT).toBe(true);
     await expect.poll(async () => (await repairAt("a"))?.loss, WAIT).toBeGreaterThan(0.02);
-    expect((await repairAt("a"))?.copy_bytes).toBeGreaterThan(0);
+    await expect.poll(async () => (await repairAt("a"))?.copy_bytes, WAIT).toBeGreaterThan(0);
     expect(await repairAt("b")).toMatchObject({ is_repairing: false, copy_bytes: 0 });
     expect(await pair.ping(SERVER)).not.toContain("DUP");
   });
@@ -53,9 +54,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await pair.client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", [addressB], b)], [routed("entry")]));
     const other = family === "ip" ? "meta nfproto ipv6 drop" : "meta nfproto ipv4 drop";
     await setLine(other, RANDOM_LOSS);
-    await expect
-      .poll(() => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => ""), WAIT)
-      .toContain(addressB);
+    await expect.poll(table, WAIT).toContain(addressB);
     await expect.poll(async () => (await pair.ask("tcp", SERVER, 10)).outcome, WAIT).toBe("answered");
     await expect.poll(() => pair.ping(SERVER), WAIT).toContain("bytes from");
     // The sender marks the originals, and the line drops them all.
@@ -72,9 +71,18 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await setChain("a", "postrouting", "oifname", []);
   });
 
+  test("leaves nothing behind without traffic to carry, and begins again", async () => {
+    await setLine(RANDOM_LOSS);
+    await pair.apply([], []);
+    expect(await table()).toBe("");
+    await pair.apply([routed("entry")], [routed("exit")]);
+    await expect.poll(table, WAIT).not.toBe("");
+  });
+
   test("ends when the loss does", async () => {
     await setLine();
     await expect.poll(isRepairing, WAIT).toBe(false);
+    await expect.poll(table, WAIT).toBe("");
     const before = (await repairAt("a"))?.copy_bytes;
     await pair.ping(SERVER);
     expect((await repairAt("a"))?.copy_bytes).toBe(before);
