@@ -66,6 +66,8 @@ const BACKLOGGED_READ_BYTES = 8 * 1024;
  */
 const BULK_BYTES = 64 * 1024;
 const BULK_BYTES_PER_MS = 100;
+/** A message up to this size fits the window of a link that is mostly idle. */
+const SHORT_MESSAGE_BYTES = 4 * 1024;
 /** A burst ends if the flow has had nothing to send for half a round trip, or for this long: its sender has waited for a request. */
 const PAUSE_MS = 30;
 
@@ -75,6 +77,8 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   readonly request: R;
   readonly sendWindow: SendWindow;
   readonly receiveWindow: ReceiveWindow;
+  /** The scheduler's queue that holds the flow. */
+  waitsIn: Set<MuxFlow> | undefined;
   readonly #mux: FlowMux;
   #handler: FlowHandler | undefined;
   #queue: PooledBuffer[] = [];
@@ -143,6 +147,11 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
    */
   get isBulk(): boolean {
     return this.#isKnownToPeer && this.#burstBytes + this.#queuedBytes > BULK_BYTES;
+  }
+
+  /** Whether the flow may use a message channel. Its first bytes must stay behind its OPEN or ACCEPT. */
+  get hasShortMessage(): boolean {
+    return this.#isKnownToPeer && this.#sentBytes > 0 && this.#burstBytes + this.#queuedBytes <= SHORT_MESSAGE_BYTES;
   }
 
   get sentBytes(): number {

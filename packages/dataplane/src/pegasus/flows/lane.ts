@@ -1,21 +1,30 @@
 import { Channel, type ChannelOptions, type Link } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { encodeReturn } from "./frame.ts";
-import type { MuxChannel } from "./scheduler.ts";
+import type { ChannelRole, MuxChannel } from "./scheduler.ts";
 
 /** A link between two hosts, as a session sees it. */
 export interface SessionLink extends Link {
   /** Of the link protocol. */
-  readonly version: 2 | 3;
+  readonly version: 2 | 3 | 4;
+  /** Whether it has lost a packet in either direction. */
+  readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;
   /** The most bytes to write at once. */
   readonly writeBytes: number;
-  /** Called if the link belongs to the first channel. */
+  /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
 }
 
 /** Receives bytes from a link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
 export type Receiver = (chunk: Buffer) => void;
+
+/** The channels before this one are the first, and one for bulk data on each line. */
+export const FIRST_MESSAGE_CHANNEL = 8;
+export const MAX_CHANNELS = 16;
+
+export const roleOf = (channel: number): ChannelRole =>
+  channel === 0 ? "first" : channel < FIRST_MESSAGE_CHANNEL ? "bulk" : "messages";
 
 /** A line counts as silent after this time and three round trips. BBR pauses for almost as long when it measures the path. */
 const SILENT_MS = 200;
@@ -32,7 +41,7 @@ const PADDING = encodeReturn(0);
 /** A channel, and what carries it at present: a link of its own, another lane, or nothing. */
 export class Lane implements MuxChannel {
   readonly channel: Channel;
-  readonly #number: number;
+  readonly role: ChannelRole;
   readonly #clock: Clock;
   link: SessionLink | undefined;
   carrier: Lane | undefined;
@@ -45,14 +54,14 @@ export class Lane implements MuxChannel {
   heardAt = Number.NEGATIVE_INFINITY;
 
   constructor(number: number, options: ChannelOptions) {
-    this.#number = number;
+    this.role = roleOf(number);
     this.#clock = options.clock;
     this.channel = new Channel(options);
   }
 
   /** The first lane takes new data also while it is carried, because control frames have no other way. */
   get isUp(): boolean {
-    return this.#number === 0 ? this.channel.link !== undefined : this.link !== undefined && !this.isSlow;
+    return this.role === "first" ? this.channel.link !== undefined : this.link !== undefined && !this.isSlow;
   }
 
   get isReady(): boolean {
@@ -73,8 +82,8 @@ export class Lane implements MuxChannel {
 
   /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */
   warmUp(): void {
-    const isCold = this.#number > 0 && this.channel.written < WARM_UP_BYTES;
-    if (!isCold || !this.isReady || this.link?.version !== 3 || this.baseRoundTripMs < LONG_PATH_MS) return;
+    const isCold = this.role === "bulk" && this.channel.written < WARM_UP_BYTES;
+    if (!isCold || !this.isReady || this.link?.version === 2 || this.baseRoundTripMs < LONG_PATH_MS) return;
     const room = Math.min(this.writeBytes, WARM_UP_BYTES - this.channel.written);
     const bytes = Math.ceil(room / PADDING.length) * PADDING.length;
     this.write([Buffer.alloc(bytes, PADDING)], bytes);
@@ -94,7 +103,7 @@ export class Lane implements MuxChannel {
   join(link: SessionLink, received: number): void {
     this.leave("another link took its place");
     this.link = link;
-    if (this.#number === 0) link.carrySmallFlows?.();
+    if (this.role !== "bulk") link.carrySmallFlows?.();
     this.baseRoundTripMs = Number.POSITIVE_INFINITY;
     this.measure();
     this.heardAt = this.#clock.nowMs();

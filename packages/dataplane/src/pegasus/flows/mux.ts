@@ -87,12 +87,16 @@ export class Mux {
     return this.#queuedBytes;
   }
 
-  /** Adds a channel. The first one carries everything but bulk data. */
   add(channel: MuxChannel): void {
     this.#scheduler.add(channel);
   }
 
-  /** Makes all flows share a pool of credit, as version 3 of the protocol does. Call it before the first flow. */
+  /** The number of flows that have sent a short message since the last call. */
+  takeMessageSenders(): number {
+    return this.#scheduler.takeMessageSenders();
+  }
+
+  /** Makes all flows share a pool of credit, as the protocol does from version 3 on. Call it before the first flow. */
   usePool(): void {
     this.#pool.start();
   }
@@ -162,7 +166,7 @@ export class Mux {
     this.#scheduler.resume(channel);
   }
 
-  /** Moves waiting flows to other channels after one has lost its link. */
+  /** Moves waiting flows to other channels after one has got or lost its link. */
   reschedule(): void {
     this.#scheduler.wakeAll();
   }

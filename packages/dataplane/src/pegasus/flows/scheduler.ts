@@ -5,11 +5,15 @@ import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "./frame.ts";
 
 /**
  * Decides what each channel of a session sends next. The first channel carries control frames and small flows, so that bulk
- * data does not delay them. Each other channel takes the next frame of a bulk flow when it is ready. Flows take turns.
+ * data does not delay them. A bulk channel takes the next frame of a bulk flow when it is ready. Message channels share out the
+ * flows that send short messages, so that a lost packet stalls only a few of them. Flows take turns.
  */
+
+export type ChannelRole = "first" | "bulk" | "messages";
 
 /** A byte stream under a mux. */
 export interface MuxChannel {
+  readonly role: ChannelRole;
   /** Whether the channel's link takes new data. */
   readonly isUp: boolean;
   /** Whether the channel accepts a write now. When it becomes ready again, its owner calls {@link Scheduler.resume}. */
@@ -31,14 +35,18 @@ export interface SchedulerOptions {
 
 /** The most control frames that may wait to be sent: several for each flow. */
 export const MAX_CONTROL_FRAMES = 262_144;
+const MOST_COUNTED_SENDERS = 64;
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
   #first: MuxChannel | undefined;
   readonly #bulkChannels: MuxChannel[] = [];
-  /** The flows that may have data to send on the first channel, and those for the bulk channels. */
-  readonly #smallFlows = new Set<MuxFlow>();
+  /** The message channels that are up. */
+  #messageChannels: MuxChannel[] = [];
+  /** The flows that may have data to send on each channel. The bulk channels share one queue. */
+  readonly #queueByChannel = new Map<MuxChannel, Set<MuxFlow>>();
   readonly #bulkFlows = new Set<MuxFlow>();
+  readonly #messageSenders = new Set<number>();
   /** Channels with a scheduled write. */
   readonly #deferred = new Set<MuxChannel>();
   /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
@@ -52,8 +60,16 @@ export class Scheduler {
   }
 
   add(channel: MuxChannel): void {
-    if (this.#first === undefined) this.#first = channel;
-    else this.#bulkChannels.push(channel);
+    if (channel.role === "first") this.#first = channel;
+    if (channel.role === "bulk") this.#bulkChannels.push(channel);
+    this.#queueByChannel.set(channel, channel.role === "bulk" ? this.#bulkFlows : new Set());
+  }
+
+  /** The number of flows that have sent a short message since the last call. */
+  takeMessageSenders(): number {
+    const { size } = this.#messageSenders;
+    this.#messageSenders.clear();
+    return size;
   }
 
   /** Sends the data that waits for a channel that has become ready again. */
@@ -65,13 +81,13 @@ export class Scheduler {
 
   /** Looks at all waiting flows again, because there is more credit or the channels have changed. */
   wakeAll(): void {
-    for (const flow of [...this.#smallFlows, ...this.#bulkFlows]) this.wake(flow);
+    this.#messageChannels = [...this.#queueByChannel.keys()].filter(({ role, isUp }) => role === "messages" && isUp);
+    for (const flow of [...new Set(this.#queueByChannel.values())].flatMap((queue) => [...queue])) this.wake(flow);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#smallFlows.clear();
-    this.#bulkFlows.clear();
+    for (const queue of this.#queueByChannel.values()) queue.clear();
   }
 
   /** The client's first data has often arrived by the next turn. It then leaves in the same write. */
@@ -81,24 +97,35 @@ export class Scheduler {
 
   wake(flow: MuxFlow): void {
     if (flow.sendableBytes === 0 && !flow.isFinDue) return;
-    if (this.#enqueue(flow) === this.#bulkFlows) this.#scheduleBulk();
-    else this.#schedule(this.#first);
+    const channel = this.#enqueue(flow);
+    if (channel === "bulk") this.#scheduleBulk();
+    else this.#schedule(channel);
   }
 
-  /** Queues the flow for the channels that may carry it now. Returns that queue. */
-  #enqueue(flow: MuxFlow): Set<MuxFlow> {
-    const isBulk = flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp);
-    const [queue, other] = isBulk ? [this.#bulkFlows, this.#smallFlows] : [this.#smallFlows, this.#bulkFlows];
-    other.delete(flow);
-    return queue.add(flow);
+  /** Queues the flow for the channel that should carry it now, and returns that. */
+  #enqueue(flow: MuxFlow): MuxChannel | "bulk" | undefined {
+    const channel = this.#channelFor(flow);
+    const queue = channel === "bulk" ? this.#bulkFlows : channel && this.#queueOf(channel);
+    if (queue !== flow.waitsIn) this.dequeue(flow);
+    flow.waitsIn = queue?.add(flow);
+    return channel;
+  }
+
+  #channelFor(flow: MuxFlow): MuxChannel | "bulk" | undefined {
+    if (flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp)) return "bulk";
+    if (!flow.hasShortMessage) return this.#first;
+    if (this.#messageSenders.size < MOST_COUNTED_SENDERS) this.#messageSenders.add(flow.id);
+    // A flow stays on its channel: there its next packet reveals the loss of the one before.
+    const channels = this.#messageChannels;
+    return channels.length === 0 ? this.#first : channels[flow.id % channels.length];
   }
 
   dequeue(flow: MuxFlow): void {
-    this.#smallFlows.delete(flow);
-    this.#bulkFlows.delete(flow);
+    flow.waitsIn?.delete(flow);
+    flow.waitsIn = undefined;
   }
 
-  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
+  /** Schedules a write on the ready bulk  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
   #scheduleBulk(): void {
     if (this.#bulkFlows.size === 0) return;
     let best: MuxChannel | undefined;
@@ -171,23 +198,24 @@ export class Scheduler {
     // others.
     for (const flow of flows) {
       if (bytes >= most) break;
-      const credit = this.#options.pool.available(channel !== this.#first);
+      const credit = this.#options.pool.available(channel.role === "bulk");
       if (credit === 0 && !flow.isFinDue) continue;
-      flows.delete(flow);
+      this.dequeue(flow);
       bytes += this.#takeTurn(flow, Math.min(credit, most - bytes), pieces, borrowed);
       served.add(flow);
     }
     if (bytes === 0) return;
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
-    for (const flow of served) flow.notifyWritable();
-    // A flow may have changed its queue.
-    if (channel !== this.#first && this.#smallFlows.size > 0) this.#schedule(this.#first);
+    for (const flow of served) {
+      flow.notifyWritable();
+      if (flow.waitsIn !== undefined && flow.waitsIn !== flows) this.wake(flow);
+    }
     this.#scheduleBulk();
   }
 
   #queueOf(channel: MuxChannel): Set<MuxFlow> {
-    return channel === this.#first ? this.#smallFlows : this.#bulkFlows;
+    return this.#queueByChannel.get(channel) ?? this.#bulkFlows;
   }
 
   #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {

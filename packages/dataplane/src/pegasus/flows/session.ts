@@ -1,15 +1,15 @@
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { ProtocolError } from "./frame.ts";
-import { Lane, type Receiver, type SessionLink } from "./lane.ts";
+import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type Receiver, type SessionLink } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
 
 /**
  * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of
  * its links, so an outage pauses the flows and does not end them.
  *
- * The first channel is for small requests, and each other one carries bulk data over a line of its own. If there are several
- * lines, a link that falls silent is closed at once, and another line carries its channel until it has a link again.
+ * The first channel is for small requests, and each bulk channel has a line of its own. If there are several lines, a
+ * link that falls silent is closed at once, and another line carries its channel until it has a link again.
  */
 
 export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "lostServiceIds"> {
@@ -18,11 +18,11 @@ export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "
   readonly clock: Clock;
   /** Whether the session will stay open for long, so that it pays to warm its links up. */
   readonly isKept?: boolean;
+  /** Called if many flows send short messages over a lossy path, with the number of message channels that they need. */
+  readonly onCrowded?: (channels: number) => void;
   readonly onClosed: (reason: string) => void;
 }
 
-/** The number of channels in a session. */
-export const MAX_CHANNELS = 8;
 /** A session ends after this time without a link. */
 export const RESUME_TIMEOUT_MS = 10 * 60_000;
 const MEASURE_EVERY_MS = 200;
@@ -33,12 +33,18 @@ const WATCH_MS = 20;
 const SECOND_LINE_GRACE_MS = 1000;
 /** Bulk data avoids a line whose round trip is longer than this and twice the best line's. */
 const SLOW_LINE_MS = 100;
+/** A loss on a shorter path is repaired before the next flow's message is sent. */
+const SHORT_PATH_MS = 3;
+const SENDERS_PER_CHANNEL = 3;
 
 export class Session {
   readonly id: string;
   readonly mux: Mux;
   readonly #options: SessionOptions;
-  readonly #lanes: readonly Lane[];
+  /** By number. A channel gets its lane when it is first used. */
+  readonly #laneByNumber = new Map<number, Lane>();
+  #lanes: readonly Lane[] = [];
+  readonly #first: Lane;
   #version: SessionLink["version"] | undefined;
   /** From when on silent links are closed. Undefined if the session has never had a second line. */
   #watchedFrom: number | undefined;
@@ -63,13 +69,16 @@ export class Session {
         this.#lostServiceIds = serviceIds;
       },
     });
-    this.#lanes = Array.from({ length: MAX_CHANNELS }, (_, at) => this.#newLane(at));
+    this.#first = this.#lane(0);
     this.#startResumeTimeout();
   }
 
   /** Round-trip time of the longest path in use; 0 before the first link. */
   get roundTripMs(): number {
-    if (this.#options.clock.nowMs() - this.#measuredAt > MEASURE_EVERY_MS) this.#measure();
+    if (this.#options.clock.nowMs() - this.#measuredAt > MEASURE_EVERY_MS) {
+      this.#measure();
+      this.#reportCrowd();
+    }
     return this.#roundTripMs;
   }
 
@@ -85,7 +94,7 @@ export class Session {
 
   /** Whether flows can send at once, because something carries the first channel. */
   get isUp(): boolean {
-    return this.#lanes[0]?.isUp === true;
+    return this.#first.isUp;
   }
 
   get hasLink(): boolean {
@@ -115,7 +124,7 @@ export class Session {
     this.#guarded(() => lane.join(link, received));
     this.#cancelEnd?.();
     this.#cancelEnd = undefined;
-    if (at > 1 && this.#version === 3 && this.#watchedFrom === undefined) this.#beginWatching();
+    if (at > 1 && lane.role === "bulk" && this.#version !== 2 && this.#watchedFrom === undefined) this.#beginWatching();
     this.#rearrange();
     const receive: Receiver =
       this.#version === 2
@@ -150,7 +159,7 @@ export class Session {
   #begin(version: SessionLink["version"]): void {
     this.#version = version;
     if (version === 2) return;
-    for (const [at, { channel }] of this.#lanes.entries()) channel.number = at;
+    for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
     this.mux.usePool();
     const returnCredit = (): void => {
       this.#cancelReturn = this.#options.clock.after(RETURN_CREDIT_EVERY_MS, returnCredit);
@@ -186,7 +195,7 @@ export class Session {
     for (const lane of this.#lanes) {
       if (lane.link === undefined || !isSilent(lane)) continue;
       lane.measure();
-      const hasOther = this.#lanes.some((other, at) => at > 0 && other !== lane && other.link && !isSilent(other));
+      const hasOther = this.#lanes.some((one) => one.role === "bulk" && one !== lane && one.link && !isSilent(one));
       if (hasOther && isSilent(lane)) this.#drop(lane, "its line fell silent");
     }
   }
@@ -214,7 +223,7 @@ export class Session {
     this.#measuredAt = this.#options.clock.nowMs();
     const linked = this.#lanes.filter(({ link }) => link !== undefined);
     for (const lane of linked) lane.measure();
-    const bulk = linked.filter((lane) => lane !== this.#lanes[0]).sort((a, b) => a.baseRoundTripMs - b.baseRoundTripMs);
+    const bulk = linked.filter(({ role }) => role === "bulk").sort((a, b) => a.baseRoundTripMs - b.baseRoundTripMs);
     const [best] = bulk;
     for (const lane of bulk) lane.isSlow = lane.baseRoundTripMs > SLOW_LINE_MS + 2 * (best?.baseRoundTripMs ?? 0);
     const used = linked
@@ -222,6 +231,16 @@ export class Session {
       .map(({ baseRoundTripMs, roundTripMs }) => (baseRoundTripMs + roundTripMs) / 2);
     if (used.length > 0) this.#roundTripMs = Math.max(...used);
     return best;
+  }
+
+  #reportCrowd(): void {
+    const { onCrowded, clock } = this.#options;
+    const wanted = Math.floor(this.mux.takeMessageSenders() / SENDERS_PER_CHANNEL);
+    const had = this.#lanes.filter(({ role }) => role === "messages").length;
+    const channels = Math.min(wanted, MAX_CHANNELS - FIRST_MESSAGE_CHANNEL);
+    if (onCrowded === undefined || this.#version !== 4 || channels <= Math.max(1, had)) return;
+    if (this.#first.baseRoundTripMs >= SHORT_PATH_MS && this.#first.link?.hasLostPackets === true)
+      clock.after(0, () => this.#isClosed || onCrowded(channels));
   }
 
   #startResumeTimeout(): void {
@@ -242,11 +261,13 @@ export class Session {
   }
 
   #receiveSegment(by: Lane, channel: number, offset: number, bytes: Buffer): void {
-    const lane = this.#lanes[channel];
-    if (lane === undefined) throw new ProtocolError(`a segment names channel ${channel}`);
+    if (channel >= MAX_CHANNELS) throw new ProtocolError(`a segment names channel ${channel}`);
+    const lane = this.#lane(channel);
     // The other side has given up the channel's own link, and its reset was lost with the line.
     if (lane !== by && lane.link !== undefined && by.heardAt - lane.heardAt > lane.patienceMs)
       this.#drop(lane, "its line fell silent");
+    // Its acknowledgements need a way, too.
+    if (lane.channel.link === undefined && this.#watchedFrom !== undefined) this.#rearrange();
     if (!this.#isClosed) lane.channel.receive(bytes, offset);
   }
 
@@ -261,13 +282,16 @@ export class Session {
       },
       onWaiting: () => this.#watchSoon(),
     });
+    if (this.#version !== undefined && this.#version !== 2) lane.channel.number = at;
+    if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(WATCH_MS);
+    this.#laneByNumber.set(at, lane);
+    this.#lanes = [...this.#lanes, lane];
     this.mux.add(lane);
     return lane;
   }
 
   #lane(at: number): Lane {
-    const lane = this.#lanes[at];
-    if (lane === undefined) throw new RangeError(`there is no channel ${at}`);
-    return lane;
+    if (at >= MAX_CHANNELS) throw new RangeError(`there is no channel ${at}`);
+    return this.#laneByNumber.get(at) ?? this.#newLane(at);
   }
 }

@@ -7,9 +7,9 @@ import { KEEP_ALIVE_MS, PegasusLink } from "./link.ts";
 
 /** The newest version first. */
 export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
-  link: ["arctic-pegasus/3", "arctic-pegasus/2"],
-  reverse: ["arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
-  line: ["arctic-pegasus-line/3"],
+  link: ["arctic-pegasus/4", "arctic-pegasus/3", "arctic-pegasus/2"],
+  reverse: ["arctic-pegasus-reverse/4", "arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
+  line: ["arctic-pegasus-line/4", "arctic-pegasus-line/3"],
 };
 
 /** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */

@@ -53,7 +53,7 @@ export interface LinkOptions extends LinkHandlers {
 
 export class PegasusLink implements PeerLink {
   readonly fingerprint: string;
-  readonly version: 2 | 3;
+  readonly version: PeerLink["version"];
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
@@ -81,7 +81,7 @@ export class PegasusLink implements PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
-    this.version = String(options.socket.alpnProtocol).endsWith("/2") ? 2 : 3;
+    this.version = ([2, 3] as const).find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`)) ?? 4;
     this.localAddress = withoutMapping(options.socket.localAddress);
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;
@@ -97,6 +97,11 @@ export class PegasusLink implements PeerLink {
 
   get segments(): PathMeasure["segments"] {
     return measurePath(this.#socket)?.segments ?? { sent: 0, resent: 0 };
+  }
+
+  get hasLostPackets(): boolean {
+    const path = measurePath(this.#socket);
+    return path !== undefined && path.segments.resent + path.receivedOutOfOrder > 0;
   }
 
   /** The most bytes to write now. What waits in the kernel delays all flows that come after it. */

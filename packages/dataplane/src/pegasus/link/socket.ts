@@ -191,6 +191,8 @@ export interface PathMeasure extends PathSample {
   /** The time since the last data was sent, and the retransmission timeout. */
   readonly silentMs: number;
   readonly timeoutMs: number;
+  /** The packets that have arrived behind a gap. */
+  readonly receivedOutOfOrder: number;
   /** The segments that were sent, and how many of them were sent again. */
   readonly segments: { readonly sent: number; readonly resent: number };
 }
@@ -212,6 +214,7 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
     segmentBytes: info.readUInt32LE(MSS_AT),
     silentMs: info.readUInt32LE(LAST_SENT_AT),
     timeoutMs: info.readUInt32LE(RTO_AT) / 1000,
+    receivedOutOfOrder: info.readUInt32LE(OUT_OF_ORDER_AT),
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
 }
@@ -220,7 +223,7 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
 const FEWEST_PACKETS = 30;
 
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
-const info = Buffer.alloc(168);
+const info = Buffer.alloc(228);
 const infoLength = Buffer.alloc(4);
 const RTO_AT = 8;
 const MSS_AT = 16;
@@ -234,6 +237,7 @@ const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
 const DELIVERY_AT = 160;
+const OUT_OF_ORDER_AT = 224;
 
 const AF_INET = 2;
 const AF_INET6 = 10;

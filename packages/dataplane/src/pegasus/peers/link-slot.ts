@@ -1,4 +1,5 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
+import { FIRST_MESSAGE_CHANNEL, roleOf } from "../flows/lane.ts";
 import type { Dialled } from "./dial.ts";
 import type { PeerLink } from "./network.ts";
 
@@ -21,6 +22,9 @@ export const isReplaceable = (slot: Slot): boolean =>
 
 export const isDown = (slot: Slot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
 
+export const hasLink = (slot: Slot | undefined, link: PeerLink): boolean =>
+  (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
+
 /** The peer, with the address that answered last in front. */
 export function withAddressFirst(peer: PegasusPeer, first: string | undefined): PegasusPeer {
   if (first === undefined || !peer.addresses.includes(first)) return peer;
@@ -33,16 +37,19 @@ export function endSlot(slot: Slot | undefined, reason: string): void {
 }
 
 /**
- * The uplink of each channel. The first channel takes the best one. Each uplink keeps its channel for bulk data, or gets the
- * lowest one that is free.
+ * The uplink of each channel. The first channel and the message channels take the best one. Each uplink keeps its channel for
+ * bulk data, or gets the lowest one that is free.
  * @param isTaken whether a link of the peer's own uplinks uses the channel.
  */
 export function assignUplinks(
   before: readonly (PegasusUplink | undefined)[],
   uplinks: readonly PegasusUplink[],
+  messageChannels: number,
   isTaken: (at: number) => boolean,
 ): (PegasusUplink | undefined)[] {
-  const assigned = before.map((old, at) => (at === 0 ? uplinks[0] : uplinks.find((one) => isSameUplink(one, old))));
+  const assigned = before
+    .slice(0, FIRST_MESSAGE_CHANNEL)
+    .map((old, at) => (at === 0 ? uplinks[0] : uplinks.find((one) => isSameUplink(one, old))));
   for (const uplink of uplinks) {
     if (assigned.includes(uplink, 1)) continue;
     const at = assigned.findIndex(
@@ -50,7 +57,10 @@ export function assignUplinks(
     );
     if (at > 0) assigned[at] = uplink;
   }
-  return assigned;
+  return [
+    ...assigned,
+    ...before.slice(FIRST_MESSAGE_CHANNEL).map((_, at) => (at < messageChannels ? uplinks[0] : undefined)),
+  ];
 }
 
 /**
@@ -64,9 +74,11 @@ export function twinsOf(
 ): number[] {
   const remoteOf = (slot: Slot | undefined) => (slot?.state === "up" ? slot.link.remoteAddress : undefined);
   const remote = remoteOf(slots[fresh]);
-  const twins = [...slots.keys()].filter((at) => at > 0 && remote !== undefined && remoteOf(slots[at]) === remote);
+  const twins = [...slots.keys()].filter(
+    (at) => roleOf(at) === "bulk" && remote !== undefined && remoteOf(slots[at]) === remote,
+  );
   const offered = twins.filter((at) => uplinkBySlot[at] === undefined);
-  return fresh === 0 ? [] : offered.filter((at) => at !== fresh || twins.length > offered.length);
+  return roleOf(fresh) !== "bulk" ? [] : offered.filter((at) => at !== fresh || twins.length > offered.length);
 }
 
 export function pathOf(slots: readonly Slot[]): PegasusCounters["links"][number]["path"] {

@@ -1,14 +1,15 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import { ProtocolError } from "../flows/frame.ts";
-import type { Receiver } from "../flows/lane.ts";
+import { MAX_CHANNELS, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
-import { MAX_CHANNELS, Session } from "../flows/session.ts";
+import { Session } from "../flows/session.ts";
 import { type Attempt, type Dialled, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
   endSlot,
+  hasLink,
   isDown,
   isReplaceable,
   isSameUplink,
@@ -18,13 +19,14 @@ import {
   twinsOf,
   withAddressFirst,
 } from "./link-slot.ts";
+import { MuxWaiters } from "./mux-waiters.ts";
 import { type Connection, type DialError, isDialError, type Network, type PeerLink } from "./network.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
 
 /**
- * The session with one peer, and its links: one for small requests, and one for bulk data on each line. The first link is
- * dialled alone, and a lost one is dialled again. If the peer dials reverse links, they are used like dialled ones. A link over
+ * The session with one peer, and its links: one for small requests, one for bulk data on each line, and on a lossy path some for
+ * short messages. The first link is dialled alone, and a lost one is dialled again. If the peer dials reverse links, they are used like dialled ones. A link over
  * a relay is replaced as soon as a direct one opens.
  */
 
@@ -68,9 +70,10 @@ export class PeerLinks {
   /** The line that each channel dials from. A channel without one takes only links from the peer's own uplinks. */
   #uplinkBySlot: readonly (PegasusUplink | undefined)[] = this.#slots.map(() => undefined);
   readonly #failuresBySlot: number[] = [];
-  /** The callers of {@link whenUp}. Each function removes itself when it is called. */
-  readonly #waiting = new Set<(mux: Mux | undefined) => void>();
-  /** A reverse link that no channel needs yet. */
+  /** How many message channels the session has asked for. They stay until it ends. */
+  #messageChannels = 0;
+  readonly #waiting: MuxWaiters;
+  /** A reverse link that no  /** A reverse link that no channel needs yet. */
   #reserve: Connection | undefined;
   /** The address that answered last. */
   #address: string | undefined;
@@ -86,6 +89,7 @@ export class PeerLinks {
     this.#peer = peer;
     this.#options = options;
     this.#clock = options.network.clock;
+    this.#waiting = new MuxWaiters(this.#clock);
     this.#renewal = new Renewal({
       clock: this.#clock,
       dial: (done) => this.#dialBetter(done),
@@ -142,7 +146,8 @@ export class PeerLinks {
     this.#uplinks = uplinks.length === 0 ? [ROUTED] : uplinks;
     // Version 2 cannot move data away from a dead line, so it uses only the best one.
     const used = this.#session.version === 2 ? this.#uplinks.slice(0, 1) : this.#uplinks;
-    this.#uplinkBySlot = assignUplinks(before, used, (at) => this.#slots[at]?.state !== "unused");
+    const isTaken = (at: number) => this.#slots[at]?.state !== "unused";
+    this.#uplinkBySlot = assignUplinks(before, used, this.#messageChannels, isTaken);
     for (const [at, uplink] of this.#uplinkBySlot.entries())
       if (!isSameUplink(uplink, before[at])) this.#closeSlot(at, "its line is no longer used");
     this.#dialMissing();
@@ -174,22 +179,16 @@ export class PeerLinks {
   /** Whether no flow needs the links, and this host can open them again by itself. Version 2 would dial back at once. */
   get isIdle(): boolean {
     const isOwn = (slot: Slot) => slot.state === "up" && slot.dialled.address !== undefined;
-    return this.#session.version === 3 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
+    return this.#session.version !== 2 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
   }
 
   /** Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves. */
   whenUp(waitMs: number, take: (mux: Mux | undefined) => void): void {
-    const { mux } = this;
-    if (mux !== undefined) {
-      take(mux);
-      return;
+    if (this.mux !== undefined) take(this.mux);
+    else {
+      this.#waiting.add(waitMs, take);
+      this.#wake(0, WAKE_MS);
     }
-    const answer = (result: Mux | undefined): void => {
-      cancel();
-      if (this.#waiting.delete(answer)) take(result);
-    };
-    const cancel = this.#clock.after(waitMs, () => answer(undefined));
-    this.#waiting.add(answer);
     this.#wake(0, WAKE_MS);
   }
 
@@ -209,19 +208,24 @@ export class PeerLinks {
     this.#isClosed = true;
     this.#renewal.stop();
     this.#reserve?.close();
-    for (const answer of [...this.#waiting]) answer(undefined);
+    this.#waiting.answer(undefined);
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
     this.#session.close(reason);
   }
 
   #newSession(): Session {
     this.#hasJoined = false;
+    this.#messageChannels = 0;
     return new Session({
       id: this.#options.network.randomId(SESSION_ID_BYTES),
       clock: this.#clock,
       memory: this.#options.memory,
       isKept: this.#options.isKept === true,
       onGoaway: () => this.#options.onGoaway?.(),
+      onCrowded: (channels) => {
+        this.#messageChannels = Math.max(this.#messageChannels, channels);
+        this.useUplinks(this.#uplinks);
+      },
       onClosed: (reason) => this.#replaceSession(reason),
     });
   }
@@ -270,8 +274,9 @@ export class PeerLinks {
   /** Uses a connection for the channel that needs it most. Returns false if none does. */
   #use(dialled: Dialled): boolean {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
-    const isFree = ({ state }: Slot, at: number) => state === "unused" && this.#uplinkBySlot[at] === undefined;
-    const isLine = dialled.connection.kind === "line" && this.#hasJoined && this.#session.version === 3;
+    const isFree = ({ state }: Slot, at: number) =>
+      state === "unused" && !this.#uplinkBySlot[at] && roleOf(at) === "bulk";
+    const isLine = dialled.connection.kind === "line" && this.#hasJoined && this.#session.version !== 2;
     const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
@@ -310,7 +315,7 @@ export class PeerLinks {
         cancelTimeout();
         session.lose(link);
         const meaning = hasReplied ? reason : "it closed the link; it does not know this host's certificate (yet)";
-        if (this.#isLinkOf(at, link)) this.#sleep(at, `${dialled.connection.where}: ${meaning}`);
+        if (hasLink(this.#slots[at], link)) this.#sleep(at, `${dialled.connection.where}: ${meaning}`);
       },
     });
     const cancelTimeout = this.#clock.after(REPLY_TIMEOUT_MS, () => link.close("no reply to the preface"));
@@ -356,19 +361,13 @@ export class PeerLinks {
     this.#misdials = 0;
     this.useUplinks(this.#uplinks);
     this.#renewal.start();
-    const { mux } = this;
-    if (mux !== undefined) for (const answer of [...this.#waiting]) answer(mux);
+    if (this.mux !== undefined) this.#waiting.answer(this.mux);
   }
 
   /** The first link is dialled alone, until the peer has answered. */
   #dialMissing(): void {
     for (const [at, uplink] of this.#uplinkBySlot.slice(0, this.#hasJoined ? undefined : 1).entries())
       if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);
-  }
-
-  #isLinkOf(at: number, link: PeerLink): boolean {
-    const slot = this.#slots[at];
-    return (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
   }
 
   #sleep(at: number, error: string): void {

@@ -1,8 +1,8 @@
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Receiver } from "../flows/lane.ts";
+import { MAX_CHANNELS, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
-import { MAX_CHANNELS, Session } from "../flows/session.ts";
+import { Session } from "../flows/session.ts";
 import type { Connection, PeerLink } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
 
@@ -149,7 +149,7 @@ export class ServedLinks {
       link.end();
       return () => {};
     }
-    if (preface.channel > 0) this.#bulkLinks.add(link);
+    if (roleOf(preface.channel) === "bulk") this.#bulkLinks.add(link);
     link.write(encodeReply({ type: "joined", received: session.leave(preface.channel) }));
     return session.join(preface.channel, link, preface.received);
   }

@@ -67,6 +67,7 @@ function createPair(options: { consume?: boolean; channels?: number } = {}) {
     const decoder = new FrameDecoder();
     let isReady = true;
     const channel: MuxChannel = {
+      role: at === 0 ? "first" : "bulk",
       isUp: true,
       writeBytes: 256 * 1024,
       get isReady() {
@@ -278,6 +279,7 @@ function createEnd(role: "dialler" | "dialled") {
     ...(role === "dialler" ? {} : { onOpen: (flow: Flow) => void opened.push(flow) }),
   });
   const channel: MuxChannel = {
+    role: "first",
     isUp: true,
     writeBytes: 256 * 1024,
     isReady: true,

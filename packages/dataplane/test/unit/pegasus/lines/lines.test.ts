@@ -50,7 +50,7 @@ describe("over simulated lines", () => {
   test.each(SEEDS)("random cuts lose, change and reset nothing, and all links return (seed %i)", (seed) => {
     const random = randomFrom(seed);
     const lines = Array.from({ length: 1 + (seed % 3) }, () => line(2 + random(40), 2 + random(200)));
-    const version = seed % 4 === 3 ? 2 : 3;
+    const version = ([4, 3, 4, 2] as const)[seed % 4] ?? 4;
     const memoryBytes = (version === 2 ? 512 : 2 ** (1 + random(9))) * MB;
     const places = { owner: random(2), ...[{}, { hidden: 0 }, { hidden: 1 }][random(3)] };
     const { time, open, entry, memories, dials, stop } = simulate(lines, {
@@ -79,11 +79,11 @@ describe("over simulated lines", () => {
       ]);
     expect(entry.linksTo("exit")?.mux?.flowCount).toBe(0);
     // One link for small requests, and one on each line that its owner can dial from. They stay, and spare dials are rare.
-    const linkCount = version === 3 && places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
+    const linkCount = version > 2 && places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
     const dialsBefore = dials[0] + dials[1];
     time.run(150_000, () => entry.counts[0]?.open !== linkCount);
     expect(entry.counts[0]?.open).toBe(linkCount);
-    if (places.hidden === undefined && version === 3) expect(dials[0] + dials[1] - dialsBefore).toBeLessThanOrEqual(10);
+    if (places.hidden === undefined && version > 2) expect(dials[0] + dials[1] - dialsBefore).toBeLessThanOrEqual(10);
     stop();
     expect(memories.map(({ freeBytes }) => freeBytes)).toEqual([memoryBytes / 2, memoryBytes / 2]);
   });
@@ -190,7 +190,7 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       return Buffer.from([random(16), 0, 0, length, 0, 0, 0, 0, 0, random(3), ...payload] as number[]);
     });
     try {
-      for (const bytes of [encodeSegmentHeader(random(9), 0, 100 + random(200)), ...frames]) receive(bytes);
+      for (const bytes of [encodeSegmentHeader(random(18), 0, 100 + random(200)), ...frames]) receive(bytes);
       new FrameDecoder().push(Buffer.concat(frames), () => {});
     } catch (error) {
       expect(error).toBeInstanceOf(ProtocolError);

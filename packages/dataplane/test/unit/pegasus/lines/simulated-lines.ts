@@ -63,7 +63,7 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
 
 export interface Options {
   readonly seed?: number;
-  readonly version?: 2 | 3;
+  readonly version?: 2 | 3 | 4;
   readonly memoryBytes?: number;
   /** The host that has the lines: 0 is the entry, 1 the exit. The other has one address. */
   readonly owner?: number;
@@ -77,7 +77,7 @@ const HANDSHAKE_MS = 4000;
 const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
-  const { seed = 0, version = 3, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
+  const { seed = 0, version = 4, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
   const [time, random] = [new Time(), randomFrom(seed + 0.5)];
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
   const wires = lines.map((line, at) => ({ line, name: `line ${at}`, addresses: [`10.0.${at}.1`], freeAt: [0, 0] }));
@@ -157,10 +157,42 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     });
     return flow;
   };
+  /** Opens a flow to an echo, and sends a numbered message every 100 ms. */
+  const talk = (messages: number) => {
+    const result = { waitsMs: [] as number[], outcome: "open" };
+    const sentAt: number[] = [];
+    const handlers = {
+      ...{ accepted: () => {}, writable: () => {} },
+      reset: (code: string) => Object.assign(result, { outcome: code }),
+    };
+    const port = expected.push((far) => {
+      far.accept();
+      const data = (piece: Buffer) => void [far.write(Buffer.from(piece)), far.consume(piece.length)];
+      far.attach({ ...handlers, data, ended: () => far.end() });
+    });
+    const begin = (near: Flow) => {
+      const data = (piece: Buffer) => {
+        for (const number of piece) {
+          if (number !== result.waitsMs.length % 256) result.outcome = "corrupt";
+          result.waitsMs.push(time.nowMs() - (sentAt[result.waitsMs.length] ?? Number.NaN));
+        }
+        near.consume(piece.length);
+      };
+      const ended = () => Object.assign(result, result.outcome === "open" && { outcome: "ended" });
+      near.attach({ ...handlers, data, ended });
+      const send = (): void => {
+        near.write(Buffer.of(sentAt.push(time.nowMs()) - 1));
+        time.after(100, sentAt.length < messages ? send : () => near.end());
+      };
+      time.after(random(100), send);
+    };
+    entry.linksTo("exit")?.whenUp(600_000, (mux) => mux && begin(mux.open({ ...REQUEST, source: { address, port } })));
+    return result;
+  };
   const stop = (): void => {
     for (const one of [entry, exit, ...dialers]) one.close("the test is over");
   };
-  return { time, entry, exit, memories, dials, open, stop, sentBytes: () => count.bytes };
+  return { time, entry, exit, memories, dials, open, talk, stop, sentBytes: () => count.bytes };
 }
 
 type End = ReturnType<typeof drive>;

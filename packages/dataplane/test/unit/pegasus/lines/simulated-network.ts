@@ -6,6 +6,8 @@ import type { Connection, LinkHandlers, LinkKind, PeerLink } from "../../../../s
 /** Time, randomness, and TCP connections over lines that can die. */
 
 export interface Line {
+  /** Whether the next write is lost. It then arrives a round trip later, and those behind it on its connection wait. */
+  readonly isLost?: () => boolean;
   readonly roundTripMs: number;
   readonly mbit: number;
   /** The directions in which nothing arrives: 0 from the entry, 1 from the exit. */
@@ -55,7 +57,7 @@ export interface Wire {
   readonly freeAt: number[];
   readonly count: { bytes: number };
   readonly kind: LinkKind;
-  readonly version: 2 | 3;
+  readonly version: PeerLink["version"];
   /** Of the entry and of the exit. */
   readonly addresses: readonly [string, string];
 }
@@ -94,13 +96,14 @@ export function connectionPair(wire: Wire) {
     const link: PeerLink = {
       ...{ fingerprint, localAddress, remoteAddress, isRelayed: false, segments: { sent: 0, resent: 0 } },
       ...{ version: wire.version, roundTripMs: line.roundTripMs, writeBytes: 32 * 1024 },
+      hasLostPackets: line.isLost !== undefined,
       write: (bytes, written = () => {}) => {
         if (!isOpen) return;
         const copy = Buffer.from(bytes);
         wire.count.bytes += bytes.length;
         freeAt[from] = Math.max(freeAt[from] ?? 0, time.nowMs()) + bytes.length / (line.mbit * 125);
         const waitMs = (freeAt[from] ?? 0) - time.nowMs();
-        send(() => other().receive(copy), waitMs);
+        send(() => other().receive(copy), waitMs + (line.isLost?.() ? 1.25 * line.roundTripMs : 0));
         const takeNext = (): void => void (line.dead.length > 0 && isOpen ? time.after(RETRY_MS, takeNext) : written());
         time.after(Math.max(0.01, waitMs - 5), takeNext);
       },
