@@ -11,6 +11,7 @@ import { type History, type Step, setupText, stepText } from "./history.ts";
 import {
   differenceOf,
   type Expected,
+  type Fate,
   failedControls,
   fateOf,
   type Inquiry,
@@ -69,7 +70,7 @@ interface Check {
   readonly flows: readonly Probe[];
   readonly expected: Expected;
   /** What must become of the TCP connections from before the step. */
-  readonly fates: readonly { readonly name: string; readonly fate: "lasts" | "ends" }[];
+  readonly fates: readonly { readonly name: string; readonly fate: Fate }[];
   readonly connections: Observation["connections"];
 }
 
@@ -204,7 +205,9 @@ async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): P
     pending = pending.filter((probe) => differenceOf(now, probe, expected, outcomes) !== undefined);
     const connections = fates.flatMap(({ name, fate }) => {
       const isOpen = seen.connections[name] === check.connections[name];
-      return isOpen === (fate === "lasts") ? [] : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
+      return fate === "stalls" || isOpen === (fate === "lasts")
+        ? []
+        : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
     });
     const isEqual = pending.length + connections.length === 0;
     if (isEqual ? look === 1 || isLastPass : performance.now() > endsAt && look >= LEAST_LOOKS) {

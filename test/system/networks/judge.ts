@@ -43,6 +43,8 @@ export interface Inquiry {
   readonly verdict: "passes" | "fails";
 }
 
+/** The host number of the configuration `snat`. */
+const SNAT_NUMBER = 2;
 const QUESTIONS_PER_STEP = { "access check": 12, trace: 1 } as const;
 
 /** Describes how a probe differs from the routers, if it does. A flow is judged together with its partner. */
@@ -55,8 +57,10 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
   const arrivesAsInSomeOrder = (name: string) =>
     seen[name] !== undefined &&
     expected.some((outcomes) => outcomeText(now, probe, outcomes[name]) === outcomeText(now, probe, seen[name]));
-  // If the server sends first, its gateway takes the client's packets for answers, which it does not masquerade.
-  const isMasqueraded = (name: string) => outcomeText(now, probe, expected[0][name]).includes("from the gateway");
+  // If the server sends first, its gateway takes the client's packets for answers, which it does not translate.
+  const isMasqueraded = (name: string) =>
+    outcomeText(now, probe, expected[0][name]).includes("from the gateway") ||
+    expected[0][name]?.source?.endsWith(`.${SNAT_NUMBER}`) === true;
   const serverMayBegin = names.length === 2 || (probe.kind === "udp" && isAnswerAllowed(now.state, probe));
   if (serverMayBegin && names.some(isMasqueraded) && names.every((name) => seen[name]?.at !== undefined))
     return undefined;
@@ -114,6 +118,9 @@ export function failedControls({ setup, state }: Situation, probes: readonly Pro
     .flatMap(({ name }) => (outcomes[name]?.isAnswered === true ? [] : [`${name} fails between the routers`]));
 }
 
+/** `stalls`: it carries nothing more, but may stay open, as it does between routers. */
+export type Fate = "lasts" | "ends" | "stalls";
+
 /** What a step must do to a TCP connection that was open before it. `undefined`: it may last or end. */
 export function fateOf(
   flow: Probe,
@@ -121,14 +128,17 @@ export function fateOf(
   after: State,
   was: Outcome = {},
   is: Outcome = {},
-): "lasts" | "ends" | undefined {
+): Fate | undefined {
   if (flow.kind !== "tcp" || was.isAnswered !== true) return undefined;
   const sites = sitesOnPath(flow, before);
   const isFailing = [before, after].some(({ failure }) => failure && sites.includes(siteOf(failure.gateway)));
   // A connection waits for a gateway that has failed. One that did not pass through Arctic is not Arctic's to end.
   // If a new service leads its successors into a dead end, the connection's own rule still allows it.
   const isDiverted = flow.to.type === "served" && after.services.some((name) => !before.services.includes(name));
-  if (is.isAnswered !== true) return isFailing || isDiverted || !isThroughArctic(flow, before) ? undefined : "ends";
+  // Without the proxy, nothing can reset a connection whose network has gone.
+  const losesNetwork = after.networks.length < before.networks.length || after.internet.length < before.internet.length;
+  const end = losesNetwork && before.rules.some(({ isProxied }) => !isProxied) ? "stalls" : "ends";
+  if (is.isAnswered !== true) return isFailing || isDiverted || !isThroughArctic(flow, before) ? undefined : end;
   const treatment = (state: State) => ({
     networks: [flow.from, "lan" in flow.to ? flow.to.lan : undefined].map((lan) =>
       networkNamed(state, lan?.name ?? ""),
@@ -196,6 +206,8 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
   const { to, port } = probe;
   const sites = sitesOnPath(probe, state);
   if (state.failure !== undefined && sites.includes(siteOf(state.failure.gateway))) return true;
+  // The other gateway reaches that address over the wire, and the server answers it over the LAN.
+  if (to.type === "public-address" && activeGateway(state, "b") !== "b") return true;
   // The hub sends what is in no network to its default route.
   if (to.type === "served" && networkNamed(state, to.lan.name) === undefined) return true;
   const isBetweenFirstLans = to.type === "machine" && from.link === "lan0" && to.lan.link === "lan0";
