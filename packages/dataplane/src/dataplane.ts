@@ -285,7 +285,8 @@ export class Dataplane {
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
     const pegasus = await this.pegasusReport();
-    const observation = observationFrom(this.#plan, kernel, pegasus, Date.now(), this.#conflictMonitor.conflicts);
+    const conflicts = this.#conflictMonitor.standing(pegasus.type === "running" ? pegasus.counters.services : []);
+    const observation = observationFrom(this.#plan, kernel, pegasus, Date.now(), conflicts);
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 

@@ -4,6 +4,7 @@ import { hasBbr } from "../linux/bbr.ts";
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
+import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { type HostLink, isForeignLink } from "../planning/host-links.ts";
 import { type Finding, findingsFrom } from "./conflict-findings.ts";
@@ -33,14 +34,23 @@ const SEARCH_EVERY_MS = 15_000;
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
   #conflicts: readonly Finding[] = [];
+  /** By a finding's text: its service's connections when it was found, or when nftables last changed. */
+  readonly #connectedBefore = new Map<string, number>();
   #lastSearch: { readonly at: number; readonly nft: number | undefined; readonly desired: DesiredState } | undefined;
 
   constructor(options: ConflictMonitorOptions) {
     this.#options = options;
   }
 
-  get conflicts(): readonly Finding[] {
-    return this.#conflicts;
+  /** The conflicts, without those that traffic has disproved: a service has connected since its firewall seemed to drop all TCP. */
+  standing(services: readonly Pick<PegasusServiceCounters, "serviceId" | "connects">[]): Finding[] {
+    const connected = new Map(services.map(({ serviceId, connects }) => [serviceId, connects?.connected ?? 0]));
+    return this.#conflicts.filter((finding) => {
+      const count = connected.get(finding.serviceId ?? "") ?? 0;
+      const before = Math.min(count, this.#connectedBefore.get(finding.text) ?? count);
+      this.#connectedBefore.set(finding.text, before);
+      return count === before || (finding.part !== "all" && finding.part !== "tcp");
+    });
   }
 
   /** Searches again if nftables or the host has changed, or if the last search is old, because a search runs several programs. */
@@ -52,12 +62,14 @@ export class ConflictMonitor {
     this.#lastSearch = { at, nft, desired: host.desired };
     const known = new Set(this.#conflicts.map(({ text }) => text));
     this.#conflicts = await findConflicts(this.#options, host);
+    for (const text of known)
+      if (last?.nft !== nft || !this.#conflicts.some((one) => one.text === text)) this.#connectedBefore.delete(text);
     for (const { part, text } of this.#conflicts)
       if (!known.has(text)) log.warn({ stops: part, reason: text }, "conflict_found");
   }
 }
 
-/** Searches this host for other programs' conflicting rules and settings. Never throws: unreadable rules count as harmless. */
+/** Searches this host for other programs' conflicting rules and settings. Never throws. */
 export async function findConflicts(
   options: ConflictSearchOptions,
   { plan, desired, hostInfo: { links, routes } }: HostState,

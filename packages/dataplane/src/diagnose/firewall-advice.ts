@@ -128,14 +128,19 @@ function firewalldCommands(opening: Opening): string[] {
     ["rule family=ipv", family],
     ["source address=", networkText(opening.source)],
     ["destination address=", networkText(opening.destination) ?? (family === 4 ? "0.0.0.0/0" : "::/0")],
-    [`port protocol=${protocol} port=`, port],
+    port === undefined ? ["protocol value=", protocolText(opening)] : [`port protocol=${protocol} port=`, port],
     ["", "accept"],
   );
-  const zones = `--add-ingress-zone ${zoneOf(inLink)} --add-egress-zone ${zoneOf(outLink)}`;
+  const zones = [`--add-ingress-zone ${zoneOf(inLink)}`, `--add-egress-zone ${zoneOf(outLink)}`];
   return [
     change("--new-zone arctic"),
     change(`--zone arctic --add-interface ${veth}`),
+    // A policy does not see a link that is in the default zone only because it has no other.
+    ...[inLink, outLink]
+      .filter((link) => !link.startsWith("arx-"))
+      .map((link) => change(`--zone ${zoneOf(link)} --add-interface ${link}`)),
     change(`--new-policy ${policy}`),
-    `${change(`--policy ${policy} ${zones} --add-rich-rule '${rule}'`)} && ${reload}`,
+    ...zones.map((zone) => change(`--policy ${policy} ${zone}`)),
+    `${change(`--policy ${policy} --add-rich-rule '${rule}'`)} && ${reload}`,
   ];
 }

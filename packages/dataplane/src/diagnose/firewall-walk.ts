@@ -2,7 +2,10 @@ import { contains } from "@arctic/core/match";
 import { type Cidr, networkOf } from "../addresses/cidr.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 
-/** Decides what other programs' firewall rules do with packets. A condition that it cannot decide may or may not match. */
+/**
+ * Decides what other programs' firewall rules do with packets. A condition that it does not know may or may not match, and a
+ * statement that it does not know may do anything. So it may abstain, but it is not wrong.
+ */
 
 /** The packets that are meant. */
 export interface Probe {
@@ -22,40 +25,73 @@ export type Passage =
   | { readonly type: "passes" }
   /** The chain drops all of the packets. */
   | { readonly type: "dropped"; readonly chain: ForeignChain }
-  /** The chain may drop some. */
+  /** The chain may drop or change some. */
   | { readonly type: "unknown"; readonly chain: ForeignChain };
 
 type Answer = "yes" | "no" | "unknown";
-type Outcome = "accepted" | "dropped" | "continues";
+/** `translated`: the packet has another source now. `changed`: nothing is known about it any more. */
+type Outcome = "accepted" | "dropped" | "continues" | "translated" | "changed";
 
 /** nft itself rejects loops, which would be deeper. */
 const MAX_DEPTH = 16;
 
-/** Follows the packets through all filter chains on their way. */
+const HOOKS = ["prerouting", "input", "forward", "output", "postrouting"];
+const CONNTRACK_PRIORITY = -200;
+
+/** Follows the packets through all chains on their way. */
 export function passageOf(chains: readonly ForeignChain[], probe: Probe): Passage {
   const { inLink, outLink } = probe;
   const middle = inLink === undefined ? "output" : outLink === undefined ? "input" : "forward";
-  const hooks = [
-    ...(inLink === undefined ? [] : ["prerouting"]),
-    middle,
-    ...(outLink === undefined ? [] : ["postrouting"]),
-  ];
+  const hooks = [inLink && "prerouting", middle, outLink && "postrouting"];
   const families = ["inet", probe.source.family === 4 ? "ip" : "ip6"];
-  let passage: Passage = { type: "passes" };
-  for (const chain of chains) {
-    if (!hooks.includes(chain.hook ?? "") || !families.includes(chain.family)) continue;
-    const seen = chain.hook === "prerouting" ? { ...probe, outLink: undefined } : probe;
-    const outcomes = [...outcomesIn(chain, { chains, probe: seen, known: new Map() }, 0)];
-    const drops = outcomes.filter((one) => one === "dropped" || (one === "continues" && chain.dropsByPolicy));
-    if (drops.length === outcomes.length) return { type: "dropped", chain };
-    if (drops.length > 0) passage = { type: "unknown", chain };
-  }
-  return passage;
+  // A bridge or a device sees the packets before IP does, by other names.
+  const below = chains.find(
+    ({ family, hook, rules, dropsByPolicy }) =>
+      hook !== undefined &&
+      (["bridge", "netdev"].includes(family) || !HOOKS.includes(hook)) &&
+      (rules.length > 0 || dropsByPolicy),
+  );
+  if (below !== undefined) return { type: "unknown", chain: below };
+  const placeOf = ({ hook = "", priority = 0 }: ForeignChain): number => hooks.indexOf(hook) * 2 ** 33 + priority;
+  const steps = chains
+    .filter(({ hook, family }) => hook !== undefined && hooks.includes(hook) && families.includes(family))
+    .filter(
+      ({ isNat, rules, dropsByPolicy }) => (rules.length > 0 || dropsByPolicy) && (!isNat || probe.state === "new"),
+    )
+    .map((chain) => ({ chain, place: placeOf(chain), outcomes: outcomesOfBase(chain, chains, probe) }))
+    .sort((a, b) => a.place - b.place);
+  const changes = steps.find(
+    ({ outcomes, place }) =>
+      outcomes.has("changed") ||
+      (outcomes.has("translated") && steps.some((one) => one.place >= place && !one.chain.isNat)),
+  );
+  const drops = steps.find(({ outcomes }) => outcomes.has("dropped") && outcomes.size === 1);
+  if (drops !== undefined && (changes === undefined || drops.place < changes.place))
+    return { type: "dropped", chain: drops.chain };
+  const unsure = changes ?? steps.find(({ outcomes }) => outcomes.has("dropped"));
+  return unsure === undefined ? { type: "passes" } : { type: "unknown", chain: unsure.chain };
+}
+
+function outcomesOfBase(chain: ForeignChain, chains: readonly ForeignChain[], probe: Probe): ReadonlySet<Outcome> {
+  const { hook, priority = 0, dropsByPolicy } = chain;
+  const isEarly = (hook === "prerouting" || hook === "output") && priority <= CONNTRACK_PRIORITY;
+  const packets = { ...probe, isEarly, isLocal: probe.outLink === undefined };
+  const seen = hook === "prerouting" ? { ...packets, outLink: undefined } : packets;
+  const outcomes = [...outcomesIn(chain, { chains, probe: seen, known: new Map() }, 0)];
+  return new Set(outcomes.map((one) => (one === "continues" && dropsByPolicy ? "dropped" : one)));
+}
+
+/** The packets, as one hook sees them. */
+interface Seen extends Probe {
+  /** Whether connection tracking has not seen them yet. */
+  readonly isEarly: boolean;
+  /** Whether they are addressed to the host. */
+  readonly isLocal: boolean;
 }
 
 interface Walk {
   readonly chains: readonly ForeignChain[];
-  readonly probe: Probe;
+  readonly probe: Seen;
   readonly known: Map<ForeignChain, ReadonlySet<Outcome>>;
 }
 
@@ -66,56 +102,60 @@ function outcomesIn(chain: ForeignChain, walk: Walk, depth: number): ReadonlySet
   const outcomes = new Set<Outcome>();
   walk.known.set(chain, outcomes);
   for (const rule of chain.rules) {
-    const answer = answerOf(rule, walk.probe);
-    if (answer === "no") continue;
-    const { ends, mayGoOn } = verdictOf(rule, chain, walk, depth);
-    for (const outcome of ends) outcomes.add(outcome);
-    if (answer === "yes" && !mayGoOn) return outcomes;
+    let isCertain = true;
+    for (const expression of rule) {
+      const answer = answerOf(expression, walk.probe);
+      if (answer === "no") break;
+      isCertain &&= answer !== "unknown";
+      if (answer !== undefined) continue;
+      const { ends, mayGoOn } = effectOf(expression, chain, walk, depth);
+      for (const outcome of ends) outcomes.add(outcome);
+      if (isCertain && !mayGoOn) return outcomes;
+    }
   }
   return outcomes.add("continues");
 }
 
-/** How a matching rule ends the chain, and whether the next rule may follow instead. */
-function verdictOf(
-  rule: readonly Expression[],
+const VERDICTS: Readonly<Record<string, Outcome>> = {
+  ...{ accept: "accepted", drop: "dropped", reject: "dropped", return: "continues" },
+  ...{ snat: "translated", masquerade: "translated" },
+};
+
+/** How a statement ends the chain, and whether the next rule may follow instead. */
+function effectOf(
+  statement: Expression,
   chain: ForeignChain,
   walk: Walk,
   depth: number,
 ): { readonly ends: readonly Outcome[]; readonly mayGoOn: boolean } {
-  const has = (key: string): boolean => rule.some((expression) => key in expression);
-  if (has("accept")) return { ends: ["accepted"], mayGoOn: false };
-  if (has("drop") || has("reject")) return { ends: ["dropped"], mayGoOn: false };
-  if (has("return")) return { ends: ["continues"], mayGoOn: false };
-  const target = rule.map((expression) => field(expression.jump ?? expression.goto, "target")).find(Boolean);
+  const verdict = VERDICTS[Object.keys(statement)[0] ?? ""];
+  if (verdict !== undefined) return { ends: [verdict], mayGoOn: false };
+  const target = field(statement.jump ?? statement.goto, "target");
   const next = walk.chains.find(
     ({ tool, family, table, name }) =>
       name === target && tool === chain.tool && family === chain.family && table === chain.table,
   );
-  if (next !== undefined && depth < MAX_DEPTH) {
-    const inner = outcomesIn(next, walk, depth + 1);
-    if (has("goto")) return { ends: [...inner], mayGoOn: false };
-    return { ends: [...inner].filter((outcome) => outcome !== "continues"), mayGoOn: inner.has("continues") };
-  }
-  // A program, a named map or a target of iptables decides.
-  const isOpaque =
-    has("queue") || has("vmap") || rule.some(({ xt }) => xt !== undefined && field(xt, "type") !== "match");
-  return { ends: isOpaque ? ["accepted", "dropped"] : [], mayGoOn: true };
+  if (next === undefined || depth >= MAX_DEPTH) return { ends: ["changed"], mayGoOn: false };
+  const inner = outcomesIn(next, walk, depth + 1);
+  if ("goto" in statement) return { ends: [...inner], mayGoOn: false };
+  return { ends: [...inner].filter((outcome) => outcome !== "continues"), mayGoOn: inner.has("continues") };
 }
 
-function answerOf(rule: readonly Expression[], probe: Probe): Answer {
-  let answer: Answer = "yes";
-  for (const expression of rule) {
-    const one = "match" in expression ? matchAnswer(expression.match, probe) : plainAnswer(expression);
-    if (one === "no") return "no";
-    if (one === "unknown") answer = "unknown";
-  }
-  return answer;
-}
+/** Statements that change nothing that a known condition reads. */
+const HARMLESS = ["counter", "log", "flow", "ct helper"];
+const CONDITIONS = ["unknown", "limit", "quota", "meter", "set", "ct count"];
 
-/** Expressions that contain no condition. All others may or may not match. */
-const PLAIN = new Set(["accept", "drop", "reject", "return", "jump", "goto", "queue", "counter", "log", "mangle"]);
-const plainAnswer = (expression: Expression): Answer =>
-  Object.keys(expression).every((key) => PLAIN.has(key)) ? "yes" : "unknown";
+/** Whether the rule goes on after the expression. Undefined if the expression does something to the packet. */
+function answerOf(expression: Expression, probe: Seen): Answer | undefined {
+  if ("match" in expression) return matchAnswer(expression.match, probe);
+  const [kind = ""] = Object.keys(expression);
+  const written = field(expression.mangle, "key");
+  const isMark = field(field(written, "meta") ?? field(written, "ct"), "key") === "mark";
+  if (HARMLESS.includes(kind)) return "yes";
+  // These end the rule if the packet lacks what they read.
+  const mayEnd = isMark || field(written, "tcp option") !== undefined;
+  return mayEnd || CONDITIONS.includes(kind) || field(expression.xt, "type") === "match" ? "unknown" : undefined;
+}
 
 /** The packets' value for the left side of a match. */
 type Value = string | number | Cidr | typeof UNKNOWN | typeof OTHER_PROTOCOL;
@@ -123,26 +163,34 @@ const UNKNOWN = Symbol("unknown");
 /** The packets have no such header, so the rule does not match, not even by `!=`. */
 const OTHER_PROTOCOL = Symbol("other protocol");
 
-function matchAnswer(match: unknown, probe: Probe): Answer {
-  const [left, op] = [valueIn(field(match, "left"), probe), field(match, "op")];
+function matchAnswer(match: unknown, probe: Seen): Answer {
+  const [op, right] = [field(match, "op"), field(match, "right")];
+  const left = valueIn(field(match, "left"), right, probe);
   if (left === OTHER_PROTOCOL) return "no";
-  if (typeof left === "symbol" || (op !== "==" && op !== "in" && op !== "!=")) return "unknown";
-  const isIn = isAmong(left, field(match, "right"));
+  // A list of flags is one value, unless the rule asks for any of them.
+  const isKnown = op === "in" || ((op === "==" || op === "!=") && !Array.isArray(right));
+  if (typeof left === "symbol" || !isKnown) return "unknown";
+  const isIn = isAmong(left, right);
   if (isIn === "unknown") return "unknown";
   return (isIn === "yes") === (op === "!=") ? "no" : "yes";
 }
 
-function valueIn(left: unknown, probe: Probe): Value {
+function valueIn(left: unknown, right: unknown, probe: Seen): Value {
   const ct = field(field(left, "ct"), "key");
-  if (ct === "state") return probe.state;
-  // No port forward leads here.
-  if (ct === "status") return "";
+  if (ct === "state") return probe.isEarly ? UNKNOWN : probe.state;
+  // After a port forward, the walk has ended.
+  if (ct === "status") return right === "dnat" && !probe.isEarly ? "" : UNKNOWN;
+  if (field(left, "destination") !== undefined) return probe.isLocal ? UNKNOWN : "";
   const payload = field(left, "payload");
   return payload === undefined ? metaOf(field(field(left, "meta"), "key"), probe) : payloadOf(payload, probe);
 }
 
-const protocolOf = ({ protocol, source }: Probe): string =>
-  protocol === "icmp" && source.family === 6 ? "ipv6-icmp" : protocol;
+/** Without /etc/protocols, the programs print numbers. */
+const NUMBERS: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, "ipv6-icmp": 58, icmpv6: 58 };
+const HEADERS = ["ip", "ip6", "tcp", "udp", "icmp", "icmpv6", "sctp", "esp", "ah"];
+
+const protocolOf = ({ protocol, source }: Probe): Value =>
+  NUMBERS[protocol === "icmp" && source.family === 6 ? "icmpv6" : protocol] ?? UNKNOWN;
 
 function metaOf(key: unknown, probe: Probe): Value {
   if (key === "iifname" || key === "iif") return probe.inLink ?? "";
@@ -152,11 +200,10 @@ function metaOf(key: unknown, probe: Probe): Value {
 }
 
 function payloadOf(payload: unknown, probe: Probe): Value {
-  const [header, name] = [field(payload, "protocol"), field(payload, "field")];
+  const [header, name] = [String(field(payload, "protocol")), field(payload, "field")];
   const isV4 = probe.source.family === 4;
   const transport = probe.protocol === "icmp" ? [isV4 ? "icmp" : "icmpv6"] : [probe.protocol, "th"];
-  if (typeof header !== "string" || header === "ether") return UNKNOWN;
-  if (![isV4 ? "ip" : "ip6", ...transport].includes(header)) return OTHER_PROTOCOL;
+  if (![isV4 ? "ip" : "ip6", ...transport].includes(header)) return HEADERS.includes(header) ? OTHER_PROTOCOL : UNKNOWN;
   if (name === "protocol" || name === "nexthdr") return protocolOf(probe);
   if (name === "saddr") return probe.source;
   if (name === "daddr") return probe.destination;
@@ -192,7 +239,7 @@ function anyOf(answers: readonly Answer[]): Answer {
 /** The name of an interface may end in a star. */
 function isEqual(value: string | number, right: string | number): boolean {
   if (typeof right === "string" && right.endsWith("*")) return String(value).startsWith(right.slice(0, -1));
-  return String(value) === String(right);
+  return String(value) === String(typeof value === "number" ? (NUMBERS[right] ?? right) : right);
 }
 
 const field = (value: unknown, key: string): unknown =>

@@ -7,6 +7,10 @@ export interface ForeignChain {
   readonly name: string;
   /** Present for base chains. */
   readonly hook: string | undefined;
+  /** Of a base chain. Lower ones come first. */
+  readonly priority?: number | undefined;
+  /** Whether it sees only the first packet of a connection. */
+  readonly isNat?: boolean;
   readonly dropsByPolicy: boolean;
   readonly rules: readonly (readonly Expression[])[];
 }

@@ -2,28 +2,54 @@ import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
 import type { Runner } from "../linux/runner.ts";
-import { NFT_TABLE, UPLINKS_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
+import { NFT_TABLE, REPAIR_TABLE, UPLINKS_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
-import { chainsFromSave } from "./iptables-ruleset.ts";
+import { chainsFromSave, natPriority } from "./iptables-ruleset.ts";
 
-/** Reads other programs' firewall rules. Never throws: unreadable rules count as absent. */
+const OWN_TABLES = [NFT_TABLE, WAY_BACK_TABLE, UPLINKS_TABLE, REPAIR_TABLE];
+
+/** Reads other programs' firewall rules. Never throws: a table that cannot be read may do anything. */
 export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {
   // As text, because the JSON of Debian 12's nft is damaged if a table has a flag.
   const { stdout } = await runner.run(["nft", "list", "tables"]);
-  const tables = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
-    .map(([, family = "", name = ""]) => ({ family, name }))
-    .filter(({ family, name }) => family !== "inet" || ![NFT_TABLE, WAY_BACK_TABLE, UPLINKS_TABLE].includes(name));
-  const ofNft = tables.map(async ({ family, name }) => {
-    // nft does not show the matches of iptables in its JSON.
-    const saved = name === "filter" ? await savedChains(runner, "iptables-nft", family) : [];
-    return saved.length > 0 ? saved : chainsFrom(await listing(runner, ["-t", "list", "table", family, name]));
-  });
+  const ofNft = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
+    .filter(([, family, name = ""]) => family !== "arp" && (family !== "inet" || !OWN_TABLES.includes(name)))
+    .map(([, family = "", name = ""]) => readNftTable(runner, family, name));
   // Listing a legacy table creates it, so this reads only tables that exist.
-  const ofLegacy = ["ip", "ip6"]
-    .filter(hasLegacyFilter)
-    .map((family) => savedChains(runner, "iptables-legacy", family));
+  const ofLegacy = ["ip", "ip6"].flatMap((family) =>
+    legacyTablesOf(family).map(
+      async (name) =>
+        (await savedChains(runner, "iptables-legacy", family, name)) ?? unreadable("iptables-legacy", family, name),
+    ),
+  );
   return (await Promise.all([...ofNft, ...ofLegacy])).flat();
 }
+
+async function readNftTable(runner: Runner, family: string, name: string): Promise<ForeignChain[]> {
+  const command = ["-t", "list", "table", family, name];
+  const table = await listing(runner, command);
+  const hasFlags = nftObjects(table, "table", z.object({ flags: z.unknown() })).some(
+    ({ flags }) => flags !== undefined,
+  );
+  if (table === undefined || hasFlags) {
+    const { stdout } = await runner.run(["nft", ...command]);
+    if (/^\tflags .*dormant/m.test(stdout)) return [];
+  }
+  if (table === undefined) return unreadable("nft", family, name);
+  const chains = chainsFrom(table);
+  // nft does not show the matches of iptables in its JSON, and iptables leaves out what it has not written.
+  const saved = IPTABLES_TABLES.includes(name) ? await savedChains(runner, "iptables-nft", family, name) : undefined;
+  const isWhole = chains.every((chain) =>
+    saved?.some((one) => one.name === chain.name && one.hook === chain.hook && one.rules.length === chain.rules.length),
+  );
+  return saved !== undefined && isWhole ? saved : chains;
+}
+
+const IPTABLES_TABLES = ["raw", "mangle", "nat", "filter", "security"];
+
+const unreadable = (tool: ForeignChain["tool"], family: string, table: string): ForeignChain[] => [
+  { tool, family, table, name: "(unreadable)", hook: "unknown", dropsByPolicy: true, rules: [] },
+];
 
 const text = lenient(z.string());
 const chainSchema = z.object({
@@ -32,6 +58,7 @@ const chainSchema = z.object({
   table: z.string(),
   type: text,
   hook: text,
+  prio: lenient(z.int()),
   policy: text,
 });
 const ruleSchema = z.object({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) });
@@ -40,15 +67,17 @@ const vmapSchema = z.object({
   data: z.object({ set: z.array(z.tuple([z.unknown(), z.record(z.string(), z.unknown())])) }),
 });
 
-/** Reads the listing of one table. Only filter chains keep their hook, because NAT chains drop nothing. */
+/** Reads the listing of one table. */
 export function chainsFrom(table: unknown): ForeignChain[] {
   const rulesByChain = Map.groupBy(nftObjects(table, "rule", ruleSchema), ({ chain }) => chain);
-  return nftObjects(table, "chain", chainSchema).map(({ family, table: tableName, name, type, hook, policy }) => ({
-    ...{ tool: "nft", family, table: tableName, name },
-    hook: type === "filter" ? hook : undefined,
-    dropsByPolicy: policy === "drop",
-    rules: (rulesByChain.get(name) ?? []).flatMap(({ expr }) => withoutVerdictMap(expr)),
-  }));
+  return nftObjects(table, "chain", chainSchema).map(
+    ({ family, table: tableName, name, type, hook, prio, policy }) => ({
+      ...{ tool: "nft", family, table: tableName, name },
+      ...{ hook, isNat: type === "nat", priority: type === "nat" ? natPriority(hook ?? "") : prio },
+      dropsByPolicy: policy === "drop",
+      rules: (rulesByChain.get(name) ?? []).flatMap(({ expr }) => withoutVerdictMap(expr)),
+    }),
+  );
 }
 
 /** A rule that ends in a map of verdicts becomes one rule for each element. */
@@ -74,16 +103,17 @@ async function savedChains(
   runner: Runner,
   tool: "iptables-nft" | "iptables-legacy",
   family: string,
-): Promise<ForeignChain[]> {
-  if (family !== "ip" && family !== "ip6") return [];
-  const { code, stdout } = await runner.run([`${tool.replace("ip", family)}-save`, "-t", "filter"]);
-  return code === 0 ? chainsFromSave(stdout, family, tool) : [];
+  table: string,
+): Promise<ForeignChain[] | undefined> {
+  if (family !== "ip" && family !== "ip6") return undefined;
+  const { code, stdout } = await runner.run([`${tool.replace("ip", family)}-save`, "-t", table]);
+  return code === 0 ? chainsFromSave(stdout, family, tool) : undefined;
 }
 
-function hasLegacyFilter(family: string): boolean {
+function legacyTablesOf(family: string): string[] {
   try {
-    return readFileSync(`/proc/net/${family}_tables_names`, "utf8").split("\n").includes("filter");
+    return readFileSync(`/proc/net/${family}_tables_names`, "utf8").split("\n").filter(Boolean);
   } catch {
-    return false;
+    return [];
   }
 }

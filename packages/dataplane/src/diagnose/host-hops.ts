@@ -77,7 +77,7 @@ function firewallHop(
     );
   if (passage.type === "passes")
     return { name, status: "ok", text: `the host routes it ${way}, and no firewall rule drops it` };
-  const text = `the host routes it ${way}. Not tested: ${chainText(passage.chain)} has rules that may drop it`;
+  const text = `the host routes it ${way}. Not tested: ${chainText(passage.chain)} has rules that may drop or change it`;
   return { name, status: "unknown", text };
 }
 

@@ -5,11 +5,11 @@ import type { Expression, ForeignChain } from "./foreign-chain.ts";
  * options may or may not match.
  */
 
-const HOOKS: ReadonlyMap<string, string> = new Map([
-  ["INPUT", "input"],
-  ["FORWARD", "forward"],
-  ["OUTPUT", "output"],
-]);
+const HOOKS = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
+const PRIORITIES: Readonly<Record<string, number>> = { raw: -300, mangle: -150, filter: 0, security: 50 };
+
+/** The kernel runs all NAT chains of a hook at one priority. */
+export const natPriority = (hook: string): number => (hook === "prerouting" || hook === "output" ? -100 : 100);
 
 const ECHO_TYPES: ReadonlyMap<string, string> = new Map([
   ["8", "echo-request"],
@@ -18,52 +18,41 @@ const ECHO_TYPES: ReadonlyMap<string, string> = new Map([
   ["129", "echo-reply"],
 ]);
 
-/** Returns the chains of the table `filter`. */
+/** Returns the chains of one table. */
 export function chainsFromSave(text: string, family: "ip" | "ip6", tool: ForeignChain["tool"]): ForeignChain[] {
-  const policies = new Map<string, string>();
-  const rulesByChain = new Map<string, Expression[][]>();
-  let isFilter = false;
-  for (const line of text.split("\n")) {
-    if (line.startsWith("*")) isFilter = line === "*filter";
-    if (!isFilter) continue;
-    const [, chain, policy] = /^:(\S+) (\S+)/.exec(line) ?? [];
-    if (chain !== undefined) policies.set(chain, policy ?? "-");
-    const [, name, rest] = /^-A (\S+) (.*)$/.exec(line) ?? [];
-    if (name === undefined) continue;
-    const rules = rulesByChain.get(name) ?? [];
-    rules.push(expressionsFrom(rest ?? "", family));
-    rulesByChain.set(name, rules);
-  }
-  return [...policies].map(([name, policy]) => ({
-    tool,
-    family,
-    table: "filter",
-    name,
-    hook: HOOKS.get(name),
-    dropsByPolicy: policy === "DROP",
-    rules: rulesByChain.get(name) ?? [],
-  }));
+  const table = /^\*(\S+)/m.exec(text)?.[1] ?? "";
+  const rules = [...text.matchAll(/^-A (\S+)(.*)$/gm)];
+  const rulesByChain = Map.groupBy(rules, ([, name]) => name);
+  return [...text.matchAll(/^:(\S+) (\S+)/gm)].map(([, name = "", policy]) => {
+    const hook = policy !== "-" && HOOKS.includes(name) ? name.toLowerCase() : undefined;
+    return {
+      ...{ tool, family, table, name, hook, isNat: table === "nat", dropsByPolicy: policy === "DROP" },
+      priority: PRIORITIES[table] ?? natPriority(hook ?? ""),
+      rules: (rulesByChain.get(name) ?? []).map(([, , rule = ""]) => expressionsFrom(rule, family)),
+    };
+  });
 }
 
-/** Splits a rule into options. Quoted text is one word. */
+/** Splits a rule into options. Quoted text is one word. The target comes last, with options of its own. */
 function expressionsFrom(rule: string, family: string): Expression[] {
   const words = rule.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
   const expressions: Expression[] = [];
   // The protocol precedes the ports.
   let protocol = "";
-  for (let at = 0; at < words.length; ) {
-    const isNegated = words[at] === "!";
-    if (isNegated) at += 1;
-    const option = words[at] ?? "";
-    const value = words[at + 1] ?? "";
-    if (option === "-p") protocol = value;
-    expressions.push(...expressionOf(option, value, isNegated ? "!=" : "==", { family, protocol }));
-    at += 2;
-    // An unknown option may have several values.
-    while (at < words.length && words[at] !== "!" && !(words[at] ?? "").startsWith("-")) at += 1;
+  for (let at = 0; at < words.length; at += 1) {
+    const [option = "", value = "", ...rest] = words.slice(at);
+    if (option === "-j") return [...expressions, targetOf(value, rest)];
+    if (option === "-p") protocol = PROTOCOL_NAMES[value] ?? value;
+    const op = words[at - 1] === "!" ? "!=" : "==";
+    if (option === "--comment") at += 1;
+    else if (option.startsWith("-")) expressions.push(...expressionOf(option, value, op, { family, protocol }));
   }
   return expressions;
 }
+
+const PROTOCOL_NAMES: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp" };
+/** These test nothing but their options. */
+const PLAIN_MODULES = ["tcp", "udp", "icmp", "icmp6", "multiport", "conntrack", "state", "comment", "addrtype"];
 
 function expressionOf(
   option: string,
@@ -72,6 +61,7 @@ function expressionOf(
   { family, protocol }: { family: string; protocol: string },
 ): Expression[] {
   const match = (left: unknown, right: unknown): Expression[] => [{ match: { op, left, right } }];
+  const unknown = [{ unknown: option }];
   switch (option) {
     case "-i":
       return match({ meta: { key: "iifname" } }, linkPattern(value));
@@ -84,44 +74,36 @@ function expressionOf(
       return match({ meta: { key: "l4proto" } }, value);
     case "--dport":
     case "--dports":
-      return match({ payload: { protocol, field: "dport" } }, portsFrom(value));
+      return match({ payload: { protocol, field: "dport" } }, { set: portsFrom(value) });
     case "--icmp-type":
     case "--icmpv6-type":
-      return value === "any"
-        ? []
-        : match({ payload: { protocol: option.slice(2, -5), field: "type" } }, ECHO_TYPES.get(value) ?? value);
+      return /^\d+$/.test(value) && value !== "255"
+        ? match({ payload: { protocol: option.slice(2, -5), field: "type" } }, ECHO_TYPES.get(value) ?? value)
+        : unknown;
     case "--ctstate":
     case "--state":
-      return match({ ct: { key: "state" } }, value.toLowerCase().split(","));
+      return value.includes("SNAT")
+        ? unknown
+        : match({ ct: { key: "state" } }, { set: value.toLowerCase().split(",") });
+    case "--dst-type":
+      // Docker forwards its published ports only for the host's own addresses.
+      return value === "LOCAL" ? match({ destination: "type" }, "local") : unknown;
     case "-m":
-      // Loads the module for the options that follow.
-      return [];
-    case "-j":
-      return verdictOf(value);
+      return PLAIN_MODULES.includes(value) ? [] : unknown;
     case "-g":
       return [{ goto: { target: value } }];
   }
-  // The options of a verdict do not decide about the packet.
-  return /^--(reject-with|log-|comment)/.test(option) ? [] : [{ unknown: option }];
+  return unknown;
 }
 
-function verdictOf(target: string): Expression[] {
-  switch (target) {
-    case "ACCEPT":
-      return [{ accept: null }];
-    case "DROP":
-      return [{ drop: null }];
-    case "REJECT":
-      return [{ reject: null }];
-    case "RETURN":
-      return [{ return: null }];
-    case "NFQUEUE":
-      return [{ queue: null }];
-    case "LOG":
-    case "NFLOG":
-      return [{ log: null }];
-  }
-  return [{ jump: { target } }];
+const VERDICTS = ["ACCEPT", "DROP", "REJECT", "RETURN", "SNAT", "MASQUERADE"];
+/** These change nothing that a known option reads. */
+const HARMLESS = ["LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "CHECKSUM"];
+
+function targetOf(target: string, options: readonly string[]): Expression {
+  if (VERDICTS.includes(target)) return { [target.toLowerCase()]: null };
+  const isHelper = target === "CT" && options.length === 2 && options[0] === "--helper";
+  return isHelper || HARMLESS.includes(target) ? { counter: null } : { jump: { target } };
 }
 
 const linkPattern = (value: string): string => value.replace(/\+$/, "*");

@@ -63,6 +63,8 @@ test("rules of iptables-legacy that accept everything are not a conflict", () =>
   expect(find(saved([], [], "ACCEPT"))).toEqual([]);
 });
 
-test("only the table filter is read", () => {
-  expect(chainsFromSave("*nat\n:INPUT DROP [0:0]\nCOMMIT\n", "ip", "iptables-legacy")).toEqual([]);
+test("the other tables are read, too", () => {
+  expect(chainsFromSave("*raw\n:PREROUTING DROP [0:0]\nCOMMIT\n", "ip", "iptables-legacy")).toMatchObject([
+    { table: "raw", hook: "prerouting", priority: -300, dropsByPolicy: true },
+  ]);
 });

@@ -121,6 +121,16 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     await pair.active("a");
   });
 
+  test("a connection that passes overrules the finding that the firewall drops all", async () => {
+    // The host's own programs do not cross the chain.
+    await load("a", DOCKER);
+    const state = async () => (await pair.service("a", SERVICE_ROUTED)).state;
+    await expect.poll(state, { timeout: 20_000 }).toBe("inactive");
+    await pair.world.inside("a", "bash", "-c", "exec 3<>/dev/tcp/10.71.3.2/9000");
+    await expect.poll(state, { timeout: 20_000 }).toBe("active");
+    await pair.world.inside("a", "nft", "delete table ip filter");
+  });
+
   test("strict reverse-path filtering at an exit without a route back stops nothing", async () => {
     await pair.world.inside("b", "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter");
     expect(await pair.ping("10.71.3.2")).toContain("3 received");
