@@ -37,7 +37,7 @@ function readUplink(given: unknown): Reading<UplinkSetting> {
 
 /**
  * `up`: peers answer on it. `tcp_only`: they answer only TCP. `down`: they answer on another uplink, but not on this one.
- * `unknown`: no peer answers on any uplink. `missing`: the host has no such link, or it has no carrier, address or route.
+ * `unknown`: no peer answers on any uplink. `missing`: the host has no such link, or it has no carrier, route or address of its own.
  */
 export const UPLINK_STATES = ["up", "tcp_only", "unknown", "down", "missing"] as const;
 export type UplinkState = (typeof UPLINK_STATES)[number];

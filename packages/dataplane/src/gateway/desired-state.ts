@@ -14,6 +14,7 @@ import { connectedNetworksOf, type HostLink } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
+import { sparingBystanders } from "./bystanders.ts";
 import { capturesFrom } from "./captures.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
@@ -87,11 +88,12 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   );
   const ways = { routes: hostInfo.routes, lans: lansOf(plan, hostInfo), exitNetworks: losses.guarded };
   const portForwards = kernel.ruleset.access?.portForwards ?? [];
-  const table = joined(
+  const guards = joined(
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(routes.legs, uplinksOf(hostInfo)) : [])] },
     ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
   );
+  const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
   if (config.isInPlace) {
     const host = { ...merged(kernel, objects), table: (counts?: Counts) => joined(table, innerTable(counts)) };

@@ -1,20 +1,21 @@
 /**
  * Marks and connection labels in the host's namespace. Other programs use marks, too. So a mark of ours takes only the highest
- * byte, and only from the first hook until the packet is routed. A connection's mark is never changed.
+ * twelve bits, and only from the first hook until the packet is routed. A connection's mark is never changed. Cilium keeps a pod's
+ * identity in the upper half, and allocates none below 256. So the highest byte of ours is zero.
  */
 
-export const HOST_MARK_MASK = 0xff000000;
+export const HOST_MARK_MASK = 0xfff00000;
 
 export const HOST_MARK = {
   /**
    * Routes the packet into the veth, unless it came from there. Packets from the veth have it, too: a reverse path filter then
    * finds that their source is behind the veth.
    */
-  veth: 0x61000000,
+  veth: 0x00d00000,
   /** Routes the packet into the veth, also if it came from there. */
-  hairpin: 0x62000000,
+  hairpin: 0x00e00000,
   /** Leaves the packet to the host's own routes. */
-  ordinary: 0x63000000,
+  ordinary: 0x00f00000,
 } as const;
 
 /** Bits of conntrack's 128 labels. */

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type Cidr, formatCidr, Prefixes } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
 import type {
   DesiredNeighbour,
   DesiredObjects,
@@ -8,6 +8,7 @@ import type {
   ServiceInterface,
 } from "../planning/desired.ts";
 import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
+import { vrfsOf } from "../planning/host-links.ts";
 import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
 import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
@@ -78,7 +79,8 @@ function firstPriority(family: 4 | 6, { foreignRulePriorities }: HostInfo): numb
   return Math.max(1, Math.min(USUAL_PRIORITY, ...foreign.map((priority) => priority - STEPS.length)));
 }
 
-function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, hasExits, config }: RoutingInput): Parts {
+function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
+  const { captures, openedLinks, hasExits, config, hostInfo } = input;
   const marked = (mark: number): Match => ({ mark, mask: HOST_MARK_MASK });
   const hasNetworks = captures.routes.some(({ destination }) => destination.family === family);
   const own = { inLink: "lo" };
@@ -97,21 +99,38 @@ function fixedParts(family: 4 | 6, rule: MakeRule, { captures, openedLinks, hasE
       ...(config.exitPolicy.allowHost.length === 0
         ? []
         : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
+      // A flowtable looks up the way of a connection's replies by its link alone.
+      ...(hasExits ? [rule("marked", { outLink: VETH.host.name }, VETH_TABLE)] : []),
       rule("exempt", marked(HOST_MARK.ordinary), "end"),
+      ...vrfsOf(hostInfo.links).flatMap(({ name }) =>
+        [{ inLink: name }, { outLink: name }].map((match) => rule("exempt", match, "end")),
+      ),
       ...(hasNetworks
         ? [...ownExempt, ...exempt, ...policyExemptions(family, captures)].map((match) => rule("exempt", match, "end"))
         : []),
       // A route to all addresses would take the host's own traffic to its peers, its name server and its operator.
       ...(hasNetworks ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
-      ...openedLinks[family].map((inLink) => rule("closed", { inLink }, "blackhole")),
+      ...openedLinks[family].map((inLink) => afterLocal(rule("closed", { inLink }, "blackhole"), hostInfo)),
       // The kernel sends an ICMP error only if it has a route to the client, which an exit without a default route lacks.
       ...(hasExits ? [{ ...rule("end", { ...own, isIcmp: true }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
     ],
   };
 }
 
-function networkParts(family: 4 | 6, rule: MakeRule, { captures, config }: RoutingInput): Parts {
+/** ifupdown2 moves the rule `lookup local` behind ours. Of two rules with one priority, the newer one comes second. */
+function afterLocal(rule: DesiredRule, { localRulePriorities }: HostInfo): DesiredRule {
+  return { ...rule, priority: Math.max(rule.priority, localRulePriorities?.[rule.family] ?? 0) };
+}
+
+/** The host's own addresses, if its rule `lookup local` does not come first. Our tables must then leave them to that rule. */
+function exposedAddresses(family: 4 | 6, { localRulePriorities, localNetworks }: HostInfo): Cidr[] {
+  if (localRulePriorities?.[family] === undefined) return [];
+  return localNetworks.flatMap((text) => parseCidr(text) ?? []).filter((network) => network.family === family);
+}
+
+function networkParts(family: 4 | 6, rule: MakeRule, { captures, config, hostInfo }: RoutingInput): Parts {
+  const own = exposedAddresses(family, hostInfo);
   const stepOf = ({ destination }: CapturedRoute) => (destination.prefix === 0 ? "everything" : "networks");
   const groups = Map.groupBy(
     captures.routes.filter(({ destination }) => destination.family === family),
@@ -124,7 +143,9 @@ function networkParts(family: 4 | 6, rule: MakeRule, { captures, config }: Routi
     const table = (key === "networks all" ? config.routeTable : undefined) ?? tableFor(key, taken);
     const destinations = [route, ...others].map(({ destination }) => destination);
     const match = route.source === undefined ? {} : { source: ruleNetwork(route.source) };
-    return [{ routes: tableRoutes(family, table, destinations, captures), rules: [rule(stepOf(route), match, table)] }];
+    return [
+      { routes: tableRoutes(family, table, destinations, captures, own), rules: [rule(stepOf(route), match, table)] },
+    ];
   });
   return { routes: parts.flatMap(({ routes }) => routes), rules: parts.flatMap(({ rules }) => rules) };
 }
@@ -142,10 +163,12 @@ function tableRoutes(
   table: number,
   destinations: readonly Cidr[],
   { hostRoutes }: Captures,
+  own: readonly Cidr[],
 ): DesiredRoute[] {
   const prefixes = new Prefixes(destinations);
   const winners = hostRoutes.filter((route) => route.selectors === undefined && wins(route, prefixes));
-  const thrown = new Set(winners.map(({ network }) => formatCidr(network)));
+  const inside = own.filter((network) => prefixes.longestAround(network) !== undefined);
+  const thrown = new Set([...winners.map(({ network }) => network), ...inside].map(formatCidr));
   const textOf = (network: Cidr): string => (network.prefix === 0 ? "default" : formatCidr(network));
   return [
     ...[...thrown].map((destination): DesiredRoute => ({ family, table, type: "throw", destination, owner })),
@@ -178,7 +201,12 @@ function interfaceParts(family: 4 | 6, rule: MakeRule, { interfaces, hostInfo, c
     const isRouted = !config.isInPlace && familiesOf(hostInfo).includes(family);
     return {
       neighbours: isRouted ? [{ link: VETH.host.name, address: gateway, mac: innerMacOf(one), ...of }] : [],
-      routes: intoVeth(family, table, "default", isRouted ? gateway : undefined),
+      routes: [
+        ...intoVeth(family, table, "default", isRouted ? gateway : undefined),
+        ...[...new Set(exposedAddresses(family, hostInfo).map(formatCidr))].map(
+          (destination): DesiredRoute => ({ family, table, type: "throw", destination, owner }),
+        ),
+      ],
       rules: [
         rule("interfaces", { inLink: one.link, ...of }, table),
         ...addresses.map((cidr) =>

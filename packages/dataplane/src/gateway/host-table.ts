@@ -12,7 +12,7 @@ import {
   type NftSet,
   setOf,
 } from "../nftables/nft-objects.ts";
-import { ANSWER_KEY, REQUEST_KEY, requestMap } from "../nftables/udp-answers.ts";
+import { ANSWER_KEY, REQUEST_EXPIRY, REQUEST_KEY, REQUEST_TYPE, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostRoute } from "../planning/host-info.ts";
 import { SERVICE_LINK_PREFIX, VXLAN_PREFIX } from "../planning/names.ts";
@@ -20,7 +20,7 @@ import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, LABEL } from "./host-marks.ts";
 import { betweenSites, keepSource } from "./own-networks.ts";
-import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK } from "./way-back.ts";
+import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK, WAY_BACK_SETS } from "./way-back.ts";
 
 /** The host's nftables table. It accepts nothing that the host's firewall drops. It drops services' packets that would leave in the clear. */
 
@@ -41,7 +41,13 @@ export interface HostRuleset {
 const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
 
 /** The map that leads a server's answer from another port to its client. */
-export const HOST_CLIENTS = "host_clients";
+const HOST_CLIENTS = "host_clients";
+/** Its keys. Older kernels refuse a rule that only tests whether a map has a key. */
+const HOST_REQUESTS = "host_requests";
+export const ANSWER_SETS: readonly NftSet[] = [
+  requestMap(HOST_CLIENTS, "ipv4_addr"),
+  setOf(HOST_REQUESTS, `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, []),
+];
 
 /** The set of the destinations whose packets have lately run in a circle. */
 export const circledSet = (family: 4 | 6): string => `circled${family}`;
@@ -52,7 +58,8 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   return {
     sets: [
       ...lookups.map(({ set }) => set),
-      ...(ruleset.hasExits ? [requestMap(HOST_CLIENTS, "ipv4_addr")] : []),
+      ...WAY_BACK_SETS,
+      ...(ruleset.hasExits ? ANSWER_SETS : []),
       ...FAMILIES.map((family) =>
         setOf(circledSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
       ),
@@ -325,7 +332,7 @@ const UDP_ANSWER_CHAINS: readonly Chain[] = [
     name: "udp_asked",
     rules: [
       hook("filter", "postrouting", LAST),
-      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @${HOST_CLIENTS} { ${REQUEST_KEY} : ct original ip saddr }`,
+      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @${HOST_CLIENTS} { ${REQUEST_KEY} : ct original ip saddr } update @${HOST_REQUESTS} { ${REQUEST_KEY} }`,
     ],
   },
   {
@@ -336,7 +343,7 @@ const UDP_ANSWER_CHAINS: readonly Chain[] = [
       `iifname ${VETH_NAME} return`,
       // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
       "meta l4proto udp fib daddr type local socket transparent 0 return",
-      `meta l4proto udp ${ANSWER_KEY} @${HOST_CLIENTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
+      `meta l4proto udp ${ANSWER_KEY} @${HOST_REQUESTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
     ],
   },
 ];

@@ -33,7 +33,9 @@ export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<Desir
     routes: [...tables.flatMap(({ link, table }) => tableOf(link, table, uplinks, hostInfo)), ...toPeers],
     rules: [
       ...tables.flatMap(({ link, table }) =>
-        addressesOf(link, hostInfo).map((source) => rule(familyOf(source), PRIORITY.source, table, source)),
+        addressesOf(link, hostInfo)
+          .filter((source) => ownerOf(source, uplinks, hostInfo) === link)
+          .map((source) => rule(familyOf(source), PRIORITY.source, table, source)),
       ),
       ...[...new Set(toPeers.map(({ family }) => family))].map((family) => rule(family, PRIORITY.peers, PEERS_TABLE)),
     ],
@@ -69,6 +71,14 @@ export function addressesOf(name: string, { links }: Pick<Host, "links">): strin
   return addresses.flatMap(({ cidr, dadFailed }) =>
     dadFailed || /^(fe80:|169\.254\.)/.test(cidr) ? [] : cidr.replace(/\/.*/, ""),
   );
+}
+
+/** The uplink that packets with this source leave by. If several have the address, it is the first by name that can carry them. */
+export function ownerOf(address: string, uplinks: readonly string[], host: Host): string | undefined {
+  const owners = uplinks.toSorted().filter((name) => addressesOf(name, host).includes(address));
+  const works = (name: string): boolean =>
+    host.links.some((link) => link.name === name && link.hasCarrier) && routesBy(name, host).length > 0;
+  return owners.find(works) ?? owners[0];
 }
 
 /** The most specific of the routes that contain the address. */

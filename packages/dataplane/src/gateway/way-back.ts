@@ -1,4 +1,4 @@
-import { type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST } from "../nftables/nft-objects.ts";
+import { type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST, type NftSet, setOf } from "../nftables/nft-objects.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
@@ -28,14 +28,40 @@ export const LAST = 450;
 export const hook = (type: string, name: string, priority: number): string =>
   `type ${type} hook ${name} priority ${priority}; policy accept;`;
 
+/** The owner's `raw` rules come before this priority, and connection tracking after it. */
+const AFTER_RAW = -201;
+
+/**
+ * In a zone of their own, a peer's packets cannot take over a connection of the host's that has the same addresses. If a `raw` rule
+ * of the owner has chosen a helper, the kernel ignores the zone. The connections that the helper expects must then have none either.
+ */
+const ZONE_RULES = [
+  ...FAMILIES.flatMap((family) => {
+    const { ip } = FAMILY[family];
+    const [pair, flow] = [`${ip} saddr . ${ip} daddr`, `${ip} saddr . ${ip} daddr . tcp sport . tcp dport`];
+    const keep = `update @zoneless${family} { ${flow} } return`;
+    return [`${flow} @zoneless${family} ${keep}`, `tcp flags & (syn | ack) == syn ${pair} @helped${family} ${keep}`];
+  }),
+  `ct original zone set ${VETH_ZONE}`,
+];
+
+export const WAY_BACK_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
+  const pair = `${FAMILY[family].type} . ${FAMILY[family].type}`;
+  const expiring = "size 65535; flags dynamic,timeout; timeout";
+  return [
+    setOf(`helped${family}`, `${pair}; ${expiring} 1m`, []),
+    setOf(`zoneless${family}`, `${pair} . inet_service . inet_service; ${expiring} 1d`, []),
+  ];
+});
+
 export const WAY_BACK: readonly Chain[] = [
   {
     name: "veth_arrived",
-    rules: [
-      hook("filter", "prerouting", FIRST),
-      // In a zone of their own, a peer's packets cannot take over a connection of the host's that has the same addresses.
-      `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)} ct original zone set ${VETH_ZONE}`,
-    ],
+    rules: [hook("filter", "prerouting", FIRST), `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`],
+  },
+  {
+    name: "veth_zone",
+    rules: [hook("filter", "prerouting", AFTER_RAW), `iifname != ${VETH_NAME} return`, ...ZONE_RULES],
   },
   // A masqueraded client must not take over a connection that has the same addresses, but does not lead to it.
   { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
@@ -44,6 +70,11 @@ export const WAY_BACK: readonly Chain[] = [
     rules: [
       hook("filter", "prerouting", LAST),
       `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
+      ...FAMILIES.map((family) => {
+        const { ip } = FAMILY[family];
+        const remember = `update @helped${family} { ${ip} saddr . ${ip} daddr }`;
+        return `iifname ${VETH_NAME} ct direction original ct original zone 0 ${remember}`;
+      }),
       `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
       `iifname ${VETH_NAME} ${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
       ...RETURNING.flatMap((packets) => [

@@ -21,6 +21,9 @@ import { ACCEPT_ANSWERS } from "./udp-answers.ts";
 /** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
 const ICMP_ERRORS_PER_SECOND = 20;
 
+/** For a packet from a tunnel, which has no mark. Older kernels refuse a rule that looks into a map without using the value. */
+const isKeyOf = (map: string, key: string): string => `meta mark set ${key} map @${map} meta mark set 0`;
+
 /** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
 export function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
@@ -31,7 +34,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
   // The rules of this site's networks do not apply to packets that come from another site.
   const borrowed = ruleset.entryMaps
     .filter(({ byRules }) => byRules)
-    .map((map) => `${keyExpression(map)} @${mapName("entry", map)} goto exit_denied`);
+    .map((map) => `${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`);
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     networks.length === 0
       ? []
@@ -127,7 +130,9 @@ export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
 
 /** Matches the packets that a gateway sends from its network to one of this host's. */
 export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
-  exitMaps.filter(({ byRules }) => byRules).map((map) => `iifname . ${keyExpression(map)} @${mapName("exit", map)}`);
+  exitMaps
+    .filter(({ byRules }) => byRules)
+    .map((map) => isKeyOf(mapName("exit", map), `iifname . ${keyExpression(map)}`));
 
 /**
  * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's

@@ -9,10 +9,13 @@ import type { Chain, NftSet } from "./nft-objects.ts";
  * Debian 12's nft cannot write such rules for IPv6.
  */
 
-export const requestMap = (name: string, valueType: string, key = "ipv4_addr . ipv4_addr . inet_service"): NftSet => ({
+export const REQUEST_TYPE = "ipv4_addr . ipv4_addr . inet_service";
+export const REQUEST_EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
+
+export const requestMap = (name: string, valueType: string, key = REQUEST_TYPE): NftSet => ({
   kind: "map",
   name,
-  type: `type ${key} : ${valueType}; size 65535; flags dynamic,timeout; timeout 2m`,
+  type: `type ${key} : ${valueType}; ${REQUEST_EXPIRY}`,
   elements: [],
 });
 

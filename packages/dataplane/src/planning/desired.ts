@@ -146,6 +146,7 @@ export interface DesiredRule {
   readonly source?: string | undefined;
   readonly destination?: string | undefined;
   readonly inLink?: string | undefined;
+  readonly outLink?: string | undefined;
   readonly mark?: number | undefined;
   readonly mask?: number | undefined;
   readonly sport?: number | undefined;

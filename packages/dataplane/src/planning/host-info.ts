@@ -36,6 +36,8 @@ export interface HostInfo {
   readonly localNetworks: readonly string[];
   /** The priorities of other programs' routing rules. */
   readonly foreignRulePriorities: Readonly<Record<4 | 6, readonly number[]>>;
+  /** The priority of the rule that delivers packets to the host itself, if it is not 0. */
+  readonly localRulePriorities?: Readonly<Partial<Record<4 | 6, number | undefined>>> | undefined;
   /** The host's networks that exits have led into before. */
   readonly exitNetworks: readonly string[];
   /** Whether former workers have connections in the host's namespace. */
@@ -75,6 +77,8 @@ export interface HostRoute {
   readonly links: readonly string[];
   /** The next hop by link. Absent if it has none. */
   readonly gateways?: Readonly<Record<string, string>>;
+  /** The source address that it names. */
+  readonly source?: string;
   /** Present if only some packets use its table. Each item describes packets that do; there may be others. */
   readonly selectors?: readonly RuleSelector[];
 }

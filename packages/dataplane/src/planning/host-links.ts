@@ -32,6 +32,8 @@ export interface HostAddress {
   readonly dadFailed: boolean;
   /** The kernel or a router advertisement created it. */
   readonly isAutomatic: boolean;
+  /** The kernel chooses it as a source only if there is no other. */
+  readonly isDeprecated?: true;
 }
 
 const text = lenient(z.string());
@@ -59,6 +61,7 @@ const addressSchema = z.object({
   local: z.string(),
   prefixlen: z.int(),
   dadfailed: lenient(z.boolean()),
+  deprecated: lenient(z.boolean()),
   dynamic: lenient(z.boolean()),
   protocol: text,
 });
@@ -91,6 +94,9 @@ export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.
 
 /** Whether the link is WireGuard or a TUN device, of any program. */
 export const isTunnelLink = ({ kind }: HostLink): boolean => kind === "tun" || kind === "wireguard";
+
+export const vrfsOf = (links: readonly HostLink[]): HostLink[] =>
+  links.filter(({ kind, name }) => kind === "vrf" && isPlainName(name));
 
 /** Whether clients or servers may be behind the link. */
 export const mayBringTraffic = (link: HostLink): boolean =>
@@ -148,6 +154,7 @@ function linkFrom(raw: z.infer<typeof linkSchema>): HostLink {
       cidr: `${entry.local}/${entry.prefixlen}`,
       dadFailed: entry.dadfailed === true,
       isAutomatic: entry.dynamic === true || (entry.protocol ?? "").startsWith("kernel"),
+      ...(entry.deprecated === true ? { isDeprecated: true as const } : {}),
     })),
   };
 }

@@ -172,6 +172,8 @@ function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): Des
     settings.push(...linkSysctls(link, false, owner, hostInfo));
     // Announces an IPv6 address when it appears (RFC 4861, 7.2.6).
     settings.push({ path: `net/ipv6/conf/${link}/ndisc_notify`, value: "1", isForeign: false, owner });
+    // The link's addresses come from the plan. An advertisement would give the host another default route.
+    settings.push({ path: `net/ipv6/conf/${link}/accept_ra`, value: "0", isForeign: false, owner });
     if (!parents.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
     parents.add(parent);
   }

@@ -262,7 +262,14 @@ const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), o
 
 function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
   const { family, priority, action, mark, mask } = rule;
-  const fields = { from: rule.source, to: rule.destination, iif: rule.inLink, sport: rule.sport, dport: rule.dport };
+  const fields = {
+    from: rule.source,
+    to: rule.destination,
+    iif: rule.inLink,
+    oif: rule.outLink,
+    sport: rule.sport,
+    dport: rule.dport,
+  };
   const match = [
     ...Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [`${name} ${value}`])),
     ...(rule.isIcmp === true ? [`ipproto ${family === 4 ? 1 : 58}`] : []),

@@ -12,7 +12,13 @@ import type { ObservedKernel } from "./observed.ts";
 /** The part of {@link HostInfo} that the host itself tells. */
 export type HostReading = Pick<
   HostInfo,
-  "links" | "routes" | "localNetworks" | "foreignRulePriorities" | "missingDhcpClient" | "baseSysctl"
+  | "links"
+  | "routes"
+  | "localNetworks"
+  | "foreignRulePriorities"
+  | "localRulePriorities"
+  | "missingDhcpClient"
+  | "baseSysctl"
 >;
 
 export async function readHost(
@@ -26,6 +32,7 @@ export async function readHost(
     routes: foreign.routes,
     localNetworks: foreign.localNetworks,
     foreignRulePriorities: foreign.rulePriorities,
+    localRulePriorities: foreign.localRulePriorities,
     missingDhcpClient: plan.services.some(usesDhcp) ? await findMissingDhcpClient(runner) : undefined,
     baseSysctl: await readBaseSysctls(sysctls, journal, links),
   };
@@ -34,7 +41,10 @@ export async function readHost(
 /** Whether other programs' links or routes differ from those of an earlier reading. */
 export function hasHostChanged(before: HostReading, { links, foreign }: ObservedKernel): boolean {
   const others = (all: readonly HostLink[]): HostLink[] => all.filter(({ isOurs }) => !isOurs);
-  return !isDeepStrictEqual([others(before.links), before.routes], [others(links), foreign.routes]);
+  return !isDeepStrictEqual(
+    [others(before.links), before.routes, before.localRulePriorities],
+    [others(links), foreign.routes, foreign.localRulePriorities],
+  );
 }
 
 /** Reads the values that the settings would have without the data plane. */

@@ -5,7 +5,7 @@ import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";
-import type { HostRoute, RuleSelector } from "../planning/host-info.ts";
+import type { HostInfo, HostRoute, RuleSelector } from "../planning/host-info.ts";
 import { type HostLink, isPlainName, linksFromIp } from "../planning/host-links.ts";
 import { NFT_TABLE, ROUTE_PROTOCOL } from "../planning/names.ts";
 
@@ -21,6 +21,7 @@ export interface ObservedKernel {
     readonly routes: readonly HostRoute[];
     readonly localNetworks: readonly string[];
     readonly rulePriorities: Readonly<Record<4 | 6, readonly number[]>>;
+    readonly localRulePriorities?: HostInfo["localRulePriorities"];
   };
 }
 
@@ -85,15 +86,21 @@ export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
       routes: both.flatMap(({ foreignRoutes }) => foreignRoutes),
       localNetworks: both.flatMap(({ localNetworks }) => localNetworks),
       rulePriorities: { 4: routing4.rulePriorities, 6: routing6.rulePriorities },
+      localRulePriorities: { 4: routing4.localRulePriority, 6: routing6.localRulePriority },
     },
   };
 }
 
 const PROTOCOL = String(ROUTE_PROTOCOL);
 
+/** Asks for numbers, because the host's owner may give any table or protocol a name. */
 async function observeRouting(runner: Runner, family: 4 | 6): Promise<Routing> {
   const lists = (...filters: string[]) =>
-    listsFrom(runner, [`-${family}`], ["rule show", ...filters.map((filter) => `route show table all ${filter}`)]);
+    listsFrom(
+      runner,
+      [`-${family}`, "-Numeric"],
+      ["rule show", ...filters.map((filter) => `route show table all ${filter}`)],
+    );
   try {
     const [rules, routes] = await lists("");
     return routingFromIp(family, rules, routes);
@@ -222,10 +229,17 @@ const hopSchema = z.object({
 const gatewayOf = ({ gateway, via }: z.infer<typeof hopSchema>): string | undefined =>
   gateway ?? (via && `${via.family} ${via.host}`);
 
+/** The kernel's own numbers (rtnetlink(7)). */
+const TABLE_NAMES: Readonly<Record<string, string>> = { 253: "default", 254: "main", 255: "local" };
+const TYPE_NAMES = "unspec unicast local broadcast anycast multicast blackhole unreachable prohibit throw".split(" ");
+const tableName = z.string().transform((table) => TABLE_NAMES[table] ?? table);
+const typeName = z.string().transform((type) => TYPE_NAMES[Number(type)] ?? type);
+
 const routeSchema = hopSchema.extend({
-  type: z.string().default("unicast").catch("unicast"),
+  type: typeName.default("unicast").catch("unicast"),
   dst: z.string(),
-  table: z.string().default("main").catch("main"),
+  table: tableName.default("main").catch("main"),
+  prefsrc: text,
   protocol: text,
   metric: z.int().default(0).catch(0),
   nexthops: z.unknown().optional(),
@@ -234,7 +248,8 @@ const routeSchema = hopSchema.extend({
 const ruleSchema = z.object({
   priority: z.int(),
   ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
-  ...{ sport: number, dport: number, ipproto: text, table: text, goto: number, action: text, protocol: text },
+  ...{ sport: number, dport: number, ipproto: text, goto: number, protocol: text },
+  ...{ table: lenient(tableName), action: lenient(typeName) },
   ...{ not: z.null().optional(), oif: text, uid_start: number },
 });
 
@@ -244,6 +259,7 @@ interface Routing {
   readonly foreignRoutes: readonly HostRoute[];
   readonly localNetworks: readonly string[];
   readonly rulePriorities: readonly number[];
+  readonly localRulePriority: number | undefined;
 }
 
 const ROUTE_TYPES: ReadonlySet<string> = new Set(["unicast", "blackhole", "unreachable", "prohibit"]);
@@ -272,7 +288,7 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
     rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),
     foreignRoutes: foreign
       .filter(({ table, type }) => table !== "local" && ROUTE_TYPES.has(type))
-      .map(({ network, type, nexthops, table, ...first }) => {
+      .map(({ network, type, nexthops, table, prefsrc, ...first }) => {
         const selectors = selectorsByTable.get(table) ?? [];
         const hops = [first, ...entriesOf(hopSchema, nexthops)].map((hop) => ({ dev: hop.dev, via: gatewayOf(hop) }));
         const gateways = hops.flatMap(({ dev, via }) => (dev && via ? [[dev, via] as const] : []));
@@ -280,6 +296,7 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
           network,
           links: hops.flatMap(({ dev: link }) => (type === "unicast" && link && isPlainName(link) ? link : [])),
           ...(gateways.length === 0 ? {} : { gateways: Object.fromEntries(gateways) }),
+          ...(prefsrc === undefined ? {} : { source: prefsrc }),
           ...(table === "main" || selectors.some(isAnyPacket) ? {} : { selectors }),
         };
       }),
@@ -287,6 +304,7 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
       .filter(({ table, type }) => table === "local" && OWN_TYPES.has(type))
       .map(({ network }) => formatCidr(network)),
     rulePriorities: rules.filter((rule) => !isOurs(rule)).map(({ priority }) => priority),
+    localRulePriority: rules.find((rule) => !isOurs(rule) && rule.table === "local")?.priority || undefined,
   };
 }
 
@@ -313,7 +331,7 @@ function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule
     address === undefined || address === "all" ? undefined : length === undefined ? address : `${address}/${length}`;
   const jump = rule.goto === undefined ? undefined : `goto ${rule.goto}`;
   return {
-    ...{ family, priority, sport, dport, inLink: rule.iif },
+    ...{ family, priority, sport, dport, inLink: rule.iif, outLink: rule.oif },
     // `ip` names the protocol as /etc/protocols does, and our rules match no other.
     ...(rule.ipproto === undefined ? {} : { isIcmp: true }),
     action: rule.table === undefined ? (jump ?? rule.action ?? "nop") : `lookup ${rule.table}`,

@@ -2,7 +2,7 @@ import type { ExitReports } from "../contract/exit-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type DesiredNamespace, type DesiredState, desiredState } from "../gateway/desired-state.ts";
-import { HOST_CLIENTS } from "../gateway/host-table.ts";
+import { ANSWER_SETS } from "../gateway/host-table.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { InnerNamespace } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -140,7 +140,7 @@ export class Reconciler {
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
     if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
       // From that map, a server's next answer would restore its outdated entry.
-      if ((await this.#deleteOutdatedFlows(desired)) > 0) await this.#host.table.flushMap(HOST_CLIENTS).catch(() => {});
+      if ((await this.#deleteOutdatedFlows(desired)) > 0) await this.#host.table.flushSets(ANSWER_SETS).catch(() => {});
       clearTimeout(this.#secondLook);
       const again = (): void => void this.#deleteOutdatedFlows(this.#last?.desired ?? desired);
       this.#secondLook = hasTraffic(plan) ? setTimeout(again, SECOND_LOOK_MS).unref() : undefined;

@@ -3,6 +3,7 @@ import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
 import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nftables/nft.ts";
 import { nftDifference } from "../nftables/nft-difference.ts";
+import type { NftSet } from "../nftables/nft-objects.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import { NO_READING, observeCounts, observeTable } from "./observed.ts";
 
@@ -59,11 +60,13 @@ export class TableWriter {
     return false;
   }
 
-  /** Removes the elements that packets have added to a map, if the table has it. */
-  async flushMap(name: string): Promise<void> {
+  /** Removes the elements that packets have added to these sets, if the table has them. */
+  async flushSets(sets: readonly NftSet[]): Promise<void> {
     const written = await this.#verifiedTable();
-    if (written?.parts.sets.some((set) => set.name === name) !== true) return;
-    await this.#commit(`flush map inet ${NFT_TABLE} ${name}\n`, written.parts, written.generation);
+    const present = sets.filter(({ name }) => written?.parts.sets.some((set) => set.name === name));
+    if (written === undefined || present.length === 0) return;
+    const lines = present.map(({ kind, name }) => `flush ${kind} inet ${NFT_TABLE} ${name}\n`);
+    await this.#commit(lines.join(""), written.parts, written.generation);
   }
 
   isMissing(): boolean {

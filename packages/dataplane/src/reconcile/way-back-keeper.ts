@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
-import { WAY_BACK } from "../gateway/way-back.ts";
+import { WAY_BACK, WAY_BACK_SETS } from "../gateway/way-back.ts";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
 import { openPipe } from "../linux/runner.ts";
+import { setText } from "../nftables/nft-objects.ts";
 import { WAY_BACK_TABLE } from "../planning/names.ts";
 
 /**
@@ -15,11 +16,12 @@ export interface WayBackKeeper {
   set(isWanted: boolean): Promise<void>;
 }
 
+const SETS = WAY_BACK_SETS.map((set) => `${setText(set)};`);
 const CHAINS = WAY_BACK.map(
   ({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`,
 );
 /** `nft -i` reads one command from each line. */
-const COMMAND = `table inet ${WAY_BACK_TABLE} { flags owner; ${CHAINS.join(" ")} }\n`;
+const COMMAND = `table inet ${WAY_BACK_TABLE} { flags owner; ${[...SETS, ...CHAINS].join(" ")} }\n`;
 const PREFIX = "way-back";
 /** A release with other chains replaces the keeper. */
 const LABEL = `${PREFIX} ${createHash("sha256").update(COMMAND).digest("hex").slice(0, 16)}`;

@@ -1,6 +1,7 @@
-import { formatAddress, parseAddress } from "../addresses/cidr.ts";
+import { formatAddress, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { sourceAmong } from "../addresses/source-address.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { addressesOf, familyOf, isBehindUplinks, routesBy } from "../gateway/uplink-routing.ts";
+import { addressesOf, isBehindUplinks, ownerOf, routesBy } from "../gateway/uplink-routing.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
@@ -10,27 +11,50 @@ type Host = Pick<HostInfo, "links" | "routes">;
 
 export interface HostLine {
   readonly name: string;
+  /** The one that the kernel would send from comes first. */
   readonly addresses: readonly string[];
   /** Why it cannot be used, and what to do. */
   readonly fault: string | undefined;
 }
 
-export function hostLine(name: string, host: Host): HostLine {
+export function hostLine(name: string, uplinks: readonly string[], host: Host): HostLine {
   const link = host.links.find((one) => one.name === name && !one.isOurs);
-  const addresses = addressesOf(name, host);
+  const all = byPreference(name, host);
+  const addresses = all.filter((address) => ownerOf(address, uplinks, host) === name);
+  const taken = all.slice(0, 1).find((address) => !addresses.includes(address));
   const faults = [
     [link === undefined, "this host has no such link; it is used when it appears"],
     [link?.isUp !== true, `the link is switched off: ip link set ${name} up`],
     [link?.hasCarrier !== true, "the link has no carrier: check its cable or its modem"],
-    [addresses.length === 0, "the link has no address: give it one, or check its DHCP client"],
+    [all.length === 0, "the link has no address: give it one, or check its DHCP client"],
     [routesBy(name, host).length === 0, "no route leads through the link: give it a default route"],
+    [
+      taken !== undefined,
+      `${ownerOf(taken ?? "", uplinks, host)} has the address ${taken}, too, and answers could not be told apart: give one of the modems another network`,
+    ],
   ] as const;
   return { name, addresses, fault: faults.find(([applies]) => applies)?.[1] };
 }
 
-/** The line's first address of the family of another address. */
+/** The kernel takes the source that the widest route names, or else an address in the network of that route's next hop. */
+function byPreference(name: string, host: Host): string[] {
+  const routes = routesBy(name, host).toSorted((a, b) => a.network.prefix - b.network.prefix);
+  const widest = [4, 6].flatMap((family) => routes.find(({ network }) => network.family === family) ?? []);
+  const hops = widest.flatMap(({ gateways }) => parseAddress(gateways?.[name] ?? "") ?? []);
+  const known = host.links.find((link) => link.name === name)?.addresses ?? [];
+  const rankOf = (address: string): number => {
+    const { cidr = "", isDeprecated } = known.find((one) => one.cidr.startsWith(`${address}/`)) ?? {};
+    const network = networkOf(cidr);
+    if (widest.some(({ source }) => source === address)) return 0;
+    if (network?.family === 6) return isDeprecated ? 5 : 4;
+    return hops.some((hop) => network !== undefined && isInCidr(network, hop)) ? 1 : 2;
+  };
+  return addressesOf(name, host).toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** The line's address for packets to another address. */
 export const sourceFor = (line: HostLine | undefined, other: string): string | undefined =>
-  line?.addresses.find((address) => familyOf(address) === familyOf(other));
+  sourceAmong(line?.addresses ?? [], other);
 
 export interface Target {
   readonly peerId: string;

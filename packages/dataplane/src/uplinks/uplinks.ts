@@ -1,6 +1,7 @@
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
+import { routesBy, routeTo } from "../gateway/uplink-routing.ts";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
 import type { ProbeCounts } from "../pegasus/paths/stun.ts";
@@ -104,7 +105,7 @@ export class Uplinks {
       return;
     }
     this.#known = { plan, hostInfo };
-    this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, hostInfo)]));
+    this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, this.#names, hostInfo)]));
     this.#probes.listen(
       [...this.#lineByName.values()].flatMap(({ addresses }) => addresses),
       plan,
@@ -220,10 +221,16 @@ export class Uplinks {
     if (now - this.#invitedAt >= INVITE_EVERY_MS) this.#invite(now);
   }
 
+  /** Undefined if the line has no route there. The probe would then leave by another line. */
+  #probeSource(name: string, to: string): string | undefined {
+    const route = this.#known && routeTo(to, routesBy(name, this.#known.hostInfo));
+    return route && sourceFor(this.#lineByName.get(name), to);
+  }
+
   #udpProbe(name: string, key: string): UdpProbe | undefined {
     const { peerId = "", endpoints = [] } = this.#udpTargets.get(key) ?? {};
     return endpoints.flatMap((to) => {
-      const from = sourceFor(this.#lineByName.get(name), to.address);
+      const from = this.#probeSource(name, to.address);
       return from === undefined ? [] : { from, to, peerId };
     })[0];
   }
@@ -239,7 +246,7 @@ export class Uplinks {
 
   #sendTcp(probe: Probe): void {
     const to = this.#tcpTargets.get(probe.target);
-    const from = to && sourceFor(this.#lineByName.get(probe.line), to.address);
+    const from = to && this.#probeSource(probe.line, to.address);
     if (to !== undefined && from !== undefined)
       askByTcp(from, to, () => this.#selector.tcp.receive(probe, performance.now()));
   }

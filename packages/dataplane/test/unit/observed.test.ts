@@ -108,7 +108,7 @@ test("only the data plane's own rules and routes are observed", async () => {
     if (command === "ip -d -j -batch -") return { stdout: `${JSON.stringify([VXLAN])}\n` };
     if (command === "tc class show dev arx-WEVGEMMVRZ")
       return { stdout: "class htb 1:2a root prio 0 rate 10Mbit ceil 10Mbit burst 25000b cburst 25000b \n" };
-    if (command === "ip -4 -j -batch -") {
+    if (command === "ip -4 -Numeric -j -batch -") {
       return {
         stdout: JSON.stringify([
           { priority: 0, src: "all", table: "local" },
@@ -116,7 +116,7 @@ test("only the data plane's own rules and routes are observed", async () => {
         ]),
       };
     }
-    if (command === "ip -6 -j -batch -") {
+    if (command === "ip -6 -Numeric -j -batch -") {
       return {
         stdout: `[]\n${JSON.stringify([{ dst: "fd61::b", dev: "tempest0", metric: 1024, protocol: "97", flags: [] }])}\n`,
       };

@@ -1,3 +1,4 @@
+import { sourceAmong } from "../../addresses/source-address.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import { type Connection, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
@@ -70,7 +71,7 @@ export function dialPeer(
 
 function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { readonly localAddress?: string }[] {
   return uplinks.flatMap(({ addresses }) => {
-    const localAddress = addresses.find((one) => one.includes(":") === destination.includes(":"));
+    const localAddress = sourceAmong(addresses, destination);
     return addresses.length === 0 ? [{}] : localAddress === undefined ? [] : [{ localAddress }];
   });
 }

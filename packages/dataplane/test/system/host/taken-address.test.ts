@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startPair } from "../support/pair.ts";
@@ -29,5 +30,16 @@ describeUnlessMissing(await missingForWorld(), "a service's own address that ano
     await pair.world.inside("client", "ip", "address", "delete", "10.71.1.50/24", "dev", "c0");
     await pair.active("a");
     expect(await pair.world.inside("a", "ip", "-o", "address")).toContain("10.71.1.50");
+  });
+
+  test("gets no address and no route from a router advertisement", async () => {
+    const probes = fileURLToPath(new URL("../../../../../test/system/gateway/probes.py", import.meta.url));
+    await pair.world.inside("client", "sh", "-ec", "ip link add eth0 link c0 up type macvlan mode bridge");
+    const advertised = async () => {
+      await pair.world.inside("client", "python3", probes, "advertise");
+      return pair.world.inside("a", "ip", "-o", "address", "show", "to", "fd99::/64");
+    };
+    await expect.poll(advertised, { timeout: 20_000 }).toContain("lan0");
+    expect(await advertised()).not.toContain("svc-");
   });
 });
