@@ -2,13 +2,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { withCleanup } from "../../support/cleanup.ts";
-import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+import { addBystanders, bystandersIn, markPackets, type Outcomes, settingsIn } from "./bystanders.ts";
+import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
 import {
   configure,
   type Gateway,
   makeSites,
   type Place,
+  PYTHON,
   type Sites,
   STRANGER,
   shell,
@@ -19,7 +21,8 @@ import {
 
 /**
  * Builds two sites twice, joined by plain routes and by Arctic. Applies the same configurations and the same event to both,
- * and compares what the same probes see. Nothing of the far LAN may appear on the wire.
+ * and compares what the same probes see. Nothing of the far LAN may appear on the wire. Bystanders must see what they see on
+ * hosts that are not joined: under the plan, after a kill, and after the clean-up.
  */
 
 export interface Scenario {
@@ -65,7 +68,7 @@ const EVENTS = {
   none: async () => {},
   "firewall-reload": async ({ sites, join, scenario }: Build) => {
     await Promise.all([configure(sites, "entry", scenario.entry, true), configure(sites, "exit", scenario.exit, true)]);
-    await join.afterFlush();
+    await Promise.all([join.afterFlush(), markPackets(sites, "entry"), markPackets(sites, "exit")]);
   },
   "exit-lan-down": away("exit", "ip link set lan0 down", "ip link set lan0 up"),
   "exit-address-gone": away(
@@ -88,7 +91,7 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
   const layout = choose(["gateways", "gateways", "one-armed", "hub"] as const);
   const routes = choose(keysOf(ROUTES));
   // A bridge would take the only link's uplink away. A static route rightly beats a service for all addresses.
-  const unfit = [layout === "one-armed" ? "bridge" : "", routes === "everything" ? "wide-route" : ""];
+  const unfit = [...(layout === "one-armed" ? ["bridge", "proxmox"] : []), routes === "everything" ? "wide-route" : ""];
   return {
     entry: choose(names.filter((name) => !unfit.includes(name))),
     exit: choose(names),
@@ -122,13 +125,24 @@ export async function compare(scenario: Scenario): Promise<string[]> {
       { sites: plainSites, join: plainJoin(plainSites, path, ROUTES[scenario.routes], isTransparent), scenario },
       { sites, join, scenario },
     ] as const;
-    await Promise.all(builds.map(setUp));
+    await Promise.all(builds.map((build) => addBystanders(build.sites)));
+    const [untouched] = await Promise.all([setUpPlain(builds[0]), setUp(builds[1])]);
+    const harm = (when: string) => harmTo(() => bystandersIn(sites), untouched.bystanders, when);
     const clearPackets = await watchWire(sites);
     const before = await settledOutcomes(builds);
     const traced = await wrongTraces(join, before.arctic, scenario);
     const after = scenario.event === "none" || before.differences.length > 0 ? [] : await differencesAfterEvent(builds);
+    const harmed = await harm("under the plan");
+    await join.kill();
+    harmed.push(...(await harm("after a kill")));
     const clear = await clearPackets();
+    await join.cleanUp();
+    harmed.push(...(await harm("after the clean-up")));
+    // An address that comes back is listed last.
+    if (scenario.event !== "exit-address-gone")
+      harmed.push(...(await harmTo(() => settingsIn(sites), untouched.settings, "after the clean-up")));
     return [
+      ...harmed,
       ...before.differences,
       ...traced,
       ...after,
@@ -137,19 +151,47 @@ export async function compare(scenario: Scenario): Promise<string[]> {
   });
 }
 
-async function setUp({ sites, join, scenario }: Build): Promise<void> {
-  const connect = async () => {
-    await sites.inside("client", "python3", PROBES, ...STEADY_PROBES);
-    await join.connect();
-  };
-  if (scenario.configured === "after") await connect();
-  await Promise.all([configure(sites, "entry", scenario.entry), configure(sites, "exit", scenario.exit)]);
-  if (scenario.configured === "before") await connect();
+async function connect({ sites, join }: Build): Promise<void> {
+  await sites.inside("client", ...PYTHON, PROBES, ...STEADY_PROBES);
+  await join.connect();
+}
+
+const configureBoth = ({ sites, scenario }: Build) =>
+  Promise.all([configure(sites, "entry", scenario.entry), configure(sites, "exit", scenario.exit)]);
+
+async function setUp(build: Build): Promise<void> {
+  if (build.scenario.configured === "after") await connect(build);
+  await configureBoth(build);
+  if (build.scenario.configured === "before") await connect(build);
+}
+
+/** Returns what the hosts are like before they are joined. */
+async function setUpPlain(build: Build): Promise<{ bystanders: Outcomes; settings: Outcomes }> {
+  await configureBoth(build);
+  const bystanders = await bystandersIn(build.sites);
+  // A busy machine may lose a probe, and a new link its first packets.
+  const again = Object.entries(await bystandersIn(build.sites)).filter(([, outcome]) => outcome !== "no answer");
+  const settings = await settingsIn(build.sites);
+  await connect(build);
+  return { bystanders: { ...bystanders, ...Object.fromEntries(again) }, settings };
+}
+
+/** Looks a few times, until each outcome has once been as expected. */
+async function harmTo(look: () => Promise<Outcomes>, expected: Outcomes, when: string): Promise<string[]> {
+  let differing: string[] | undefined;
+  for (let count = 1; ; count += 1) {
+    const seen = await look();
+    differing = (differing ?? Object.keys({ ...expected, ...seen })).filter((key) => seen[key] !== expected[key]);
+    if (differing.length === 0 || count === 3)
+      return differing.map(
+        (key) => `${key}: ${expected[key] ?? "no"} without Arctic, but ${seen[key] ?? "no"} ${when}`,
+      );
+  }
 }
 
 async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<string[]> {
   const [, { sites, scenario }] = builds;
-  const held = sites.start("client", "python3", PROBES, "hold", SERVER[4]);
+  const held = sites.start("client", ...PYTHON, PROBES, "hold", SERVER[4]);
   await held.waitFor(/holding/);
   await Promise.all(builds.map(EVENTS[scenario.event]));
   const { differences } = await settledOutcomes(builds);
@@ -158,8 +200,6 @@ async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<s
   const outcome = await held.waitFor(/outcome: .*\n/);
   return [...differences, ...(outcome.includes("lasted") ? [] : [`an open connection ended, ${outcome.trim()}`])];
 }
-
-type Outcomes = Readonly<Record<string, string>>;
 
 /** Probes both builds until they agree. A busy machine may lose a probe, and a repair takes a moment. */
 async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arctic: Outcomes; differences: string[] }> {
@@ -180,7 +220,7 @@ async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arcti
   }
 }
 
-function probesOf({ routes, layout, mode }: Scenario): Partial<Record<Place, string[]>> {
+function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Place, string[]>> {
   const basic = (address: string) => [`tcp ${address} 9000`, `udp ${address} 9000`, `icmp ${address}`];
   const servers = Object.values(SERVER);
   // A transparent exit refuses sources in its own networks, and the wire is one of them.
@@ -204,7 +244,8 @@ function probesOf({ routes, layout, mode }: Scenario): Partial<Record<Place, str
       ...(layout === "hub" && !takesAnySource ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
       ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
     ],
-    guest: servers.flatMap(basic),
+    // Docker gives the guests the gateway's address on the wire, unless a route names their source.
+    guest: (entry === "docker" && routes === "destination" && !takesAnySource ? [SERVER[6]] : servers).flatMap(basic),
     stranger: [`tcp ${UPLINK.entry} 9000`, ...(takesAnySource ? basic(SERVER[4]) : [])],
     ...(takesAnySource ? { entry: servers.flatMap(basic) } : {}),
   };
@@ -212,7 +253,7 @@ function probesOf({ routes, layout, mode }: Scenario): Partial<Record<Place, str
 
 async function outcomesIn({ sites, scenario }: Build): Promise<Outcomes> {
   const all = Object.entries(probesOf(scenario)).map(async ([place, probes]) => {
-    const seen = JSON.parse(await sites.inside(place as Place, "python3", PROBES, ...probes)) as Outcomes;
+    const seen = JSON.parse(await sites.inside(place as Place, ...PYTHON, PROBES, ...probes)) as Outcomes;
     return Object.entries(seen).map(([probe, outcome]) => [`${place} ${probe}`, withGatewayNames(probe, outcome)]);
   });
   return Object.fromEntries((await Promise.all(all)).flat());
@@ -233,7 +274,7 @@ async function wrongTraces(join: ArcticJoin, outcomes: Outcomes, scenario: Scena
     if (source === undefined || !isTraced || !Object.values<string>(SERVER).includes(destination)) return [];
     const isFailing = outcome === "no answer";
     if (!isFailing && (place !== "client" || port === "9002")) return [];
-    const entry: Configuration = CONFIGURATIONS[scenario.entry];
+    const entry: Configuration = ALL_CONFIGURATIONS[scenario.entry];
     const isBarredAtEntry = place !== "client" && (entry.isFirewall === true || scenario.entry === "docker");
     const request = { source, destination, protocol, ...(port === undefined ? {} : { port: Number(port) }) } as const;
     return [{ probe, request, expected: isFailing ? (isBarredAtEntry ? "entry" : "exit") : undefined }];

@@ -1,3 +1,5 @@
+import { WITH_FIREWALLD } from "../../support/firewalld.ts";
+
 /**
  * What owners and other programs set up on a gateway, as shell scripts. `wan0` is the uplink, `lan0` the LAN, `guest0` a second
  * LAN, and `arx-0` leads to the other site: it is Arctic's veth, or a plain cable of the same name.
@@ -13,8 +15,6 @@ export interface Configuration {
   /** A program that goes on running. It has started when it prints `ready`. */
   readonly daemon?: string;
   readonly isFirewall?: boolean;
-  /** Programs that `npm test` does not install. */
-  readonly needs?: readonly string[];
 }
 
 const nft = (chains: string): string => `nft -f - <<EOF\ntable inet site {\n${chains}\n}\nEOF`;
@@ -56,15 +56,12 @@ const UFW = `rm -rf "$DIR/ufw"; cp -a /etc/ufw "$DIR/ufw"; unshare -m sh -ec '
   ufw allow 61000/tcp; ufw allow 51840/udp; ufw route allow in on lan0
   ufw route deny in on arx-0 to any port 9002; ufw route allow in on arx-0 out on lan0; ufw --force enable'`;
 
-const FIREWALLD = `export DBUS_SYSTEM_BUS_ADDRESS=unix:path=$DIR/bus; mkdir -p "$DIR/etc"; mount -t tmpfs tmpfs /run
-dbus-daemon --config-file /usr/share/dbus-1/session.conf --address "$DBUS_SYSTEM_BUS_ADDRESS" --fork
-mkdir "$DIR/etc/zones" "$DIR/etc/policies"; cp /etc/firewalld/firewalld.conf "$DIR/etc"
+const FIREWALLD = `${WITH_FIREWALLD}
 zone() { echo "<zone><interface name='$2'/>$3</zone>" >"$DIR/etc/zones/$1.xml"; }
 policy() { echo "<policy target='ACCEPT'><ingress-zone name='$1'/><egress-zone name='$2'/>$3</policy>" >"$DIR/etc/policies/from-$1.xml"; }
 zone uplink wan0 "<port port='61000' protocol='tcp'/><port port='51840' protocol='udp'/>"; zone lan lan0; zone guests guest0; zone arctic arx-0
 policy lan ANY; policy arctic lan "$(for p in tcp udp; do echo "<rule><port port='9002' protocol='$p'/><reject/></rule>"; done)"
-firewalld --nofork --nopid --log-target console --system-config "$DIR/etc" &
-until nft list chain inet firewalld filter_FWD_policy_from-lan && firewall-cmd --state; do sleep 0.3; done >/dev/null 2>&1; echo ready; wait`;
+start_firewalld; echo ready; exec sleep infinity`;
 
 /** The guests stand for containers. */
 const DOCKER = `iptables -F; iptables -t nat -F; iptables -N DOCKER-USER || true; iptables -P FORWARD DROP
@@ -95,11 +92,44 @@ ip address flush dev ${link}; ip link set ${link} down name port0; ip link add $
 ip link set port0 master ${link} up; ip link set ${link} up
 for address in $addresses; do ip address add $address dev ${link}; done`;
 
+/** As ifupdown2 does it, once the host has a VRF. */
+const MOVE_LOCAL_RULE =
+  "for f in -4 -6; do ip $f rule add priority 32765 table local; ip $f rule delete priority 0; done";
+const NO_ROUTER = "sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0";
+
+/** The NAT network of libvirt's page on firewalls, on the bridge vm0. */
+const LIBVIRT = `vms=10.73.\${LAN##*.}.0/24; iptables -F; iptables -t nat -F
+for p in udp tcp; do for port in 53 67; do iptables -A INPUT -i vm0 -p $p --dport $port -j ACCEPT; done; done
+iptables -A FORWARD -d $vms -o vm0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+iptables -A FORWARD -s $vms -i vm0 -j ACCEPT; iptables -A FORWARD -i vm0 -o vm0 -j ACCEPT
+iptables -A FORWARD -o vm0 -j REJECT; iptables -A FORWARD -i vm0 -j REJECT
+iptables -t nat -A POSTROUTING -s $vms ! -d $vms -j MASQUERADE`;
+
+/** kube-proxy and flannel. The machines on vm0 stand for pods, and 10.70.0.1 port 9003 for a service. */
+const K3S = `pods=10.73.\${LAN##*.}.0/24; iptables -F; iptables -t nat -F
+iptables -A FORWARD -m conntrack --ctstate INVALID -j DROP; iptables -A FORWARD -m mark --mark 0x4000/0x4000 -j ACCEPT
+iptables -A FORWARD -s $pods -j ACCEPT; iptables -A FORWARD -d $pods -j ACCEPT
+for chain in PREROUTING OUTPUT; do service="-t nat -A $chain -d 10.70.0.1 -p tcp --dport 9003"
+  iptables $service -j MARK --set-xmark 0x4000/0x4000; iptables $service -j DNAT --to-destination \${pods%0/24}11:9003
+done
+iptables -t nat -A POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE --random-fully
+iptables -t nat -A POSTROUTING -s $pods -d $pods -j RETURN
+iptables -t nat -A POSTROUTING -s $pods ! -d 224.0.0.0/4 -j MASQUERADE --random-fully`;
+
+/** What zebra installs: an address on the loopback link, routes by next-hop objects, and a summary that drops. */
+const FRR = `ip address add 10.255.0.\${LAN##*.}/32 dev lo; ip nexthop add id 7 via 10.70.0.1 dev wan0 proto zebra || ip nexthop add id 7 via 10.70.0.1 dev lan0 proto zebra
+ip route add 172.20.0.0/16 nhid 7 proto bgp metric 20; ip route add 172.21.0.0/24 via $GUEST.10 proto ospf metric 20
+ip route add blackhole 172.16.0.0/12 proto 196 metric 20`;
+
+/** Shorewall assigns helpers in the table raw, and lets only related connections pass beside its rules. */
+const SHOREWALL = `${iptables("iptables")}
+iptables -t raw -F; for chain in PREROUTING OUTPUT; do iptables -t raw -A $chain -p tcp --dport 21 -j CT --helper ftp; done
+iptables -I FORWARD 3 -i arx-0 -p tcp --dport 10000:65535 -j DROP`;
+
 export const CONFIGURATIONS = {
   blank: {},
   "default-drop": { rules: nft(DEFAULT_DROP), isFirewall: true },
   ufw: { rules: UFW, isFirewall: true },
-  firewalld: { daemon: FIREWALLD, isFirewall: true, needs: ["firewalld", "dbus-daemon"] },
   "iptables-legacy": { rules: iptables("iptables-legacy"), isFirewall: true },
   masquerade: {
     rules: nft(`${DEFAULT_DROP}\n${chain("nat", "postrouting", "srcnat", 'oifname "wan0" masquerade')}`),
@@ -145,4 +175,20 @@ ip route add default via 10.70.0.1 table 101`,
   "wide-route": { setup: "ip route add 10.0.0.0/8 via 10.70.0.1" },
 } as const satisfies Record<string, Configuration>;
 
-export type ConfigurationName = keyof typeof CONFIGURATIONS;
+/** The others need the bystanders' bridge `vm0`, their data plane's own /etc/iproute2, or seconds to start. */
+export const ALL_CONFIGURATIONS = {
+  ...CONFIGURATIONS,
+  firewalld: { daemon: FIREWALLD, isFirewall: true },
+  "no-router": { setup: NO_ROUTER },
+  "local-rule-moved": { setup: MOVE_LOCAL_RULE },
+  "named-tables": {
+    setup: `mkdir -p "$DIR/iproute2"; cd "$DIR/iproute2"; echo "97 arctic" >>rt_protos; printf '60998 veth\\n254 usual\\n' >>rt_tables`,
+  },
+  proxmox: { setup: `${bridge("lan0")}\n${MOVE_LOCAL_RULE}\n${NO_ROUTER}` },
+  libvirt: { rules: LIBVIRT },
+  k3s: { rules: K3S },
+  frr: { setup: FRR },
+  shorewall: { rules: SHOREWALL, isFirewall: true },
+} as const satisfies Record<string, Configuration>;
+
+export type ConfigurationName = keyof typeof ALL_CONFIGURATIONS;

@@ -2,12 +2,10 @@ import { expect, test } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
-import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
-const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { needs }]) =>
-  needs === undefined ? [name as ConfigurationName] : [],
-);
+const names = Object.keys(ALL_CONFIGURATIONS) as ConfigurationName[];
 
 /** The exit loses its address while a server still sends to it, and a wide route leads to the uplink. */
 const LOST_ADDRESS: Scenario = {

@@ -87,6 +87,9 @@ export function plainJoin(
     ].join("\n");
   return {
     connect: async () => {
+      // Like Arctic, this switches forwarding on if the host has it off.
+      const forwarding = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1";
+      await Promise.all(path.map((gateway) => shell(sites, gateway, forwarding)));
       for (const [at, far] of path.slice(1).entries()) {
         const near = path[at] ?? "entry";
         const link = near === "hub" ? "arx-1" : "arx-0";
@@ -103,10 +106,17 @@ export function plainJoin(
 export interface ArcticJoin extends Join {
   /** The hops as `arctic trace` shows them. */
   trace(request: TraceRequest): Promise<Trace["hops"]>;
+  /** Kills the data planes of the entry and the exit. */
+  kill(): Promise<void>;
+  /** Runs `--cleanup` there. */
+  cleanUp(): Promise<void>;
   close(): void;
 }
 
 const PEER_IDS = { entry: PEER_A, hub: PEER_C, exit: PEER_B } as const;
+/** Gives a data plane its own /etc/iproute2, in which a configuration may name tables. */
+const NAMES = 'mkdir -p "$0/iproute2"; cp -rn /etc/iproute2/. "$0/iproute2"; mount --bind "$0/iproute2" /etc/iproute2';
+const ENDS = ["entry", "exit"] as const;
 const serviceId = (leg: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${leg}`;
 
 /** Starts a data plane on each gateway. `connect` gives each leg of the path a service. */
@@ -117,12 +127,23 @@ export async function arcticJoin(
   isTransparent: boolean,
 ): Promise<ArcticJoin> {
   const running = new Map<Gateway, { child: Child; client: DataplaneClient }>();
+  const launch = (gateway: Gateway, ...more: string[]): Child => {
+    const flags = ["--state-dir", `${sites.folder}/${gateway}`, "--control-socket", `${sites.folder}/${gateway}.sock`];
+    const program = [process.execPath, ...programArguments("arctic-dataplane"), ...flags, "--log-format", "text"];
+    return sites.start(
+      gateway,
+      "sh",
+      "-c",
+      `${NAMES}; exec "$@"`,
+      `${sites.folder}/${gateway}-configuration`,
+      ...program,
+      ...more,
+    );
+  };
   const start = async (gateway: Gateway): Promise<void> => {
-    const socket = `${sites.folder}/${gateway}.sock`;
-    const flags = ["--state-dir", `${sites.folder}/${gateway}`, "--control-socket", socket, "--log-format", "text"];
-    const child = sites.start(gateway, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
+    const child = launch(gateway);
     await child.waitFor(/dataplane_started/);
-    running.set(gateway, { child, client: await connectDataplane(socket) });
+    running.set(gateway, { child, client: await connectDataplane(`${sites.folder}/${gateway}.sock`) });
   };
   const clientOf = (gateway: Gateway | undefined): DataplaneClient => {
     const found = gateway && running.get(gateway);
@@ -161,6 +182,11 @@ export async function arcticJoin(
       const far = await clientOf("exit").trace({ ...request, service_id: serviceId(path.length - 2) });
       return joinHops(near.hops, far.hops);
     },
+    kill: async () => {
+      for (const gateway of ENDS) clientOf(gateway).close();
+      await Promise.all(ENDS.map((gateway) => running.get(gateway)?.child.end("SIGKILL")));
+    },
+    cleanUp: async () => void (await Promise.all(ENDS.map((gateway) => launch(gateway, "--cleanup").ended))),
     close: () => {
       for (const { client } of running.values()) client.close();
     },

@@ -1,10 +1,9 @@
-import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { parseArgs } from "node:util";
 import type { Options } from "../networks/compare.ts";
 import { playHistories } from "../networks/run.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
-import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
 /**
@@ -13,7 +12,7 @@ import { sampleOf } from "./sample.ts";
  *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
  *     --histories N            histories with networks and rules
  *     --seed N                 the seed of the scenarios, and of the first history
- *     --jobs N                 how many clusters run at once
+ *     --jobs N                 how many scenarios or clusters run at once
  *     --settle SECONDS         how long a difference may last after a step
  *     --hold                   after a difference, keeps the namespaces until Enter is pressed
  */
@@ -49,13 +48,13 @@ function print(title: string, differences: readonly string[]): void {
 
 async function compareScenarios(count: number): Promise<void> {
   const fixed = Object.fromEntries(positionals.map((word) => word.split("="))) as Partial<Scenario>;
-  const names = Object.entries<Configuration>(CONFIGURATIONS).flatMap(([name, { needs = [] }]) => {
-    const missing = needs.filter((program) => spawnSync("sh", ["-c", `command -v ${program}`]).status !== 0);
-    if (missing.length > 0) console.log(`left out: ${name}, because this machine lacks ${missing.join(" and ")}`);
-    return missing.length > 0 ? [] : [name as ConfigurationName];
-  });
-  for (const scenario of sampleOf(numberOf("seed"), count, names).map((one) => ({ ...one, ...fixed })))
-    print(scenarioText(scenario), await compare(scenario).catch((error: Error) => [error.message]));
+  const names = Object.keys(ALL_CONFIGURATIONS) as ConfigurationName[];
+  const waiting = sampleOf(numberOf("seed"), count, names).map((one) => ({ ...one, ...fixed }));
+  const work = async () => {
+    for (let scenario = waiting.shift(); scenario !== undefined; scenario = waiting.shift())
+      print(scenarioText(scenario), await compare(scenario).catch((error: Error) => [error.message]));
+  };
+  await Promise.all(Array.from({ length: numberOf("jobs") }, work));
 }
 
 async function compareHistories(count: number): Promise<void> {

@@ -129,7 +129,52 @@ def traceroute(address):
     return " ".join(hops) if address in hops else "no answer"
 
 
+def marked(address, mark):
+    with socket.socket() as connection:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, struct.pack("I", int(mark)))
+        connection.settimeout(WAIT_S)
+        return "refused" if connection.connect_ex((address, 9003)) == errno.ECONNREFUSED else "no answer"
+
+
+def echo(address):
+    is6 = ":" in address
+    with socket.socket(family_of(address), socket.SOCK_RAW, 58 if is6 else 1) as sock:
+        sock.settimeout(WAIT_S)
+        sock.connect((address, 0))
+        number = threading.get_native_id() % 60_000
+        sock.send(struct.pack("!BBHHH", 128 if is6 else 8, 0, 0xF7FF - number, number, 0))
+        ends_at = time.monotonic() + WAIT_S
+        while time.monotonic() < ends_at:
+            kind, answered = struct.unpack_from("!B3xH", sock.recv(99), 0 if is6 else 20)
+            if (kind, answered) == (129 if is6 else 0, number):
+                return "answered"
+        return "no answer"
+
+
+def inside(namespace, *probe):
+    """Each probe has a thread, and a thread has a namespace of its own."""
+    import ctypes
+
+    with open(f"/run/netns/{namespace}") as file:
+        ctypes.CDLL(None).setns(file.fileno(), 0)
+    return outcome(" ".join(probe))
+
+
+def advertise():
+    """Sends a router advertisement with the prefix fd99::/64, and without a default route."""
+    with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as sock:
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
+        prefix = struct.pack("!BBBBIII", 3, 4, 64, 192, 600, 600, 0) + socket.inet_pton(socket.AF_INET6, "fd99::")
+        sock.sendto(struct.pack("!BBHBBHII", 134, 0, 0, 0, 0, 0, 0, 0) + prefix, ("ff02::1", 0, 0, socket.if_nametoindex("eth0")))
+    return "sent"
+
+
 KINDS = {
+    "in": inside,
+    "echo": echo,
+    "marked": marked,
+    "advertise": advertise,
     "tcp": tcp,
     "connect": connect,
     "header": header,

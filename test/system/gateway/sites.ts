@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
+import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 
 /**
  *     client, guest ── entry ── wire ── exit ── server
@@ -10,12 +10,16 @@ import { CONFIGURATIONS, type Configuration, type ConfigurationName } from "./co
  * The wire stands for the internet: it is the default route of all gateways.
  */
 
-const PLACES = ["client", "guest", "entry", "wire", "hub", "stranger", "exit", "server"] as const;
+/** bystanders.ts connects them. */
+const VMS = ["entry-vm", "entry-vm2", "exit-vm", "exit-vm2"] as const;
+const PLACES = ["client", "guest", "entry", "wire", "hub", "stranger", "exit", "server", ...VMS] as const;
 export type Place = (typeof PLACES)[number];
 export type Gateway = "entry" | "hub" | "exit";
 export type Sites = World<Place>;
 
 export const UPLINK = { entry: "10.70.0.11", hub: "10.70.0.12", exit: "10.70.0.13" } as const;
+/** Debian's own, without its site packages. The probes start it hundreds of times. */
+export const PYTHON = ["/usr/bin/python3", "-S"] as const;
 export const STRANGER = "10.70.0.66";
 export const FAR_NETWORKS = ["10.71.3.0/24", "fd71:3::/64"] as const;
 /** Addresses of the far LAN for which the exit answers with an ICMP error. */
@@ -106,7 +110,7 @@ async function startServers(sites: Sites): Promise<void> {
       .waitFor(/starting FTP/),
     sites.start("server", "dnsmasq", ...dnsmasq, `--tftp-root=${sites.folder}`).waitFor(/TFTP root/),
     ...(["server", "guest", "client"] as const).map((place) =>
-      sites.start(place, "python3", SERVER).waitFor(/listening/),
+      sites.start(place, ...PYTHON, SERVER).waitFor(/listening/),
     ),
   ]);
 }
@@ -118,7 +122,7 @@ export async function configure(
   name: ConfigurationName,
   isReload = false,
 ): Promise<void> {
-  const { setup = "", rules = "", daemon }: Configuration = CONFIGURATIONS[name];
+  const { setup = "", rules = "", daemon }: Configuration = ALL_CONFIGURATIONS[name];
   const folder = `${sites.folder}/${gateway}-configuration`;
   await mkdir(folder, { recursive: true });
   const [lan, guest] = gateway === "entry" ? [1, 9] : [3, 8];

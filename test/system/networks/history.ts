@@ -102,10 +102,7 @@ const diceOf = (random: Random): Dice => ({
 function setupFrom(dice: Dice): Setup {
   const hasTwin = dice.chance(0.6);
   const withoutNamespace = dice.pick(["a", "c", "", "", "", "", ""]);
-  // A seed means the same on every machine, so nothing may depend on what is installed.
-  const names = Object.entries(HOST_CONFIGURATIONS).flatMap(([name, configuration]) =>
-    "needs" in configuration ? [] : [name as Host["configuration"]],
-  );
+  const names = Object.keys(HOST_CONFIGURATIONS) as Host["configuration"][];
   const hosts = GATEWAYS.filter((name) => hasTwin || name !== "b2").map((name): Host => {
     const hasNamespace = name !== withoutNamespace;
     // Without its namespace a host has no arx-0 for a firewall to name. Two gateways cannot both have the address of `snat`.
