@@ -67,6 +67,7 @@ fi
 %post
 ${shared}
 make_user
+label_node
 if [ "$1" = 1 ]; then first_start; else start_again; fi
 
 %preun

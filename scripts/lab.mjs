@@ -5,12 +5,20 @@ import { setup } from "./support/setup.mjs";
 /** `npm run lab -- COMMAND`: Debian hosts under systemd, and tests of the package on them. `npm run lab` lists the commands. */
 await main(async () => {
   const args = process.argv.slice(2);
-  const needsPackage = ["test", "verify"].includes(args[0]);
-  const emulator = args[0] === "verify" ? ["e2fsprogs", "openssh-client", "qemu-system-x86", "qemu-utils"] : [];
-  const debian = ["iproute2", "mmdebstrap", "nftables", "rpm", "systemd-container", ...emulator];
+  const needsPackage = ["test", "verify", "system"].includes(args[0]);
+  const isEmulated = ["verify", "system"].includes(args[0]);
+  const isArm = args[0] === "system" && args.includes("arm64");
+  const debian = [
+    ...["iproute2", "mmdebstrap", "nftables", "rpm", "systemd-container"],
+    ...(isEmulated ? ["e2fsprogs", "openssh-client", "qemu-system-x86", "qemu-utils"] : []),
+    ...(isArm ? ["arch-test", "binfmt-support", "qemu-system-arm", "qemu-user-static"] : []),
+    ...(args[0] === "system" && args.includes("podman") ? ["debootstrap", "podman"] : []),
+  ];
   await setup({ debian, build: needsPackage });
   if (needsPackage) {
-    const code = await runPinnedNode(["packaging/main.ts", "--arch", process.arch]);
+    const architectures = [process.arch, ...(isArm ? ["arm64"] : [])].flatMap((name) => ["--arch", name]);
+    const formats = args[0] === "system" ? ["--format", "deb"] : [];
+    const code = await runPinnedNode(["packaging/main.ts", ...architectures, ...formats]);
     if (code !== 0) return code;
   }
   return runPinnedNode(["test/lab/main.ts", ...args]);

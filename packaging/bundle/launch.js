@@ -1,13 +1,19 @@
 // Starts one of Arctic's programs. This file runs on any Node that knows ES modules, so it uses no newer syntax.
 
 /**
- * Runs `program` (a URL) in this process if its Node is at least `minimum` (major.minor). Otherwise runs the launcher
+ * Runs `program` (a URL) in this process if its Node is at least `minimum`: one major.minor for each release line,
+ * joined by "or". Otherwise runs the launcher
  * again with the Node that npm installed beside the program.
  */
 export async function launch(name, minimum, program) {
-  if (rank(process.versions.node) < rank(minimum)) return restart(name, minimum);
+  if (!isNewEnough(minimum.split(" or ").map(rank))) return restart(name, minimum);
   if (process.env.ARCTIC_RESTARTED === "1") endWithParent();
   await import(program.href);
+}
+
+function isNewEnough(ranks) {
+  const own = rank(process.versions.node);
+  return own >= Math.max(...ranks) || ranks.some((one) => own >= one && own - (own % 1000) <= one);
 }
 
 function rank(version) {

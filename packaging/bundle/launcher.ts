@@ -1,8 +1,8 @@
 /** Writes the entry files of the bundled programs. Paths are relative to the package that is being built. */
 import { chmodSync, copyFileSync, writeFileSync } from "node:fs";
 
-/** The oldest Node with all that the programs use, such as `isTransaction` of node:sqlite. */
-const MINIMUM_NODE = "22.16";
+/** The oldest releases of Node with all that the programs use, such as `shouldUpgradeCallback` of node:http. Node 23 lacks it. */
+const MINIMUM_NODE = "22.21 or 24.9";
 
 /**
  * Writes a file that checks Node's version and then loads `program`, which is in the same folder.

@@ -26,6 +26,11 @@ make_user() {
   install -d -o arctic -g arctic -m 700 /var/lib/arctic/backups
 }
 
+# Node compiles code while it runs. Debian's SELinux policy lets a user's program do that only with this label.
+label_node() {
+  [ ! -e /sys/fs/selinux/enforce ] || chcon -t unconfined_execmem_exec_t /usr/lib/arctic/node 2>/dev/null || true
+}
+
 # Backs up the agent's state, since a newer agent may change its format. Without a peer, there is nothing to back up.
 back_up() {
   backup=$(backup_from "$(version_below "")")

@@ -29,6 +29,7 @@ case "${1:-install}" in
     mkdir -p /etc/arctic
     [ -e /etc/arctic/agent.yaml ] || cp "$files/etc/arctic/agent.yaml" /etc/arctic/
     make_user
+    label_node
     $step
     ;;
   remove)

@@ -22,7 +22,7 @@ export class Checks {
 
   /** The summary. A test that ended before its first check counts as failed. */
   get summary(): string {
-    return `${this.#passed} passed, ${this.hasFailed ? 1 : 0} failed`;
+    return `${this.#passed} passed, ${Math.max(this.#failed, this.hasFailed ? 1 : 0)} failed`;
   }
 
   get hasFailed(): boolean {

@@ -2,11 +2,33 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:f
 import { join } from "node:path";
 import { must, type RunOptions, run, until } from "./command.ts";
 import { addressOf, type Backend, numberOf } from "./host.ts";
-import { ensureImage, LAB_FOLDER } from "./image.ts";
+import { type Additions, ensureImage, LAB_FOLDER } from "./image.ts";
 import { BRIDGE, GATEWAY, inNetwork, net } from "./network.ts";
 
+/** A kind of virtual machine. */
+export interface Machine extends Additions {
+  /** Machines of one name share a disk image. */
+  readonly name: string;
+  readonly kernelOptions?: string;
+  /** The last change to the image's folder. */
+  readonly finish?: (root: string) => Promise<unknown>;
+}
+
+export const DEBIAN: Machine = { name: "emulator", architecture: "amd64", packages: ["linux-image-cloud-amd64"] };
+
 /** Hosts in QEMU. They boot Debian's own kernel, which has WireGuard, but emulation is slow. */
-export const emulator: Backend = { hasOwnKernel: true, slowness: 8, start, isUp, run: runOn, stop, hosts };
+export function emulatorOf(kind: Machine): Backend {
+  const startKind = (host: string, options = "") => start(kind, host, `${kind.kernelOptions ?? ""} ${options}`);
+  return { hasOwnKernel: true, slowness: 8, start: startKind, isUp, run: runOn, stop, hosts };
+}
+
+export const emulator: Backend = emulatorOf(DEBIAN);
+
+const BOARDS = {
+  amd64: { qemu: ["qemu-system-x86_64", "-M", "q35", "-cpu", "max"], console: "ttyS0" },
+  // The newest processor's pointer authentication is slow to emulate.
+  arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72"], console: "ttyAMA0" },
+} as const;
 
 const FOLDER = join(LAB_FOLDER, "emulators");
 const KEY = join(LAB_FOLDER, "key");
@@ -17,8 +39,9 @@ function hosts(): string[] {
   return existsSync(FOLDER) ? readdirSync(FOLDER) : [];
 }
 
-async function start(host: string, kernelOptions = ""): Promise<void> {
-  const image = await ensureDisk();
+async function start(kind: Machine, host: string, kernelOptions: string): Promise<void> {
+  const image = await ensureDisk(kind);
+  const board = BOARDS[kind.architecture ?? "amd64"];
   const ownDisk = join(FOLDER, host, "disk");
   mkdirSync(join(FOLDER, host), { recursive: true });
   if (!existsSync(ownDisk)) {
@@ -28,42 +51,50 @@ async function start(host: string, kernelOptions = ""): Promise<void> {
     await net(`ip link set tap-${host} master ${BRIDGE} up`);
   }
   const boot = [
-    ...["root=/dev/vda", "rw", "console=ttyS0", "net.ifnames=0", `systemd.hostname=${host}`],
+    ...["root=/dev/vda", "rw", `console=${board.console}`, "net.ifnames=0", `systemd.hostname=${host}`],
     `ip=${addressOf(host)}::${GATEWAY}:255.255.255.0::eth0:off`,
     kernelOptions,
   ];
   const qemu = [
-    ...["qemu-system-x86_64", "-name", machine(host), "-M", "q35", "-accel", "tcg,tb-size=512"],
+    ...[...board.qemu, "-name", machine(host), "-accel", "tcg,tb-size=512"],
     // With two emulated processors, the kernel can panic (int3) while it patches its own code.
-    ...["-cpu", "max", "-smp", "1", "-m", "1024", "-nodefaults", "-display", "none"],
+    ...["-smp", "1", "-m", "1024", "-nodefaults", "-display", "none"],
     // QEMU runs unprivileged, in an isolated network.
     ...["-runas", "nobody", "-sandbox", "on", "-daemonize", "-pidfile", pidFile(host)],
     ...["-serial", `file:${join(FOLDER, host, "console")}`, "-device", "virtio-rng-pci"],
     ...["-drive", `file=${ownDisk},if=virtio,cache=unsafe`],
     ...["-netdev", `tap,id=lan,ifname=tap-${host},script=no,downscript=no`],
-    ...["-device", `virtio-net-pci,netdev=lan,mac=52:54:00:77:00:0${numberOf(host)}`],
+    ...["-device", `virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:77:00:0${numberOf(host)}`],
     ...["-kernel", join(image, "vmlinuz"), "-initrd", join(image, "initrd.img"), "-append", boot.join(" ")],
   ];
   await must("nsenter", inNetwork(qemu));
 }
 
-let disk: Promise<string> | undefined;
+const diskByName = new Map<string, Promise<string>>();
 
 /**
  * Makes a disk of the image, once, and returns the image's folder. The hosts' disks store only their differences from
  * it.
  */
-function ensureDisk(): Promise<string> {
-  disk ??= makeDisk();
+function ensureDisk(kind: Machine): Promise<string> {
+  const disk = diskByName.get(kind.name) ?? makeDisk(kind);
+  diskByName.set(kind.name, disk);
   return disk;
 }
 
-async function makeDisk(): Promise<string> {
-  const image = await ensureImage("emulator", ["linux-image-cloud-amd64", "openssh-server", "kmod"]);
+async function makeDisk(kind: Machine): Promise<string> {
+  // The packages' scripts run on this machine.
+  if (kind.architecture === "arm64" && process.arch !== "arm64")
+    await must("update-binfmts", ["--enable", "qemu-aarch64"]);
+  const image = await ensureImage(kind.name, {
+    ...kind,
+    packages: [...(kind.packages ?? []), "openssh-server", "kmod"],
+  });
   if (existsSync(`${image}.disk`)) return image;
   if (!existsSync(KEY)) await must("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", KEY]);
   await must("install", ["-D", "-m", "600", `${KEY}.pub`, join(image, "root/.ssh/authorized_keys")]);
   await must("systemctl", [`--root=${image}`, "--quiet", "enable", "ssh", "systemd-network-generator"]);
+  await kind.finish?.(image);
   await must("truncate", ["-s", "4G", `${image}.new`]);
   await must("mkfs.ext4", ["-q", "-F", "-d", image, `${image}.new`]);
   await must("mv", [`${image}.new`, `${image}.disk`]);

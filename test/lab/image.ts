@@ -7,7 +7,7 @@ import { siteFiles } from "./site.ts";
 
 /** Folder for whole systems, outside the checkout. `npm run lab -- purge` deletes it. */
 export const LAB_FOLDER = process.env.ARCTIC_LAB_DIR ?? "/var/tmp/arctic-lab";
-const SUITE = "trixie";
+export const SUITE = "trixie";
 
 /** Dependencies of Arctic's package, and tools that the tests use on hosts. */
 const packages = [
@@ -17,18 +17,27 @@ const packages = [
 
 const images = new Map<string, Promise<string>>();
 
+/** What a system has beyond the usual packages. */
+export interface Additions {
+  readonly packages?: readonly string[];
+  /** Debian's name for it. Absent: this machine's. */
+  readonly architecture?: "amd64" | "arm64";
+  /** An older release, from which a package named `NAME/SUITE` comes. */
+  readonly olderSuite?: string;
+}
+
 /**
  * Returns the root folder of a Debian system. Creates it with mmdebstrap if necessary. Concurrent calls share one
  * build.
  */
-export function ensureImage(kind: string, more: readonly string[] = []): Promise<string> {
+export function ensureImage(kind: string, more: Additions = {}): Promise<string> {
   const image = images.get(kind) ?? makeImage(kind, more);
   images.set(kind, image);
   return image;
 }
 
-async function makeImage(kind: string, more: readonly string[]): Promise<string> {
-  const included = [...packages, ...more].join(",");
+async function makeImage(kind: string, more: Additions): Promise<string> {
+  const included = [...packages, ...(more.packages ?? [])].join(",");
   // Build a new image when the list of packages changes.
   const version = createHash("sha256").update(included).digest("hex").slice(0, 8);
   const folder = join(LAB_FOLDER, `${SUITE}-${kind}-${version}`);
@@ -36,16 +45,24 @@ async function makeImage(kind: string, more: readonly string[]): Promise<string>
   mkdirSync(LAB_FOLDER, { recursive: true });
   const unfinished = `${folder}.new`;
   rmSync(unfinished, { recursive: true, force: true });
-  const unread = ["/usr/share/man/*", "/usr/share/locale/*", "/usr/share/doc/*"];
-  await must("mmdebstrap", [
-    ...["--quiet", "--variant=minbase", "--dpkgopt=force-unsafe-io"],
-    ...unread.map((path) => `--dpkgopt=path-exclude=${path}`),
-    `--include=${included}`,
-    ...[SUITE, unfinished, await mirror()],
-  ]);
+  const older = more.olderSuite === undefined ? [] : [`deb ${await mirror()} ${more.olderSuite} main`];
+  const architecture = more.architecture === undefined ? [] : [`--architectures=${more.architecture}`];
+  await bootstrap(unfinished, [`--include=${included}`, ...architecture], older);
   await prepare(unfinished);
   renameSync(unfinished, folder);
   return folder;
+}
+
+/** Makes a bare Debian system, in a folder. */
+async function bootstrap(
+  target: string,
+  options: readonly string[] = [],
+  sources: readonly string[] = [],
+): Promise<void> {
+  const unread = ["/usr/share/man/*", "/usr/share/locale/*", "/usr/share/doc/*"];
+  const quick = ["--dpkgopt=force-unsafe-io", ...unread.map((path) => `--dpkgopt=path-exclude=${path}`)];
+  const args = ["--quiet", "--variant=minbase", ...quick, ...options, SUITE, target, await mirror(), ...sources];
+  await must("mmdebstrap", args, { timeoutMs: 3_600_000 });
 }
 
 /** Configures a bare Debian system as a host of the lab. */
@@ -64,7 +81,7 @@ export async function prepare(root: string): Promise<void> {
 }
 
 /** The Debian mirror that this machine's apt uses. */
-async function mirror(): Promise<string> {
+export async function mirror(): Promise<string> {
   const repositories = await must("apt-get", ["indextargets", "--format", "$(REPO_URI)", "Created-By: Packages"]);
   const found = repositories.split("\n").find((uri) => uri !== "" && !uri.includes("security"));
   if (found === undefined) throw new Error("apt knows no repository on this machine: run apt-get update");

@@ -5,11 +5,13 @@ import { parseArgs } from "node:util";
 import { release } from "../../packaging/release.ts";
 import { Checks } from "./checks.ts";
 import { container } from "./container.ts";
-import { emulator } from "./emulator.ts";
+import { emulator, emulatorOf } from "./emulator.ts";
 import { type Backend, Host } from "./host.ts";
 import { LAB_FOLDER } from "./image.ts";
 import { ensureNetwork, removeNetwork } from "./network.ts";
 import { type Packages, testPackage, withVersion } from "./package-test.ts";
+import { testSystem } from "./systems/system-test.ts";
+import { SYSTEMS } from "./systems/systems.ts";
 
 /** Runs Debian hosts with systemd on this machine, to test Arctic as users install it. Needs root, on Debian. */
 
@@ -18,6 +20,8 @@ const HELP = `npm run lab -- COMMAND
   test [--from DEB]   install the package on two hosts, form a cluster, carry traffic, reboot, upgrade, purge;
                       --from is the release to upgrade from
   verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes about an hour
+  system NAME...      install the package on a system in QEMU, form a cluster, and carry TCP and UDP; the names are
+                      ${Object.keys(SYSTEMS).join(", ")}
   up HOST...          start hosts: letters from a to f
   run HOST LINE...    run a shell command on a host, as root
   put HOST FILE...    copy files into its /root
@@ -43,6 +47,8 @@ async function main(): Promise<number> {
       return test(container);
     case "verify":
       return test(emulator);
+    case "system":
+      return testSystems();
     case "up":
       await ensureNetwork();
       await everyOne(args, (host) => host.up());
@@ -104,10 +110,35 @@ async function test(backend: Backend): Promise<number> {
   return checks.hasFailed ? 1 : 0;
 }
 
-/** The packages that `npm run package` built for this machine. */
-function builtPackages(): Omit<Packages, "previous"> {
+/** Tests each named system beside a container. Returns exit code 0 if every check passed. */
+async function testSystems(): Promise<number> {
+  const { values, positionals } = parseArgs({ args, options: { keep: { type: "boolean" } }, allowPositionals: true });
+  const systems = positionals.flatMap((name) => (Object.hasOwn(SYSTEMS, name) ? (SYSTEMS[name] ?? []) : []));
+  if (systems.length === 0 || systems.length < positionals.length)
+    throw new Error(`name one or more systems: ${Object.keys(SYSTEMS).join(", ")}`);
+  const checks = new Checks();
+  await ensureNetwork();
+  for (const [at, system] of systems.entries()) {
+    await stopAll();
+    process.stdout.write(`${positionals[at]}:\n`);
+    const own = new Host(emulatorOf(system.machine), "a");
+    const other = new Host({ ...container, slowness: own.slowness }, "b");
+    const packages = { own: builtPackages(system.machine.architecture).current, other: builtPackages().current };
+    await testSystem(checks, system, own, other, packages).catch(async (error: Error) => {
+      const { output } = await own.try("journalctl -n 30 -u 'arctic*'; journalctl -k -n 10", { timeoutMs: 60_000 });
+      process.stdout.write(`${error.message}\n${output}\n`);
+    });
+  }
+  if (values.keep !== true) await stopAll();
+  process.stdout.write(`${checks.summary}\n`);
+  return checks.hasFailed ? 1 : 0;
+}
+
+/** The packages that `npm run package` built. */
+function builtPackages(
+  architecture: string = process.arch === "x64" ? "amd64" : process.arch,
+): Omit<Packages, "previous"> {
   const folder = join(import.meta.dirname, "../../build/packages");
-  const architecture = process.arch === "x64" ? "amd64" : process.arch;
   return {
     current: join(folder, `arctic_${release.version}_${architecture}.deb`),
     rpm: join(folder, `arctic-${release.version}-1.${process.arch === "x64" ? "x86_64" : "aarch64"}.rpm`),

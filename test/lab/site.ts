@@ -26,7 +26,7 @@ Wants=network-pre.target
 
 [Service]
 ExecStartPre=/bin/sh -e /etc/lab-site
-ExecStart=ip netns exec lan sh -e /etc/lab-machine
+ExecStart=nsenter --net=/run/netns/lan sh -e /etc/lab-machine
 
 [Install]
 WantedBy=sysinit.target
@@ -36,9 +36,9 @@ ip netns add lan
 ip link add lan0 type veth peer name eth0 netns lan
 ip address add "$lan.1/24" dev lan0
 ip link set lan0 up
-ip -n lan address add "$lan.10/24" dev eth0
-ip -n lan link set eth0 up
-ip -n lan route add default via "$lan.1"
+nsenter --net=/run/netns/lan ip address add "$lan.10/24" dev eth0
+nsenter --net=/run/netns/lan ip link set eth0 up
+nsenter --net=/run/netns/lan ip route add default via "$lan.1"
 `,
   "etc/lab-machine": `socat TCP-LISTEN:7000,fork,reuseaddr EXEC:cat &
 if [ -e ${LEAK_PROBE_FILE} ]; then
@@ -63,7 +63,9 @@ export async function startLeakProbe(from: Host, to: Host): Promise<void> {
 export async function openLongConnection(from: Host, to: Host): Promise<() => Promise<void>> {
   const lines = "line=0; while [ ! -e hung-up ]; do line=$((line + 1)); echo $line; sleep 0.1; done";
   const connection = `${lines} | tee said | socat -t ${20 * from.slowness} - TCP:${serverOf(to)}:7000 >heard`;
-  await from.run(`rm -f hung-up; ip netns exec lan sh -c '${connection}; touch over' </dev/null >/dev/null 2>&1 &`);
+  await from.run(
+    `rm -f hung-up; nsenter --net=/run/netns/lan sh -c '${connection}; touch over' </dev/null >/dev/null 2>&1 &`,
+  );
   return async () => {
     await from.run("touch hung-up");
     await until("the connection ends", 60 * from.slowness, async () => {
@@ -78,7 +80,7 @@ export async function openLongConnection(from: Host, to: Host): Promise<() => Pr
 export async function echoed(protocol: "TCP" | "UDP", from: Host, to: Host, seconds: number): Promise<void> {
   const socat = `timeout ${4 * from.slowness} socat -t ${2 * from.slowness} - ${protocol}:${serverOf(to)}:7000`;
   // With UDP, socat waits its whole time, whatever has arrived.
-  const line = `bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | ip netns exec lan ${socat})'`;
+  const line = `bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | nsenter --net=/run/netns/lan ${socat})'`;
   await until(`${protocol} from ${from.name}'s LAN to ${to.name}'s is answered`, seconds * from.slowness, async () => {
     const { output } = await from.try(line);
     return output === "hello" || undefined;

@@ -12,7 +12,7 @@ if (process.argv[2] === "stay") setInterval(() => {}, 1000);
 `;
 
 /** Installs a program for which only the bundled Node is new enough. Returns its launcher. */
-function install({ hasBundledNode }: { readonly hasBundledNode: boolean }): string {
+function install({ hasBundledNode = false, minimum = "999.0" }): string {
   const folder = mkdtempSync(join(tmpdir(), "arctic-launch-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   copyFileSync(join(import.meta.dirname, "../../packaging/bundle/launch.js"), join(folder, "launch.mjs"));
@@ -20,7 +20,7 @@ function install({ hasBundledNode }: { readonly hasBundledNode: boolean }): stri
   writeFileSync(
     join(folder, "main.mjs"),
     `import { launch } from "./launch.mjs";
-     launch("sample", process.env.IS_BUNDLED ? "20.0" : "999.0", new URL("program.mjs", import.meta.url));`,
+     launch("sample", process.env.IS_BUNDLED ? "20.0" : "${minimum}", new URL("program.mjs", import.meta.url));`,
   );
   const bin = join(folder, `node_modules/node-${process.platform}-${process.arch}/bin`);
   mkdirSync(bin, { recursive: true });
@@ -47,6 +47,14 @@ describe("a program on a Node that is too old", () => {
     launcher.kill(signal);
     // The streams close only when the program has ended, too.
     expect((await once(launcher, "close"))[0]).toBe(code);
+  });
+
+  it("knows that a feature may reach an older release line, and skip the one between", () => {
+    const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
+    const startsWith = (minimum: string) =>
+      spawnSync(process.execPath, [install({ hasBundledNode: false, minimum })], options).status === 0;
+    const lines = [`${major}.${minor}`, `${major}.${minor + 1}`, `${major - 1}.0`];
+    expect(lines.map((older) => startsWith(`${older} or ${major + 2}.0`))).toEqual([true, false, false]);
   });
 
   it("complains in one line if the bundled one is missing", () => {
