@@ -13,6 +13,8 @@ const ANSWERS = { processors: 0.5, growth: 0.75 };
 /** A call also wakes WireGuard on both gateways. */
 const TUNNEL_PROCESSORS = 0.05;
 const PLAIN_SHARE = 0.65;
+/** On a lossy line, both gateways also send probes, and a copy of each answer. */
+const REPAIR = { processors: 0.08, perThousandAnswers: 0.8 };
 
 /** Estimates the load of trials that run side by side, in processors. */
 export function loadOf(trials: readonly Trial[]): number {
@@ -35,7 +37,9 @@ function trialLoadOf(trial: Trial): number {
   const packetsPerS = Math.min(packetsOf(line.downMbit), packetsOf(downloadMbit) + total("packetsPerS"));
   const load = costOf(packetsPerS, PACKETS) + costOf(total("samplesPerS"), ANSWERS);
   if (isPlain(way)) return load * PLAIN_SHARE;
-  return load + (worksOf(trial).includes("call") ? TUNNEL_PROCESSORS : 0);
+  const repair =
+    line.lossPercent === 0 ? 0 : REPAIR.processors + (REPAIR.perThousandAnswers * total("samplesPerS")) / 1000;
+  return load + repair + (worksOf(trial).includes("call") ? TUNNEL_PROCESSORS : 0);
 }
 
 const costOf = (perS: number, { processors, growth }: typeof PACKETS): number => processors * (perS / 1000) ** growth;

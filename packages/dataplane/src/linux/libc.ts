@@ -101,6 +101,9 @@ export function lastError(call: string, what: string): SocketError {
   return new SocketError(call, what, koffi.errno());
 }
 
+/** Whether the last call failed only because it would have had to wait. Much cheaper than an error with its stack. */
+export const wouldBlock = (): boolean => koffi.errno() === koffi.os.errno.EAGAIN;
+
 const ERRNO_NAMES: ReadonlyMap<number, string> = new Map(
   Object.entries(koffi.os.errno).map(([name, value]) => [Number(value), name]),
 );

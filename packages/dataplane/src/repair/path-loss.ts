@@ -9,6 +9,7 @@ import type { ProbeCounts } from "../pegasus/paths/stun.ts";
  */
 
 const PROBE_MS = { suspected: 10, lossy: 20, tunnel: 500, idle: 30_000 } as const;
+const PROBES_PER_ROUND_TRIP = 10;
 const SUSPICION_MS = 5_000;
 /** After a burst that found only a queue, the next one waits this long, and twice as long each time. */
 const PAUSE_MS = { first: 5_000, longest: 60_000 } as const;
@@ -113,7 +114,7 @@ export class PathLoss {
 
   dueAt(now: number): number {
     const isAnswering = this.#answers.length > 0;
-    if (this.#proof !== undefined && this.isBusy(now) && isAnswering) return this.#probedAt + PROBE_MS.lossy;
+    if (this.#proof !== undefined && this.isBusy(now) && isAnswering) return this.#probedAt + this.#lossyMs;
     if (this.#burst !== undefined) return this.#probedAt + (isAnswering ? PROBE_MS.suspected : PROBE_MS.tunnel);
     return this.#probedAt + (now - this.#tunnelAt < BUSY_MS ? PROBE_MS.tunnel : PROBE_MS.idle);
   }
@@ -133,10 +134,15 @@ export class PathLoss {
     if (latest.length === 3) this.#ceilingMs = Math.max(this.#ceilingMs, Math.min(...latest));
     const queueMs = Math.max(...latest.slice(-2)) - this.baseMs;
     // A queue may fill and drain between slow probes.
-    if (now - (before?.at ?? 0) > (gap + 1) * PROBE_MS.lossy) return;
+    if (now - (before?.at ?? 0) > (gap + 1) * this.#lossyMs) return;
     const jitterMs = Math.min(NOISE_MS.most, Math.max(NOISE_MS.idle, this.baseMs / 10));
     const noiseMs = now - this.#downloadAt < BUSY_MS ? NOISE_MS.least : jitterMs;
     this.#judge(sent, lost, queueMs <= Math.max(noiseMs, (this.#ceilingMs - this.baseMs) / 2), now);
+  }
+
+  /** A long path's queue changes slowly, and such a line is often thin. */
+  get #lossyMs(): number {
+    return Math.max(PROBE_MS.lossy, this.baseMs / PROBES_PER_ROUND_TRIP);
   }
 
   #judge(sent: number, lost: number, isCalm: boolean, now: number): void {

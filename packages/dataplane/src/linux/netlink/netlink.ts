@@ -1,4 +1,4 @@
-import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
+import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET, wouldBlock } from "../libc.ts";
 
 /** Requests to the kernel and its notifications, by netlink(7). A request takes microseconds, while starting a program takes milliseconds. */
 
@@ -183,11 +183,8 @@ export function drainNetlink(fd: number, take: (datagram: Buffer) => void): bool
   for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
     const length = Number(libc().recv(fd, drainBuffer, drainBuffer.length, 0));
     if (length >= 0) take(drainBuffer.subarray(0, length));
-    else if (WOULD_BLOCK.has(lastError("recv", "a netlink socket").code)) return isWhole;
+    else if (wouldBlock()) return isWhole;
     else isWhole = false;
   }
   return false;
 }
-
-/** Two names for the same number. */
-const WOULD_BLOCK: ReadonlySet<string> = new Set(["EAGAIN", "EWOULDBLOCK"]);
