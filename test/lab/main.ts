@@ -11,7 +11,7 @@ import { LAB_FOLDER } from "./image.ts";
 import { ensureNetwork, removeNetwork } from "./network.ts";
 import { type Packages, testPackage, withVersion } from "./package-test.ts";
 import { testSystem } from "./systems/system-test.ts";
-import { SYSTEMS } from "./systems/systems.ts";
+import { SYSTEMS, systemNamed } from "./systems/systems.ts";
 
 /** Runs Debian hosts with systemd on this machine, to test Arctic as users install it. Needs root, on Debian. */
 
@@ -22,6 +22,7 @@ const HELP = `npm run lab -- COMMAND
   verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes about an hour
   system NAME...      install the package on a system in QEMU, form a cluster, and carry TCP and UDP; the names are
                       ${Object.keys(SYSTEMS).join(", ")}
+                      NAME+NAME combines systems of one machine, such as apparmor+networkd+flowtable
   up HOST...          start hosts: letters from a to f
   run HOST LINE...    run a shell command on a host, as root
   put HOST FILE...    copy files into its /root
@@ -113,9 +114,7 @@ async function test(backend: Backend): Promise<number> {
 /** Tests each named system beside a container. Returns exit code 0 if every check passed. */
 async function testSystems(): Promise<number> {
   const { values, positionals } = parseArgs({ args, options: { keep: { type: "boolean" } }, allowPositionals: true });
-  const systems = positionals.flatMap((name) => (Object.hasOwn(SYSTEMS, name) ? (SYSTEMS[name] ?? []) : []));
-  if (systems.length === 0 || systems.length < positionals.length)
-    throw new Error(`name one or more systems: ${Object.keys(SYSTEMS).join(", ")}`);
+  const systems = (positionals.length === 0 ? [""] : positionals).map(systemNamed);
   const checks = new Checks();
   await ensureNetwork();
   for (const [at, system] of systems.entries()) {

@@ -1,7 +1,7 @@
 import type { Checks } from "../checks.ts";
 import type { Machine } from "../emulator.ts";
 import type { Host } from "../host.ts";
-import { packetsInCleartext, watchForCleartext } from "../network.ts";
+import { LEAK_PROBE_PORT, packetsInCleartext, watchForCleartext } from "../network.ts";
 import { echoed, openLongConnection, serverOf } from "../site.ts";
 
 /** A system that the manual names. */
@@ -59,9 +59,8 @@ export async function testSystem(
     await checks.check(`${what}: no byte is lost, and none leaves in the clear`, async () => {
       await watchForCleartext();
       const hangUp = await openLongConnection(other, own);
-      await own.run(
-        `timeout 600 nsenter --net=/run/netns/lan sh -c 'while sleep 0.05; do echo secret; done | socat -u - UDP-SENDTO:${serverOf(other)}:9' >/dev/null 2>&1 </dev/null &`,
-      );
+      const sending = `sleep infinity | while ! read -t 0.1; do echo secret; done | socat -u - UDP-SENDTO:${serverOf(other)}:${LEAK_PROBE_PORT}`;
+      await own.run(`timeout 300 nsenter --net=/run/netns/lan bash -c '${sending}' >/dev/null 2>&1 </dev/null &`);
       await script(commands);
       await expectTraffic(own, other);
       await hangUp();

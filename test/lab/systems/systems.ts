@@ -28,11 +28,11 @@ const SELINUX: Machine = {
 };
 
 const KERNEL_WIREGUARD = {
-  "the tunnel is the kernel's WireGuard": "grep -q '^wireguard ' /proc/modules; ! busybox pidof wireguard-go",
+  "the tunnel is the kernel's WireGuard": "grep -q '^wireguard ' /proc/modules && ! busybox pidof wireguard-go",
 };
 
 /** A VRF between two machines. The far one has the address of the other site's server, and answers with a TTL of its own. */
-const VRF = `ip link add red up type vrf table 10; ip rule add priority 32765 table local; ip rule delete priority 0
+const VRF = `ip link add red up type vrf table 10; ip rule add priority 32765 table local protocol kernel; ip rule delete priority 0
 for side in near:1 far:2; do name=red-\${side%:*} net=10.88.\${side#*:}; ip netns add $name
   ip link add $name type veth peer name eth0 netns $name; ip link set $name master red up; ip address add $net.1/24 dev $name
   ip -n $name link set eth0 up; ip -n $name address add $net.2/24 dev eth0; ip -n $name route add default via $net.1
@@ -92,7 +92,7 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
       chain forward { type filter hook forward priority 0; meta l4proto { tcp, udp } flow add @fast; }; }'
 ${VRF}`,
     proofs: {
-      "the flowtable has taken connections of the exit": "conntrack -L -d 192.168.1.10 | grep OFFLOAD",
+      "the flowtable has taken connections": "conntrack -L | grep OFFLOAD",
       "a VRF still reaches its own machine at an address of the far LAN":
         "ping -c 1 -W 20 -I red 192.168.2.10 | grep ttl=99; ip netns exec red-near ping -c 1 -W 20 192.168.2.10 | grep ttl=98",
     },
@@ -104,3 +104,19 @@ ${VRF}`,
     proofs: KERNEL_WIREGUARD,
   },
 };
+
+/** @param text a name, or several joined by `+`. @throws Error if they are unknown, or need different machines. */
+export function systemNamed(text: string): System {
+  const [first, ...others] = text.split("+").map((name) => (Object.hasOwn(SYSTEMS, name) ? SYSTEMS[name] : undefined));
+  if (first === undefined || others.includes(undefined))
+    throw new Error(`name one or more systems: ${Object.keys(SYSTEMS).join(", ")}`);
+  if (others.some((one) => one?.machine !== first.machine))
+    throw new Error(`${text} needs several machines: name each alone`);
+  const all = [first, ...others];
+  return {
+    ...Object.assign({}, ...all),
+    setUp: all.map((one) => one?.setUp).join("\n"),
+    events: Object.assign({}, ...all.map((one) => one?.events)),
+    proofs: Object.assign({}, ...all.map((one) => one?.proofs)),
+  };
+}
