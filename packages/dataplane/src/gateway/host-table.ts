@@ -176,6 +176,11 @@ function leakChains(lookups: readonly Lookup[], { captures, config }: HostRulese
     { name: "own_leak", rules: [...ownExempt, "drop"] },
     { name: "forwarded_leak", rules: ["fib saddr type local accept", ...notCaptured, ...exempt(false), "drop"] },
     { name: "leak", rules: ["fib saddr type local goto own_leak", "goto forwarded_leak"] },
+    // A flowtable learns a flow's route in the hook `forward`. Its later packets meet no hook at all.
+    {
+      name: "passing",
+      rules: [hook("filter", "forward", FIRST + 3), ...captured(lookups, () => "goto forwarded_leak")],
+    },
     {
       name: "leaving",
       rules: [

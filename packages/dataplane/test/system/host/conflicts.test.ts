@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
@@ -123,12 +123,13 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
 
   test("a connection that passes overrules the finding that the firewall drops all", async () => {
     // The host's own programs do not cross the chain.
-    await load("a", DOCKER);
+    await load("a", "table inet closed { chain forward { type filter hook forward priority 0; policy drop; }; }\n");
+    onTestFinished(async () => void (await pair.world.inside("a", "nft", "delete table inet closed")));
+    const connect = 'import socket; socket.create_connection(("10.71.3.2", 9000), 10, ("10.71.1.1", 0))';
     const state = async () => (await pair.service("a", SERVICE_ROUTED)).state;
     await expect.poll(state, { timeout: 20_000 }).toBe("inactive");
-    await pair.world.inside("a", "bash", "-c", "exec 3<>/dev/tcp/10.71.3.2/9000");
+    await pair.world.inside("a", "python3", "-c", connect);
     await expect.poll(state, { timeout: 20_000 }).toBe("active");
-    await pair.world.inside("a", "nft", "delete table ip filter");
   });
 
   test("strict reverse-path filtering at an exit without a route back stops nothing", async () => {
