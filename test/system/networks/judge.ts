@@ -145,6 +145,8 @@ export function fateOf(
     ),
     gateways: sites.map((site) => [gatewaysOf(state, site), activeGateway(state, site)]),
     services: flow.to.type === "served" ? state.services : [],
+    // The connection may be older than its service. The host's SNAT hides that a rule still carries it.
+    rules: flow.to.type === "served" && was.source?.endsWith(`.${SNAT_NUMBER}`) ? state.rules : [],
     unproxied: state.rules.filter(({ isProxied }) => !isProxied),
     isThroughArctic: isThroughArctic(flow, state),
   });
