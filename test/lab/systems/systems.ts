@@ -89,10 +89,15 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
   flowtable: {
     machine: EQUIPPED,
     setUp: `nft 'table inet fast { flowtable fast { hook ingress priority 0; devices = { eth0, lan0 }; };
-      chain forward { type filter hook forward priority 0; meta l4proto { tcp, udp } flow add @fast; }; }'
-${VRF}`,
+      chain forward { type filter hook forward priority 0; meta l4proto { tcp, udp } flow add @fast; }; }'`,
     proofs: {
       "the flowtable has taken connections": "conntrack -L | grep OFFLOAD",
+    },
+  },
+  vrf: {
+    machine: EQUIPPED,
+    setUp: VRF,
+    proofs: {
       "a VRF still reaches its own machine at an address of the far LAN":
         "ping -c 1 -W 20 -I red 192.168.2.10 | grep ttl=99; ip netns exec red-near ping -c 1 -W 20 192.168.2.10 | grep ttl=98",
     },
