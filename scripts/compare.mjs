@@ -3,9 +3,14 @@ import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. */
+/**
+ * `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. With `reports` as its
+ * first word, it compares Arctic's reports with seeded faults.
+ */
 await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
   process.env.ARCTIC_TEST_BUILT = "1";
-  return runPinnedNode(["--conditions=arctic-source", "test/system/gateway/main.ts", ...process.argv.slice(2)]);
+  const words = process.argv.slice(2);
+  const folder = ["reports"].includes(words[0]) ? words.shift() : "gateway";
+  return runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...words]);
 });

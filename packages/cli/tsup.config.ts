@@ -19,7 +19,7 @@ const RARELY_USED = [
 ];
 
 export default defineConfig({
-  entry: ["src/main.ts", "src/arctic.ts", "src/commands/**/*.ts", "src/hooks/*.ts"],
+  entry: ["src/main.ts", "src/arctic.ts", "src/commands/**/*.ts", "src/hooks/*.ts", "src/oclif/help.ts"],
   format: "esm",
   target: "node22",
   platform: "node",

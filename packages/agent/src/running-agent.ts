@@ -20,6 +20,7 @@ import { StaticFiles } from "./api/http/static-files.ts";
 import { createApi } from "./api/pipeline/app.ts";
 import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
 import type { Join } from "./api/schema/ticket.ts";
+import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
 import type { AgentConfig } from "./config/settings.ts";
@@ -84,7 +85,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const tickets = new Tickets(ticketsPath(fixed.stateDir), log);
   const history = new HistoryStore(historyPath(fixed.stateDir), log);
   const { tlsFingerprint } = state.tls;
-  const cancelForgetting = clock.every(60_000, () => tickets.forgetExpired(clock.now()));
+  const cancelForgetting = clock.every(60_000, () => peer && endLapsedTickets(peer, tickets, clock.now()));
   let server: ApiServer | undefined;
   let peer: LocalPeer | undefined;
   let integrityScan: IntegrityScan | undefined;
@@ -130,6 +131,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       resolve,
       connectDataplane: () => connectDataplane(fixed.dataplaneSocket),
       answerCall: api.answerRelayed,
+      invalidRecords: () => integrityScan?.invalid ?? [],
     });
     peer.subscribe((notice) => {
       if (notice.type === "services_observed" || notice.type === "stopped") return;
@@ -139,7 +141,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     });
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
-    reportStates(peer, dependencies);
+    reportStates(peer, dependencies, tickets);
     peer.start();
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
   };
@@ -203,7 +205,6 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       loopWatch,
       voucher: () => state.store.flags.voucher,
       traffic: transport.traffic,
-      invalidRecords: () => integrityScan?.invalid ?? [],
     },
   });
 

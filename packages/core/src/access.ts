@@ -18,6 +18,7 @@ export {
   type Verdict,
 } from "./access/access.ts";
 export { approvedRoutes } from "./access/approval.ts";
+export { type AccessDifference, accessDifference } from "./access/difference.ts";
 export {
   type Followed,
   followConnection,
@@ -45,7 +46,8 @@ export {
   pairsOf,
   type SelectedMatch,
 } from "./access/matches-at-gateway.ts";
-export { obstaclesTo } from "./access/obstacles.ts";
+export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
+export { findObstacles, type Obstacle, obstaclesTo } from "./access/obstacles.ts";
 export {
   APPROVALS_REQUIRED,
   type Authored,

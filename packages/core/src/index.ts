@@ -91,6 +91,6 @@ export {
 export type { Standing } from "./trust/authority.ts";
 export type { Client, ClientKey, Clients, Ending } from "./trust/clients.ts";
 export type { PeerBookEntry } from "./trust/peer-book.ts";
-export { includesScope, parseScope, parseScopes, SCOPES, type Scope, scopeName } from "./trust/scope.ts";
+export { includesScope, parseScope, parseScopes, ROLES, SCOPES, type Scope, scopeName } from "./trust/scope.ts";
 export { admitPeer, createClient, type Decider, foundCluster, revoke, rotateKey } from "./trust/sign-decision.ts";
 export { complaintOfVoucher, issueVoucher, type Voucher } from "./trust/voucher.ts";

@@ -5,7 +5,6 @@ import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts
 import { hasTraffic } from "./contract/legs.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
-import { ConflictMonitor } from "./diagnose/find-conflicts.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
@@ -23,7 +22,8 @@ import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { StoredPlan } from "./reconcile/stored-plan.ts";
 import { TwinWatch } from "./reconcile/twin-watch.ts";
 import { LossRepair } from "./repair/loss-repair.ts";
-import { noObservation, observationFrom } from "./report/observation.ts";
+import { noObservation } from "./report/observation.ts";
+import { Observer } from "./report/observer.ts";
 import type { PegasusReport } from "./report/service-state.ts";
 import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
@@ -62,7 +62,7 @@ export class Dataplane {
   readonly #limits: BandwidthAllocator;
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
-  readonly #conflictMonitor: ConflictMonitor;
+  readonly observer: Observer;
   readonly exits = initialExitStates();
   readonly lossRepair: LossRepair | undefined;
   readonly #twins = new TwinWatch();
@@ -102,7 +102,7 @@ export class Dataplane {
     const { uplinks } = options;
     this.lossRepair =
       uplinks && new LossRepair({ ...options, uplinks, within, endpoints: () => this.#tunnel.endpoints });
-    this.#conflictMonitor = new ConflictMonitor(options);
+    this.observer = new Observer(options);
     this.#leases = new LeasedAddresses({
       state,
       log,
@@ -279,14 +279,12 @@ export class Dataplane {
   async #observe(): Promise<Observation> {
     if (this.#stored.plan === undefined) return noObservation(Date.now());
     const report = await this.#reconciler.report();
-    await this.#conflictMonitor.update({ plan: this.#plan, ...report });
+    await this.observer.searchConflicts(this.#plan, report);
     return this.#observationOf(report);
   }
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
-    const pegasus = await this.pegasusReport();
-    const conflicts = this.#conflictMonitor.standing(pegasus.type === "running" ? pegasus.counters.services : []);
-    const observation = observationFrom(this.#plan, kernel, pegasus, Date.now(), conflicts);
+    const observation = this.observer.observe(this.#plan, kernel, await this.pegasusReport());
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 

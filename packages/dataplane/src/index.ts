@@ -8,7 +8,7 @@ export {
   hostFactsOf,
   type ProbedMachines,
 } from "./contract/gateway-report.ts";
-export type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
+export type { HostFault, Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 export type { PathRepair } from "./contract/loss-repair.ts";
 export {
   type DataplaneIdentity,

@@ -49,7 +49,7 @@ export async function traceHost(
   const findingsFor = (serviceId: string): HostFinding[] => {
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
     // Probes show whether a closed port stops anything.
-    const stopping = conflicts.filter(({ isClosedPort, part }) => !isClosedPort || (part === "tunnel" && !isProbed));
+    const stopping = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
     return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
   };
   const routing = pegasusPlanFrom(plan, allocations, dataplane.exits, options);
@@ -60,6 +60,7 @@ export async function traceHost(
     probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
     host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
     runner,
+    deleteFlows: options.deleteFlows,
   });
   return withUplinks(trace, observation.uplinks);
 }

@@ -13,6 +13,8 @@ import { AGENT_PORT, callsTo, type Sites } from "./sites.ts";
 export interface Cluster {
   /** Runs a command line. Throws if it fails. */
   arctic(line: string): Promise<string>;
+  /** Runs a command line that may fail. */
+  run(line: string): Promise<Ran>;
   ask(questions: readonly Question[]): Promise<Answer[]>;
   stop(gateway: Gateway, program: Program, signal: NodeJS.Signals): Promise<void>;
   start(gateway: Gateway, program: Program): Promise<void>;
@@ -42,18 +44,23 @@ export async function formCluster(sites: Sites, setup: Setup): Promise<Cluster> 
     ...setup.hosts.flatMap(({ name }) => PROGRAMS.map((program) => start(name, program))),
   ]);
   const configOf = (gateway: Gateway) => `${sites.folder}/${gateway}.json`;
-  const arctic = (line: string) => run(line, configOf("a"));
+  const arctic = async (line: string, gateway: Gateway = "a") => {
+    const { code, stdout, stderr } = await run(line, configOf(gateway));
+    if (code !== 0) throw new Error(`arctic ${line} ended with ${code}: ${stderr.trim()}`);
+    return stdout + stderr;
+  };
   const own = (name: Gateway) =>
     `--name ${name} --url ${urlOf(name)} --recovery-token-file ${sites.folder}/${name}-agent/recovery.token`;
   await arctic(`init ${own("a")} --license-key ${sites.folder}/license.key`);
   for (const { name } of setup.hosts.filter((host) => host.name !== "a")) {
     const ticket = /arctic1:\S+/.exec(await arctic("peers invite"))?.[0];
-    await run(`join ${ticket} ${own(name)}`, configOf(name));
+    await arctic(`join ${ticket} ${own(name)}`, name);
   }
   const questions = [process.execPath, ...nodeOptions(), pathOf("./questions.ts"), configOf("a"), urlOf("a")];
   const call = callsTo(sites.start("wire", ...questions));
   return {
     arctic,
+    run: (line) => run(line, configOf("a")),
     ask: (asked) => call("ask", asked),
     start,
     stop: async (gateway, program, signal) => running.get(`${gateway} ${program}`)?.end(signal),
@@ -82,7 +89,7 @@ function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program)
 }
 
 /** Keeps the command loaded in one process on the wire. That takes a tenth of the time. */
-async function startCommand(sites: Sites): Promise<(line: string, configPath: string) => Promise<string>> {
+async function startCommand(sites: Sites): Promise<(line: string, configPath: string) => Promise<Ran>> {
   const command = pathOf(`../../../packages/cli/${isBuilt() ? "dist/arctic.js" : "src/arctic.ts"}`);
   const child = fork(pathOf("../../../packages/cli/test/support/warm-process.ts"), [command], {
     execPath: "ip",
@@ -92,9 +99,7 @@ async function startCommand(sites: Sites): Promise<(line: string, configPath: st
   return async (line, configPath) => {
     const environment = { ...baseEnvironment(), HOME: sites.folder, NO_COLOR: "1", ARCTIC_CONFIG: configPath };
     child.send({ args: line.split(" "), environment });
-    const { code, stdout, stderr } = (await nextMessage(child)) as Ran;
-    if (code !== 0) throw new Error(`arctic ${line} ended with ${code}: ${stderr.trim()}`);
-    return stdout + stderr;
+    return (await nextMessage(child)) as Ran;
   };
 }
 

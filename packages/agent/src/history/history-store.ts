@@ -3,10 +3,10 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Millis } from "@arctic/core";
 import type { Change } from "../api/schema/event.ts";
-import { type Log, messageOf } from "../host/log.ts";
+import type { Log } from "../host/log.ts";
 import { removeFile } from "../host/secret-file.ts";
 import { setAside } from "../state/agent-files.ts";
-import { openDatabaseFile } from "../store/database-file.ts";
+import { openDatabaseFile, UnusableDatabase } from "../store/database-file.ts";
 import type { Migration } from "../store/migrations.ts";
 
 /** The oldest changes are deleted when all together have more than this. */
@@ -132,9 +132,9 @@ export class HistoryStore {
     try {
       return openDatabaseFile(this.#path, MIGRATIONS);
     } catch (error) {
-      if (!/is damaged|is missing or empty/.test(messageOf(error))) throw error;
+      if (!(error instanceof UnusableDatabase)) throw error;
       for (const ending of ["-wal", "-shm"]) removeFile(this.#path + ending);
-      if (/is damaged/.test(messageOf(error)))
+      if (error.state === "damaged")
         setAside(this.#path, "this peer's history begins anew; the other peers still have theirs", this.#log);
       return openDatabaseFile(this.#path, MIGRATIONS);
     }

@@ -40,6 +40,7 @@ const AT = "{{ $labels.instance }}";
 export const METRICS = {
   info: gauge("The agent's version", ["version"]),
   bootstrapped: gauge("1 once this host is a peer"),
+  problems: gauge("The problems that arctic status lists", ["code", "severity", "subject_type", "subject"]),
   process_resident_bytes: gauge("Resident memory of the agent", [], {
     panel: { group: "Agents", title: "Memory", unit: "bytes", legend: "{{instance}}" },
   }),

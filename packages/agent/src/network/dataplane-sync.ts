@@ -4,6 +4,7 @@ import {
   type DataplaneClient,
   type DataplaneIdentity,
   type GatewayReport,
+  type HostFault,
   type NetworkPlan,
   type Observation,
   type PathRepair,
@@ -13,6 +14,7 @@ import {
 } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
+import { LastingFaults } from "./lasting-faults.ts";
 import { planForOldDataplane } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
@@ -20,7 +22,7 @@ type PeerObservation = Observation["peers"][number];
 /** The part of the control socket's client that the rounds use. */
 export type DataplaneLink = Pick<
   DataplaneClient,
-  "identity" | "apply" | "observe" | "gateway" | "repairs" | "onClose" | "close"
+  "identity" | "apply" | "observe" | "gateway" | "repairs" | "faults" | "onClose" | "close"
 >;
 
 export interface DataplaneSyncOptions {
@@ -68,6 +70,7 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
+  readonly #faults = new LastingFaults();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
   #deniedPackets: number | undefined;
@@ -108,6 +111,11 @@ export class DataplaneSync {
   /** The packets that no access rule allowed. `undefined` if this host is the gateway of no network. */
   get deniedPackets(): number | undefined {
     return this.#deniedPackets;
+  }
+
+  /** What the data plane has found wrong for some seconds. */
+  get faults(): readonly HostFault[] {
+    return this.#faults.all;
   }
 
   get gateway(): GatewayReport | "unsupported" | undefined {
@@ -181,6 +189,8 @@ export class DataplaneSync {
       this.#updateObservation(await this.#applyOrObserve(link).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
+      const faults = this.#gateway === "unsupported" ? [] : await link.faults().catch(() => []);
+      this.#faults.update(faults, this.#options.clock.elapsedMs());
     } catch (error) {
       this.#refused(link, messageOf(error));
     }
@@ -222,6 +232,7 @@ export class DataplaneSync {
     this.#observationById.clear();
     this.#linkByPeer.clear();
     this.#repairByPeer.clear();
+    this.#faults.update([], 0);
     this.#flowsAtMost = undefined;
     this.#uplinks = undefined;
     this.#options.log.warn("dataplane.lost", { reason });

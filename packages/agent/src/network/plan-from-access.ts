@@ -100,7 +100,8 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
 }
 
 /** The ids that an entry's services into a network can have. */
-export function serviceIdsInto({ name, peer_ids }: Network, entry: PeerId): string[] {
+export function serviceIdsInto(network: Network, entry: PeerId): string[] {
+  const { first_name: name = network.name, peer_ids } = network;
   return peer_ids.flatMap((exit) => [false, true].map((isMasked) => serviceIdOf({ name, entry, exit, isMasked })));
 }
 
@@ -128,7 +129,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
       for (const [rank, exit] of to.peer_ids.entries()) {
         if (entry !== self && exit !== self) continue;
         const leg = { name: to.name, entry, exit, isMasked: to.masquerade || to.isInternet || isTakenAt(exit, from) };
-        const id = serviceIdOf(leg);
+        const id = serviceIdOf({ ...leg, name: to.first_name ?? to.name });
         const service = serviceById.get(id) ?? serviceOf(id, leg, self);
         const route = {
           priority: to.peer_ids.length - rank,
@@ -145,10 +146,13 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
   return [...serviceById.values()];
 }
 
+/** The name of the services into a network. */
+export const legNameInto = (network: string): string => `network ${network}`;
+
 function serviceOf(id: string, { name, entry, exit, isMasked }: Leg, self: PeerId): PlanService {
   return {
     service_id: id,
-    name: `network ${name}`,
+    name: legNameInto(name),
     role: entry === self ? "entry" : "exit",
     peer_id: entry === self ? exit : entry,
     fully_transparent: !isMasked,

@@ -2,35 +2,43 @@
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
 import { hasFeature } from "@arctic/core/access";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
+import type * as z from "zod";
 import type { RecordOwner } from "./own-record.ts";
-import { isDown, MAX_REPORT_BYTES, STATE_REPORT, stateReportKind } from "./state-report.ts";
+import { isDown, MAX_REPORT_BYTES, stateReportKind } from "./state-report.ts";
 
 export const GATEWAY_REPORT = "app.gateway";
 
 /** `is_partial`: some lists were cut to fit into the record. */
 export type GatewayRecord = GatewayReport & { readonly is_partial?: true };
 
-/** Every body is accepted, as on peers that do not know the kind. One that is no report counts as none. */
-export const gatewayReportKind: KindDefinition = {
-  ...stateReportKind,
-  name: GATEWAY_REPORT,
-  checkBody: () => undefined,
-};
+export const TICKET_REPORT = "app.tickets";
+
+/** The later kinds accept every body, as on peers that do not know them. One that is no report counts as none. */
+export const REPORT_KINDS: readonly KindDefinition[] = [
+  stateReportKind,
+  ...[GATEWAY_REPORT, TICKET_REPORT].map((name) => ({ ...stateReportKind, name, checkBody: () => undefined })),
+];
 
 /** Reports are no settings: they appear neither in the history nor among the events of records. */
-export const isReport = (kind: string): boolean => kind === STATE_REPORT || kind === GATEWAY_REPORT;
+export const isReport = (kind: string): boolean => REPORT_KINDS.some(({ name }) => name === kind);
 
 type Reader = Pick<RecordOwner, "identity" | "node" | "policy" | "bodyOf">;
 
 const isValidByBody = new WeakMap<object, boolean>();
 
+/** The body of a peer's report of that kind, if it fits the schema. */
+export function reportBodyOf<T>(peer: Reader, kind: string, id: PeerId, schema: z.ZodType<T>): T | undefined {
+  const record = peer.node.registry.get(kind, id, id);
+  if (record === undefined || isTombstone(record)) return undefined;
+  if (!isValidByBody.has(record.body)) isValidByBody.set(record.body, schema.safeParse(record.body).success);
+  return isValidByBody.get(record.body) ? (record.body as T) : undefined;
+}
+
 /** A peer's gossiped report. A peer that was downgraded leaves an outdated one behind, which does not count. */
 export function gatewayReportOf(peer: Reader, id: PeerId): GatewayRecord | undefined {
-  const record = peer.node.registry.get(GATEWAY_REPORT, id, id);
-  if (record === undefined || isTombstone(record) || !hasFeature(peer.bodyOf(id), "gateway")) return undefined;
-  if (!isValidByBody.has(record.body))
-    isValidByBody.set(record.body, gatewayReportSchema.safeParse(record.body).success);
-  return isValidByBody.get(record.body) ? (record.body as unknown as GatewayRecord) : undefined;
+  return hasFeature(peer.bodyOf(id), "gateway")
+    ? reportBodyOf(peer, GATEWAY_REPORT, id, gatewayReportSchema)
+    : undefined;
 }
 
 /** The probes of the other gateways of this peer's networks, without those that are down. */

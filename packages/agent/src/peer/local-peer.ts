@@ -4,8 +4,6 @@ import {
   bytesFromBase64url,
   type ClusterId,
   type ClusterNode,
-  type Crypto,
-  createClusterNode,
   type Identity,
   type Input,
   isTombstone,
@@ -15,10 +13,10 @@ import {
   type LiveRecord,
   type Millis,
   type Notice,
-  type Now,
   type PeerBody,
   type PeerId,
   type PeerView,
+  type RecordKey,
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
@@ -32,22 +30,18 @@ import { type PlanSource, planFromRegistry } from "../network/plan-from-registry
 import { policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
-import { gatewayReportKind, gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
+import { createNode, type NodeOptions } from "./create-node.ts";
+import { gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
 import { Pending } from "./pending.ts";
-import { stateReportKind } from "./state-report.ts";
 
-export interface LocalPeerOptions {
-  readonly identity: Identity;
+export interface LocalPeerOptions extends NodeOptions {
   readonly metadata: LocalMetadata;
-  readonly roots: readonly LicenseRoot[];
-  readonly crypto: Crypto;
   readonly store: Store;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
-  readonly heartbeatEveryMs: number;
   readonly tlsFingerprint: string;
   readonly apiPort: number;
   /** The addresses to announce unless an operator has set others. */
@@ -55,6 +49,8 @@ export interface LocalPeerOptions {
   /** Resolves a host name to the addresses that this host may dial. Rejects if there are none. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly connectDataplane: () => Promise<DataplaneLink>;
+  /** Stored records whose signature was not valid in the check after the start. */
+  readonly invalidRecords?: () => readonly RecordKey[];
   /** Answers a call from another member. */
   readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
@@ -142,6 +138,10 @@ export class LocalPeer {
     return this.#options.clock.elapsedMs() < this.#duplicateElapsedMs + CLONE_REPORTED_MS;
   }
 
+  invalidRecords(): readonly RecordKey[] {
+    return this.#options.invalidRecords?.() ?? [];
+  }
+
   /** The roots that may sign licenses on this host. */
   get roots(): readonly LicenseRoot[] {
     return this.#options.roots;
@@ -180,14 +180,14 @@ export class LocalPeer {
     return this.#driver.feed(input).rejection;
   }
 
-  /** Writes one of this peer's own records. `by` is the caller that asked for it. Throws StoreError. */
+  /** Writes one of this peer's own records. `author` is the caller that asked for it. Throws StoreError. */
   write(
     kind: string,
     id: string,
     body: JsonObject,
-    by?: string,
+    author: { readonly by?: string; readonly batch?: string | undefined } = {},
   ): { readonly record?: SignedRecord; readonly rejection?: Rejection } {
-    return this.#driver.feed({ type: "write", kind, id, body, by });
+    return this.#driver.feed({ type: "write", kind, id, body, ...author });
   }
 
   /** Dials the address and waits until the peer there is linked, or fails to be. A new member needs an `admission`. */
@@ -365,27 +365,4 @@ export class LocalPeer {
       log.error("relay.answer_failed", { peer_id: peer, reason: String(error) });
     }
   }
-}
-
-/** Creates core's node for this host from the stored state. */
-function createNode(options: LocalPeerOptions, stored: Snapshot, startedAt: Now): ClusterNode {
-  const { crypto, identity, roots, heartbeatEveryMs } = options;
-  const { metadata, license } = stored;
-  if (metadata === undefined || license === undefined) throw new Error("the store contains no peer");
-  const acceptKey = metadata.accept_key === undefined ? undefined : bytesFromBase64url(metadata.accept_key);
-  return createClusterNode({
-    crypto,
-    identity,
-    roots,
-    license,
-    bootId: base64urlFromBytes(crypto.randomBytes(16)),
-    stored,
-    kinds: [stateReportKind, gatewayReportKind],
-    heartbeatEveryMs,
-    cluster: metadata.cluster_id,
-    ...(metadata.open_until === undefined
-      ? {}
-      : { open: { until: metadata.open_until, ...(acceptKey === undefined ? {} : { acceptKey }) } }),
-    startedAt,
-  });
 }

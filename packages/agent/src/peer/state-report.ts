@@ -2,6 +2,7 @@
 
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import * as z from "zod";
+import { type Fault, faults } from "../api/schema/health.ts";
 
 export const STATE_REPORT = "app.states";
 
@@ -20,8 +21,11 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
-  /** Faults of the site that no single service shows. */
+  /** Faults of the site that no single service shows, as texts for peers of 0.3. */
   problems: z.array(z.string()),
+  faults,
+  /** By first name: the best state of the ways into each of the host's networks. A peer of 0.3 would misread their derived ids. */
+  networks: z.record(z.string(), endStateSchema.shape.state).optional(),
 });
 export type StateReport = z.infer<typeof stateReportSchema>;
 
@@ -85,7 +89,9 @@ export function stateReportOf(
   stateById: ReadonlyMap<string, EndState>,
   withoutAgent: readonly string[],
   problems: readonly string[] = [],
+  { faults, networks }: Pick<StateReport, "faults" | "networks"> = {},
 ): StateReport {
+  const site = { ...(faults && { faults: fittedFaults(faults) }), ...(networks && { networks }) };
   const ids = [...stateById.keys()].sort();
   const reportWith = (stateOf: (state: EndState) => EndState): StateReport => {
     const groups = Map.groupBy(ids, (id) => JSON.stringify(stateOf(stateById.get(id) as EndState)));
@@ -96,6 +102,7 @@ export function stateReportOf(
       exceptions: others.map(([state, group]) => ({ ...JSON.parse(state), services: group.map(shortId) })),
       without_agent: withoutAgent.slice(0, MAX_WITHOUT_AGENT),
       problems: problems.slice(0, MAX_PROBLEMS).map((text) => text.slice(0, MAX_PROBLEM_CHARS).toWellFormed()),
+      ...site,
     };
   };
   const fits = (report: StateReport) => Buffer.byteLength(JSON.stringify(report)) <= MAX_REPORT_BYTES;
@@ -107,6 +114,23 @@ export function stateReportOf(
   const reason = "too many services have faults: arctic doctor lists them";
   const short = reportWith(({ state }) => (state === "active" ? { state } : { state, reason }));
   return fits(short) ? short : reportWith(() => ({ state: "degraded", reason }));
+}
+
+/** The faults that fit into half of a record. The last one says how many are missing. */
+function fittedFaults(all: readonly Fault[]): Fault[] {
+  let bytes = 0;
+  const short = (text: string) => text.slice(0, MAX_REASON_CHARS).toWellFormed();
+  const fitting = all
+    .map(({ code, facts }) => ({
+      code,
+      facts: Object.fromEntries(Object.entries(facts).map(([key, text]) => [key, short(text)])),
+    }))
+    .filter((one) => {
+      bytes += Buffer.byteLength(JSON.stringify(one));
+      return bytes < MAX_REPORT_BYTES / 2;
+    });
+  const detail = `it has ${all.length - fitting.length} more problems: arctic doctor lists them`;
+  return fitting.length === all.length ? fitting : [...fitting, { code: "reported", facts: { detail } }];
 }
 
 /** The state that a report gives to a service with an end on its peer. */

@@ -15,20 +15,54 @@ const ticketSchema = z.object({
   expires_at: z.int(),
   /** The host that redeemed it. */
   host: bytes32.optional(),
+  /** The operator's deletions of the networks that were prepared for the host. They are applied if no host joins. */
+  endings: z.array(z.custom<SignedRecord>()).optional(),
 });
 export type OpenTicket = z.infer<typeof ticketSchema>;
 
+/** A ticket for an operator. */
+export interface OpenLogin {
+  readonly credential: SignedRecord;
+  readonly keyHalf: string;
+  readonly proofHash: string;
+  readonly expiresAt: Millis;
+}
+
 /**
- * The tickets that are still open, in a file of their own. They are neither in the database nor in a backup, so a
- * deleted ticket is gone.
+ * The tickets that this peer has issued. Those of hosts are in a file of their own, neither in the database nor in a backup, so a
+ * deleted ticket is gone. Those of operators are never on disk, so a restart voids them.
  */
 export class Tickets {
   readonly #path: string;
   #open: readonly OpenTicket[];
+  #logins: readonly OpenLogin[] = [];
+  onChange: () => void = () => {};
 
   constructor(path: string, log: Log) {
     this.#path = path;
     this.#open = readTickets(path, log);
+  }
+
+  /** Also those that have expired and were not ended yet. */
+  get ofHosts(): readonly OpenTicket[] {
+    return this.#open;
+  }
+
+  /** What each open ticket would put into force. */
+  decisions(now: Millis): { readonly decision: SignedRecord; readonly expiresAt: Millis }[] {
+    return [
+      ...this.#open.map(({ admission, expires_at }) => ({ decision: admission, expiresAt: expires_at })),
+      ...this.#logins.map(({ credential, expiresAt }) => ({ decision: credential, expiresAt })),
+    ].filter(({ expiresAt }) => now < expiresAt);
+  }
+
+  addLogin(login: OpenLogin, now: Millis): void {
+    this.#logins = [...this.#logins.filter(({ expiresAt }) => now < expiresAt), login];
+    this.onChange();
+  }
+
+  findLogin(hash: string, now: Millis): OpenLogin | undefined {
+    return this.#logins.find(({ proofHash, expiresAt }) => proofHash === hash && now < expiresAt);
   }
 
   /** Throws StoreError. */
@@ -41,9 +75,10 @@ export class Tickets {
     return this.#open.find(({ proof_hash, expires_at }) => proof_hash === proofHash && now < expires_at);
   }
 
-  /** Whether an open ticket invites this peer. */
-  isFor(peer: PeerId, now: Millis): boolean {
-    return this.#open.some(({ peer_id, expires_at }) => peer_id === peer && now < expires_at);
+  /** Keeps deletions with the ticket that invites this peer. Throws StoreError. */
+  addEndings(peer: PeerId, records: readonly SignedRecord[]): void {
+    const withEndings = (ticket: OpenTicket) => ({ ...ticket, endings: [...(ticket.endings ?? []), ...records] });
+    this.#keep(this.#open.map((ticket) => (ticket.peer_id === peer ? withEndings(ticket) : ticket)));
   }
 
   /** Binds the ticket to the host that redeems it. Returns once that is on disk. Throws StoreError. */
@@ -51,19 +86,17 @@ export class Tickets {
     this.#keep(this.#open.map((other) => (other === ticket ? { ...other, host } : other)));
   }
 
-  /** To be called every minute. It also retries deletions that the disk refused. */
-  forgetExpired(now: Millis): void {
-    this.#forget(({ expires_at }) => now >= expires_at);
+  /** Deletes the ticket for this peer or client. Throws StoreError. */
+  forget(id: string): void {
+    this.#logins = this.#logins.filter(({ credential }) => credential.id !== id);
+    this.#keep(this.#open.filter(({ peer_id }) => peer_id !== id));
+    this.onChange();
   }
 
   /** To be called when the peer has connected: its host no longer needs the ticket. */
   forgetPeer(peer: PeerId): void {
-    this.#forget(({ peer_id }) => peer_id === peer);
-  }
-
-  #forget(isOver: (ticket: OpenTicket) => boolean): void {
     try {
-      this.#keep(this.#open.filter((ticket) => !isOver(ticket)));
+      if (this.#open.some(({ peer_id }) => peer_id === peer)) this.forget(peer);
     } catch (error) {
       // The ticket expires in any case.
       if (!(error instanceof StoreError)) throw error;
@@ -79,6 +112,7 @@ export class Tickets {
       throw new StoreError("failed", messageOf(error));
     }
     this.#open = open;
+    this.onChange();
   }
 }
 

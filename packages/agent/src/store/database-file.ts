@@ -28,9 +28,20 @@ export function openDatabaseFile(path: string, migrations?: readonly Migration[]
   }
 }
 
+/** A database that cannot be used as it is. */
+export class UnusableDatabase extends Error {
+  readonly state: "damaged" | "incomplete";
+
+  constructor(state: UnusableDatabase["state"], message: string) {
+    super(message);
+    this.state = state;
+  }
+}
+
 /** The error for a database that is missing or empty, although another file of its peer is there. */
 export function incompleteError(path: string, other: string): Error {
-  return new Error(
+  return new UnusableDatabase(
+    "incomplete",
     `${path} is missing or empty, but ${other} exists, and was left unchanged: copy all of ${dirname(path)} again, or move it away and restore a backup in its place with arctic-agent restore FILE`,
   );
 }
@@ -48,7 +59,8 @@ function createIfMissing(path: string): void {
 export function checkIntegrity(database: DatabaseSync, path: string): void {
   const verdict = verdictOn(database);
   if (verdict === "ok") return;
-  throw new Error(
+  throw new UnusableDatabase(
+    "damaged",
     `${path} is damaged (${verdict.replace(/\s+/g, " ").slice(0, 200)}) and was left unchanged: move ${dirname(path)} away and restore a backup in its place with arctic-agent restore FILE`,
   );
 }

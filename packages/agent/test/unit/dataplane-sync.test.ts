@@ -40,6 +40,7 @@ async function started(plan: NetworkPlan) {
     observe: answer("observe"),
     gateway: () => Promise.reject(new Error("it failed")),
     repairs: () => Promise.reject(new Error("it failed")),
+    faults: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;
     },

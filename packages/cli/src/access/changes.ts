@@ -7,6 +7,7 @@ import {
   type Rule,
   type RuleInput,
 } from "@arctic/agent/client";
+import { isUnknownField } from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
 import { readName } from "@arctic/core/access";
 import { EXIT, Failure, valueFrom } from "../host/failure.ts";
@@ -39,10 +40,7 @@ export async function putRule(client: Client, name: string, rule: RuleInput): Pr
   try {
     return await client.putRule(name, rule);
   } catch (error) {
-    if (
-      !(error instanceof ApiError && error.code === "INVALID_REQUEST" && /(key|field).*\bproxy\b/i.test(error.message))
-    )
-      throw error;
+    if (!(error instanceof ApiError && rule.proxy === false && isUnknownField(error.details))) throw error;
     throw new Failure(
       EXIT.general,
       "PEER_OUTDATED",

@@ -1,4 +1,5 @@
-import type { AccessStatus, Client, Network, Peer, Rule } from "@arctic/agent/client";
+import type { Client, Network, Peer, Rule } from "@arctic/agent/client";
+import { CATALOG } from "@arctic/agent/client/portable";
 import type { Color, Paint } from "../view/color.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -15,12 +16,21 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
       { head: "gateways", cell: (network) => gatewaysText(network, peers) },
       { head: "groups", cell: ({ groups }) => groups.join(",") },
       { head: "masquerade", cell: ({ masquerade }) => (masquerade ? "yes" : "") },
-      { head: "state", cell: ({ state }) => (state === "unknown" ? "-" : state), color: (cell) => COLORS[cell] },
-      { head: "problem", cell: ({ problem, reason }) => problem ?? reason ?? "" },
+      {
+        head: "state",
+        cell: (network) => networkState(network).replace("unknown", "-"),
+        color: (cell) => COLORS[cell],
+      },
+      { head: "problem", cell: problemText },
     ],
     networks,
     paint,
   );
+}
+
+/** Empty for a network whose host is still invited. */
+export function problemText({ faults, problem, reason }: Pick<Network, "faults" | "problem" | "reason">): string {
+  return faults === undefined ? (problem ?? reason ?? "") : faults.map(({ facts }) => facts.detail).join("; ");
 }
 
 export function rulesTable(rules: readonly Rule[], paint: Paint): string {
@@ -56,7 +66,7 @@ export function ruleText({ from, to, ports, proxy }: Pick<Rule, "from" | "to" | 
   return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}${proxy === false ? ", without the proxy" : ""}`;
 }
 
-function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): string {
+export function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): string {
   return peer_ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(",");
 }
 
@@ -68,12 +78,11 @@ export function warnOfProblems(rules: readonly Rule[]): void {
 
 /** Names the peers on which a change of networks, rules or approvals has no effect. */
 export async function warnOfOutdated(client: Client): Promise<void> {
-  const text = outdatedText(await client.getAccess());
-  if (text !== undefined) say(`Warning: ${text}`);
+  const peers = (await client.getAccess()).outdated_peers.map(({ name }) => name).join(", ");
+  if (peers !== "") say(`Warning: ${CATALOG.peers_outdated.text({ peers })}`);
 }
 
-export function outdatedText({ outdated_peers }: AccessStatus): string | undefined {
-  if (outdated_peers.length === 0) return undefined;
-  const names = outdated_peers.map(({ name }) => name).join(", ");
-  return `upgrade Arctic on ${names}. Until then, no traffic of networks enters or leaves there, and services that leave there are carried without an approval.`;
+/** The state that every peer shows. If no gateway reports one, it is the answering peer's own view. */
+export function networkState({ overall_state, state }: Network): Network["state"] {
+  return overall_state ?? state;
 }

@@ -10,7 +10,7 @@ export default class Bugreport extends ClusterCommand {
   static override summary = "Collect diagnostic data from the cluster in one file.";
   static override description =
     "It has versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
-    "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the scope admin.";
+    "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the role viewer.";
   static override examples = ["arctic bugreport", "arctic bugreport --only gamma --out gamma.txt"];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: arctic-bugreport-TIME.txt." }),

@@ -1,39 +1,51 @@
-import { accessFaults } from "../diagnosis/access-faults.ts";
+import { type ClusterProblem, problemsOf } from "@arctic/agent/client/portable";
 import { askMembers } from "../diagnosis/ask-members.ts";
-import { type Diagnosis, diagnose } from "../diagnosis/diagnose.ts";
+import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import type { Color, Paint } from "../view/color.ts";
 import { countText } from "../view/format.ts";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
 
 export default class Doctor extends ClusterCommand {
   static override summary = "Find what is wrong in the cluster, and what to do about it.";
   static override description =
-    "Every peer checks itself and its host: links, clock, license, disk, firewalls, routing and the path to other peers. Exit codes: " +
+    "It lists the problems of arctic status, but asks every peer itself, and adds the notes about its host. Exit codes: " +
     "0 nothing has to be done, 1 something is wrong, 6 some peers did not answer.";
   static override examples = ["arctic doctor", "arctic doctor --json"];
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Doctor);
     const { client } = await this.connect(flags);
-    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-    const answers = await askMembers(client, peers, (member) => member.getReport("host"));
-    const diagnoses = diagnose(answers, services, await accessFaults(client, services));
-    this.print(flags, { peers: answers.length, diagnoses }, (paint) => doctorText(answers.length, diagnoses, paint));
+    const { missing, ...cluster } = await readCluster(client);
+    // Only a peer before 0.4 has to check its host now.
+    const answers = await askMembers(client, cluster.peers, (member, { faults }) =>
+      member.getReport(faults ? "state" : "host"),
+    );
+    const reports = answers.flatMap((answer) => (answer.type === "answer" ? answer.value : []));
+    const problems = problemsOf({ ...cluster, reports, silent: answers.filter((answer) => answer.type === "silent") });
+    const diagnoses = problems.map((one) => ({
+      ...one,
+      peer: one.subject.type === "peer" ? one.subject.name : undefined,
+    }));
+    const value = { peers: answers.length, diagnoses, not_checked: missing };
+    this.print(flags, value, (paint) => doctorText(answers.length, diagnoses, paint));
+    if (missing.length > 0) say(`Not checked: ${missingText(missing)}.`);
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
 }
 
-const COLORS: Readonly<Record<Diagnosis["severity"], Color | undefined>> = {
+const COLORS: Readonly<Record<ClusterProblem["severity"], Color | undefined>> = {
   failing: "red",
   warning: "yellow",
   note: undefined,
 };
 
-function doctorText(peers: number, diagnoses: readonly Diagnosis[], paint: Paint): string {
+function doctorText(peers: number, diagnoses: readonly ClusterProblem[], paint: Paint): string {
   if (diagnoses.length === 0) return `${countText(peers, "peer")} checked. Nothing is wrong.`;
   return diagnoses
-    .map(({ peer, severity, text }) => `${paint(COLORS[severity], severity.padEnd(7))}  ${peer ?? "cluster"}: ${text}`)
+    .map(({ severity, text }) => `${paint(COLORS[severity], severity.padEnd(7))}  ${oneLine(text)}`)
     .join("\n");
 }

@@ -1,5 +1,5 @@
 import { Command } from "@oclif/core/command";
-import { Help } from "@oclif/core/help";
+import Help from "../oclif/help.ts";
 
 export default class HelpCommand extends Command {
   static override summary = "Show the help of arctic, a topic or a command.";

@@ -1,4 +1,5 @@
 import type { Change } from "@arctic/agent/client";
+import { entriesOf, type HistoryEntry } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { timeFrom } from "../flags/time-flag.ts";
@@ -11,7 +12,7 @@ import { table } from "../view/table.ts";
 export default class History extends ClusterCommand {
   static override summary = "Show who changed what, and when.";
   static override description =
-    "Lists the changes of peers, networks, rules, services, clients and the license, the newest first. Every peer keeps the " +
+    "Lists the changes of peers, networks, rules, services, clients and the license, the newest first. The steps of one command are one entry. Every peer keeps the " +
     "latest 16 MiB of them, from the time when it joined. --json also has the settings before and after each change.";
   static override examples = [
     "arctic history",
@@ -22,7 +23,7 @@ export default class History extends ClusterCommand {
     name: Args.string({ ignoreStdin: true, description: "Show only the changes of what has this name or id." }),
   };
   static override flags = {
-    limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many changes. Default: 20." }),
+    limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many entries. Default: 20." }),
     by: Flags.string({ helpValue: "CLIENT", summary: "Show only the changes by the client with this name or id." }),
     since: Flags.string({ helpValue: "TIME", summary: "Show only the changes from this time on." }),
   };
@@ -36,19 +37,29 @@ export default class History extends ClusterCommand {
     const isWanted = ({ at, subject_id, name, by, by_name }: Change) =>
       Date.parse(at) >= from && matches(args.name, subject_id, name) && matches(flags.by, by, by_name);
     const { client } = await this.connect(flags);
-    const { changes: all, since } = await readHistory(client, (read) => read.filter(isWanted).length > limit);
-    const wanted = all.filter(isWanted);
-    const changes = wanted.slice(0, limit);
+    const wantedIn = (read: readonly Change[]) =>
+      entriesOf(read).flatMap((entry) => {
+        const steps = entry.steps.filter(isWanted);
+        return steps.length === 0 ? [] : { ...entry, steps };
+      });
+    const { changes: all, since } = await readHistory(client, (read) => wantedIn(read).length > limit);
+    const wanted = wantedIn(all);
+    const entries = wanted.slice(0, limit);
+    const changes = entries.flatMap(({ steps }) => steps);
     const more = wanted.length > limit ? "\nThere are older changes: raise --limit." : "";
     this.print(flags, { changes, since }, () =>
       changes.length === 0
         ? `The answering peer has seen no such change since ${since}.`
-        : changesTable(changes) + more,
+        : entriesTable(entries) + more,
     );
   }
 }
 
-function changesTable(changes: readonly Change[]): string {
+function entriesTable(entries: readonly HistoryEntry[]): string {
+  const rows = entries.flatMap((entry) => {
+    const steps = entry.steps.filter(({ id }) => id !== entry.id).toReversed();
+    return [entry, ...steps.map(({ summary }) => ({ id: "", at: "", by_name: "", summary: `  ${summary}` }))];
+  });
   return table(
     [
       { head: "change", cell: ({ id }) => id },
@@ -56,6 +67,6 @@ function changesTable(changes: readonly Change[]): string {
       { head: "by", cell: ({ by_name }) => by_name },
       { head: "what", cell: ({ summary }) => summary },
     ],
-    changes,
+    rows,
   );
 }

@@ -1,10 +1,10 @@
 import type { Change, Client } from "@arctic/agent/client";
+import { changesSince, entriesOf, type HistoryEntry, rollbackPlan, stepText } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { timeFrom } from "../flags/time-flag.ts";
 import { readConfiguration, readHistory } from "../history/configuration.ts";
-import { rollbackPlan } from "../history/rollback-plan.ts";
-import { carryOut, stepText } from "../history/steps.ts";
+import { carryOut } from "../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -15,7 +15,7 @@ import { oneLine } from "../view/table.ts";
 export default class Rollback extends ClusterCommand {
   static override summary = "Restore an earlier configuration.";
   static override description =
-    "Undoes the latest change, or the given one and all later ones. It shows the difference and asks first. The rollback " +
+    "Undoes the latest command with all its steps, or the given one and all later ones. It shows the difference and asks first. The rollback " +
     "is a new change, so you can undo it too. It restores networks, rules, services and the settings of peers. It never " +
     "adds or revokes a peer or a client, and never undoes a revocation. Exits with 6 if a step needs a peer that is down.";
   static override examples = [
@@ -41,9 +41,10 @@ export default class Rollback extends ClusterCommand {
     const changes = await (to === undefined ? changesFrom(client, args.change) : changesAfter(client, to));
     const { steps, notes } = rollbackPlan(changes, present);
     const texts = steps.map((step) => stepText(step, present.peers));
-    const oldest = changes.at(-1);
+    const entries = entriesOf(changes);
+    const oldest = entries.at(-1);
     const lines = [
-      ...(oldest === undefined ? [] : [headline(oldest, changes.length)]),
+      ...(oldest === undefined ? [] : [headline(oldest, entries.length)]),
       ...texts.map((text, index) => `${String(index + 1).padStart(3)}. ${text}`),
       ...notes.map((note) => `  !  ${note}`),
       ...(steps.length === 0 ? ["Nothing to do."] : []),
@@ -60,17 +61,20 @@ export default class Rollback extends ClusterCommand {
   }
 }
 
-function headline({ id, at, by_name }: Change, count: number): string {
+function headline({ id, at, by_name }: HistoryEntry, count: number): string {
   const later = count === 1 ? "" : `, and ${countText(count - 1, "later change")}`;
   return `To undo the change ${id} by ${by_name} at ${at.replace(/\.\d+Z$/, "Z")}${later}:`;
 }
 
 /** The given change and all later ones, or else the latest one. */
 async function changesFrom(client: Client, text: string | undefined): Promise<Change[]> {
-  const isMeant = ({ id }: Change) => text === undefined || id === text.trim().toLowerCase();
-  const { changes, since } = await readHistory(client, (read) => read.some(isMeant));
-  const index = changes.findIndex(isMeant);
-  if (index >= 0) return changes.slice(0, index + 1);
+  const wanted = text?.trim().toLowerCase();
+  const isMeant = ({ id, steps }: HistoryEntry) =>
+    wanted === undefined || [id, ...steps.map((step) => step.id)].includes(wanted);
+  // The steps of a command may go on in the next page.
+  const { changes, since } = await readHistory(client, (read) => entriesOf(read).slice(0, -1).some(isMeant));
+  const entry = entriesOf(changes).find(isMeant);
+  if (entry !== undefined) return changesSince(changes, entry);
   const what = text === undefined ? "no change" : `no change "${text}"`;
   throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer has seen ${what} since ${since}.`, {
     next: "arctic history lists the changes. A peer that joined earlier may know more: ask it with --peer.",
@@ -80,7 +84,8 @@ async function changesFrom(client: Client, text: string | undefined): Promise<Ch
 async function changesAfter(client: Client, time: string): Promise<Change[]> {
   const isLater = ({ at }: Change) => Date.parse(at) > Date.parse(time);
   const { changes, since } = await readHistory(client, (read) => !read.every(isLater));
-  if (Date.parse(time) >= Date.parse(since)) return changes.filter(isLater);
+  const oldest = entriesOf(changes).findLast(({ steps }) => steps.some(isLater));
+  if (Date.parse(time) >= Date.parse(since)) return oldest === undefined ? [] : changesSince(changes, oldest);
   throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer's history only begins at ${since}.`, {
     next: "Choose a later time, or ask a peer that joined earlier with --peer.",
   });

@@ -1,7 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { type Overview, overviewOf, type Site } from "../diagnosis/overview.ts";
 import { watch, watchFlags } from "../flags/watch-flags.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
+import { missingText, readCluster } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { savePeers } from "../session/update-config.ts";
 import { colorOfState, type Paint } from "../view/color.ts";
@@ -34,22 +34,16 @@ export default class Status extends ClusterCommand {
     const session = await this.connect(flags);
     const { client } = session;
     await watch(flags, async () => {
-      const [report, peers, services = [], networks = [], rules = []] = await Promise.all([
-        client.getReport(),
-        client.allPeers(),
-        unlessUnavailable(client.allServices()),
-        unlessUnavailable(client.allNetworks()),
-        unlessUnavailable(client.allRules()),
-      ]);
-      savePeers(session, peers);
-      const overview = overviewOf({ report, peers, services, networks, rules, now: Date.now() });
+      const [report, cluster] = await Promise.all([client.getReport(), readCluster(client)]);
+      savePeers(session, cluster.peers);
+      const overview = overviewOf({ ...cluster, report });
       this.print(flags, overview, (paint) => overviewText(overview, flags.all ? Infinity : MAX_ROWS, paint));
     });
   }
 }
 
 function overviewText(
-  { seen_from, problems, sites, networks, services }: Overview,
+  { seen_from, problems, not_checked, sites, networks, services }: Overview,
   maxRows: number,
   paint: Paint,
 ): string {
@@ -66,7 +60,8 @@ function overviewText(
   return [
     oneLine(`${verdict}. ${up} of ${countText(sites.length, "site")} up, as seen from ${seen_from}.`) +
       lines.join("") +
-      more(problems),
+      more(problems) +
+      (not_checked.length === 0 ? "" : `\nNot checked: ${missingText(not_checked)}.`),
     section<Site>(
       [
         { head: "site", cell: ({ name }) => name },

@@ -1,10 +1,11 @@
 import type { Client, Hop, Peer, TraceRequest } from "@arctic/agent/client";
-import { entryFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { deadGatewayHop, entryFor, gatewayFor, traceBothEnds } from "@arctic/agent/client/portable";
 import type { PeerId, ServiceId } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { type Target, targetFrom } from "../diagnosis/trace.ts";
+import { unlessUnavailable } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer, pickService } from "../session/pick.ts";
@@ -13,12 +14,12 @@ import type { Paint } from "../view/color.ts";
 export default class Trace extends ClusterCommand {
   static override summary = "Find out why a connection works or not, hop by hop.";
   static override description =
-    "Write arctic trace DESTINATION, or arctic trace SOURCE DESTINATION. The source is a client's address, or the name of the peer " +
-    "that is the client's gateway. The command says which service takes the connection and by which route, tests the path through both " +
-    "peers to the destination, and names the first hop that fails. With a port it tries TCP, else ICMP.";
+    "Write arctic trace SOURCE DESTINATION PORT, as for arctic access check. The source is a client's address, or the name of its " +
+    "gateway; without one, the trace starts at the answering peer. The command tests the path through both gateways to the " +
+    "destination, and names the first hop that fails. DESTINATION:PORT stands for TCP, and an address alone for a ping.";
   static override examples = [
+    "arctic trace 10.71.1.20 10.71.3.5 tcp/443",
     "arctic trace 10.71.3.5:443",
-    "arctic trace 10.71.1.20 10.71.3.5:443",
     "arctic trace alpha [fd71:3::5]:53 --protocol udp",
   ];
   static override args = {
@@ -28,6 +29,7 @@ export default class Trace extends ClusterCommand {
       description: "The destination as ADDRESS[:PORT], or the source if a destination follows.",
     }),
     destination: Args.string({ ignoreStdin: true, description: "The destination as ADDRESS[:PORT]." }),
+    port: Args.string({ ignoreStdin: true, description: "Protocol and port, such as tcp/22, udp/53 or icmp." }),
   };
   static override flags = {
     protocol: Flags.option({
@@ -53,7 +55,9 @@ export default class Trace extends ClusterCommand {
       ...(source.type === "address" ? { source: source.address } : {}),
       service_id: service?.id,
     };
-    const { source: traced, hops } = await traceBothEnds(tracerOf(client, peers), entry.id, request);
+    const { source: traced, hops } = entry.is_down
+      ? { source: request.source, hops: [deadGatewayHop(entry)] }
+      : await traceBothEnds(tracerOf(client, peers), entry.id, request);
     const value = { entry: entry.name, source: traced, ...target.request, hops };
     this.print(flags, value, (paint) => traceText(value, paint));
     if (hops.some(({ status }) => status === "failing")) process.exitCode = EXIT.general;
@@ -65,6 +69,8 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
   const answering = asked === undefined ? peers.find(({ is_local }) => is_local) : pickPeer(peers, asked);
   if (answering === undefined) throw new Error("the answering peer is not in its own list of peers");
   if (source.type === "any" || asked !== undefined) return answering;
+  const gateway = gatewayFor(source.address, (await unlessUnavailable(client.allNetworks())) ?? [], peers);
+  if (gateway !== undefined) return gateway;
   const reports = await askMembers(client, peers, (member) => member.getReport());
   const networks = reports.map((answer) => ({
     peer: answer.peer,

@@ -1,9 +1,8 @@
 /** The steps that make a cluster's networks and rules match a compose file. */
 import { ApiError, type Client, type Network, type Rule } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
-import { Access } from "@arctic/core/access";
+import { Access, type AccessDifference, accessDifference } from "@arctic/core/access";
 import { putRule } from "../access/changes.ts";
-import { type AccessDifference, accessDifference } from "../access/difference.ts";
 import { ruleText } from "../access/view.ts";
 import { type ComposeNetwork, type ComposeRule, networkOf } from "./access-schema.ts";
 import type { Compose } from "./schema.ts";

@@ -66,8 +66,8 @@ export function accessIssues(networks: readonly ComposeNetwork[] = [], rules: re
     message === undefined ? [] : [{ path, message }];
   const conflicts = networks.flatMap((network, at) => {
     const conflict = access.conflictOf(network.name);
-    return issue(["networks", at], conflict && `${network.name} ${conflict.replace("with --as", "with the field as")}`);
+    return issue(["networks", at], conflict && `${network.name} ${conflict}`);
   });
   if (conflicts.length > 0) return conflicts;
-  return rules.flatMap((rule, at) => issue(["access", at], access.problemOfRule(rule)?.replace(/: .*/, "")));
+  return rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
 }

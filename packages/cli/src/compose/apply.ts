@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
-import { bootstrapHost } from "../session/bootstrap.ts";
+import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
@@ -36,12 +36,11 @@ export async function applyPlan(prepared: Prepared, options: ApplyOptions): Prom
   try {
     return await runner.run();
   } catch (error) {
-    const failure = failureFromClient(error);
+    const failure = failureFromClient(error, false);
     if (!(failure instanceof Failure)) throw failure;
     const done = runner.done.map(stepText);
     const made = `${done.length} of ${prepared.plan.steps.length} steps were made${done.length === 0 ? "" : ", those marked ✓"}.`;
-    // "Nothing was changed" is true of the last request only.
-    const next = [failure.next?.replace(/ ?Nothing was changed\. ?/, ""), made].filter(Boolean).join(" ");
+    const next = [failure.next, made].filter(Boolean).join(" ");
     throw new Failure(failure.exitCode, failure.code, failure.message, {
       next,
       details: { ...(failure.details as object), done },
@@ -164,7 +163,7 @@ class PlanRunner {
       trust: access.trust ?? (shown === undefined ? undefined : pinned(shown)),
       auth: access.given?.type === "recovery" ? access.given : { type: "none" },
       timeoutMs: access.timeoutMs,
-    });
+    }).catch(explainOwnLicense);
     // This is the only copy of the secret, so save it first.
     access.store.save(cluster, step.role === "founder" ? "make_current" : "leave_current");
     this.#keyByName.set(step.peer, reply.peer_public_key);

@@ -1,5 +1,5 @@
 import type { Peer, Service } from "@arctic/agent/client";
-import { Access } from "@arctic/core/access";
+import { accessOf } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
 import { isEnded } from "../session/pick.ts";
 import type { ObservedAccess } from "./access-plan.ts";
@@ -8,12 +8,16 @@ import { escapeVariables } from "./variables.ts";
 /** The value of a compose file, ready for YAML or JSON. */
 export type ComposeValue = Record<string, unknown>;
 
-/** The compose file of a running cluster. Throws a Failure if a compose file cannot describe the cluster. */
+/**
+ * The compose file of a running cluster. Throws a Failure if a compose file cannot describe the cluster.
+ * @param leaveOut gets a phrase for each thing that the file cannot hold
+ */
 export function composeFrom(
   peers: readonly Peer[],
   services: readonly Service[],
   license: string | undefined,
-  access?: ObservedAccess,
+  access?: Pick<ObservedAccess, "networks" | "rules">,
+  leaveOut: (what: string) => void = () => {},
 ): ComposeValue {
   const members = peers.filter((peer) => !isEnded(peer)).sort(byName);
   requireUniqueNames("peer", members);
@@ -39,18 +43,20 @@ export function composeFrom(
       name: peer.name,
       description: peer.description || undefined,
       address: addressOf(peer),
+      addresses: peer.addresses.join() === addressOf(peer) || peer.addresses.length === 0 ? undefined : peer.addresses,
       ...(peer.api_access === "full" ? {} : { api_access: peer.api_access }),
       ...(peer.dashboard === false && !isDashboardOff ? { dashboard: false } : {}),
       ...(peer.is_relay === (features.stun === true && (peer === server || peer === fallback))
         ? {}
         : { relay: peer.is_relay }),
     })),
-    ...accessValue(access, names),
+    ...accessValue(access, names, leaveOut),
     services: [...services].sort(byName).flatMap((service) => {
       const source = names.get(service.source_peer_id);
       const target = names.get(service.target_peer_id);
-      // A service whose target has left the cluster carries no traffic.
-      return source === undefined || target === undefined ? [] : [serviceValue(service, source, target)];
+      if (source !== undefined && target !== undefined) return [serviceValue(service, source, target)];
+      leaveOut(`the service ${service.name}, because its target is no member`);
+      return [];
     }),
   };
   // The round trip through JSON also removes undefined fields.
@@ -58,12 +64,22 @@ export function composeFrom(
 }
 
 /** Leaves out gateways that are no members, and networks and parts of rules that are not in force. */
-function accessValue(observed: ObservedAccess | undefined, names: ReadonlyMap<string, string>): ComposeValue {
-  const oldestFirst = observed?.networks.toSorted((a, b) => a.changed_at.localeCompare(b.changed_at)) ?? [];
-  const access = new Access(
-    oldestFirst.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
+function accessValue(
+  observed: Pick<ObservedAccess, "networks" | "rules"> | undefined,
+  names: ReadonlyMap<string, string>,
+  leaveOut: (what: string) => void,
+): ComposeValue {
+  const all = observed?.networks ?? [];
+  const access = accessOf(
+    all.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
     [],
   );
+  for (const { name, peer_ids } of all) {
+    const [absent, conflict] = [peer_ids.filter((id) => !names.has(id)), access.conflictOf(name)];
+    if (conflict !== undefined) leaveOut(`the network ${name}, because it ${conflict}`);
+    else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is no member`);
+    else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is no member`);
+  }
   const networks = access.networks.toSorted(byName).map(({ name, cidr, as, peer_ids, groups, masquerade }) => {
     const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
     const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
@@ -77,9 +93,14 @@ function accessValue(observed: ObservedAccess | undefined, names: ReadonlyMap<st
     };
   });
   const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
-  const rules = (observed?.rules ?? [])
-    .map(({ name, from, to, ports, proxy }) => ({ name, from: known(from), to: known(to), ports, proxy }))
-    .filter(({ from, to }) => from.length > 0 && to.length > 0);
+  const rules = (observed?.rules ?? []).flatMap(({ name, from, to, ports, proxy }) => {
+    const rule = { name, from: known(from), to: known(to), ports, proxy };
+    const lost = [...from, ...to].filter((selector) => known([selector]).length === 0).join(", ");
+    const isKept = rule.from.length > 0 && rule.to.length > 0;
+    if (lost !== "")
+      leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
+    return isKept ? rule : [];
+  });
   return networks.length === 0 ? {} : { networks, access: rules };
 }
 

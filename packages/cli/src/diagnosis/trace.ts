@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import type { TraceRequest } from "@arctic/agent/client";
-import { usageFailure } from "../host/failure.ts";
+import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readPorts } from "@arctic/core/access";
+import { usageFailure, valueFrom } from "../host/failure.ts";
 
 /** The connection to trace, from the words of the command line. */
 export interface Target {
@@ -14,11 +15,20 @@ export interface Target {
 
 /** Throws a usage failure if the destination is not an address. */
 export function targetFrom(
-  { address, destination }: { readonly address: string; readonly destination?: string | undefined },
+  {
+    address,
+    destination,
+    port: words,
+  }: Partial<Record<"destination" | "port", string | undefined>> & { readonly address: string },
   protocol: TraceRequest["protocol"] | undefined,
 ): Target {
-  const { host, port } = partsOf(destination ?? address);
-  const chosen = protocol ?? (port === undefined ? "icmp" : "tcp");
+  const { host, port: written } = partsOf(destination ?? address);
+  if (words !== undefined && (written ?? protocol) !== undefined)
+    throw usageFailure(
+      `${words} names the protocol and the port.`,
+      "Leave out --protocol, and the port after the address.",
+    );
+  const { port = written, protocol: chosen = protocol ?? (written === undefined ? "icmp" : "tcp") } = flowFrom(words);
   if (chosen === "tcp" && port === undefined)
     throw usageFailure("TCP needs a port.", `Write the destination with its port, such as ${host}:443.`);
   const source = destination === undefined ? undefined : address;
@@ -31,6 +41,21 @@ export function targetFrom(
           : { type: "address", address: source },
     request: { destination: host, protocol: chosen, ...(port === undefined ? {} : { port }) },
   };
+}
+
+/** Reads a protocol with its port, as `arctic access check` does. */
+function flowFrom(words: string | undefined): Partial<Pick<TraceRequest, "port" | "protocol">> {
+  const range = words === undefined ? undefined : parsePorts(valueFrom("the port", words, readPorts));
+  if (range === undefined) return {};
+  const protocol = (["tcp", "udp", "icmp"] as const).find((name) => PROTOCOLS[name] === range.protocol);
+  if (protocol === undefined)
+    throw usageFailure(
+      `a trace cannot send ${formatPorts(range)}.`,
+      "arctic access check says whether the rules allow it.",
+    );
+  if (!hasPorts(range.protocol)) return { protocol };
+  if (range.first === range.last) return { protocol, port: range.first };
+  throw usageFailure(`${formatPorts(range)} is more than one port.`, "Name one, such as tcp/443.");
 }
 
 function partsOf(text: string): { readonly host: string; readonly port: number | undefined } {

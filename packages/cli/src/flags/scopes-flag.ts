@@ -1,8 +1,8 @@
-import { parseScope, SCOPES, type Scope } from "@arctic/agent/client";
+import { parseScope, ROLES, SCOPES, type Scope } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../host/failure.ts";
 
-export const scopesFlag = Flags.string({
+const scopesFlag = Flags.string({
   helpValue: "SCOPES",
   multiple: true,
   multipleNonGreedy: true,
@@ -10,7 +10,23 @@ export const scopesFlag = Flags.string({
   summary: `Scopes of the client, separated by commas: ${SCOPES.join(", ")}. Default: all scopes of the caller.`,
 });
 
-export function scopesFrom({ scopes }: { readonly scopes?: string[] | undefined }): Scope[] | undefined {
+export const scopeFlags = {
+  role: Flags.option({
+    options: ["viewer", "operator", "admin"] as const,
+    exclusive: ["scopes"],
+    summary:
+      "A viewer reads and diagnoses. An operator also changes everything except logins. An admin may do everything.",
+  })(),
+  scopes: scopesFlag,
+};
+
+interface ScopeFlags {
+  readonly role?: keyof typeof ROLES | undefined;
+  readonly scopes?: string[] | undefined;
+}
+
+export function scopesFrom({ role, scopes }: ScopeFlags): Scope[] | undefined {
+  if (role !== undefined) return [...ROLES[role]];
   return scopes?.map((text) => {
     const scope = parseScope(text.trim().toLowerCase());
     if (scope !== undefined) return scope;

@@ -1,62 +1,44 @@
-/** The cluster's present configuration, in the form that the history has for earlier ones. */
+/** Reads the cluster's present configuration, and its history. */
 
 import { ApiError, type Change, type Client, type Peer } from "@arctic/agent/client";
+import { type ClusterView, type Configuration, configurationOf } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
-import { isEnded } from "../session/pick.ts";
 
-export type Settings = Readonly<Record<string, unknown>>;
-
-/** A peer, a service, a network or a rule. Networks and rules have their name as their id. */
-export interface Subject {
-  readonly type: string;
-  readonly id: string;
-  readonly settings: Settings;
-  readonly etag?: string | undefined;
-  /** True for a service that waits for an approval. */
-  readonly isBlocked?: boolean;
-}
-
-export interface Configuration {
-  readonly subjects: readonly Subject[];
-  /** Also those that left or were revoked. */
-  readonly peers: readonly Peer[];
-}
-
-const FIELDS = {
-  peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
-  service: [
-    ...["name", "source_peer_id", "target_peer_id", "requires_interface", "desired_ipv4_cidr", "desired_ipv6_cidr"],
-    ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
-  ],
-  network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
-  rule: ["name", "from", "to", "ports", "proxy"],
-};
-
-export async function readConfiguration(client: Client): Promise<Configuration> {
+/** `missing` names the lists that the caller may not read. They are empty, like those that the agent is too old for. */
+export async function readCluster(client: Client): Promise<ClusterView & { readonly missing: readonly string[] }> {
+  const missing: string[] = [];
+  const list = <T>(what: string, reply: Promise<T[]>) =>
+    reply.catch((error: unknown): T[] => {
+      if (!(error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "FORBIDDEN"))) throw error;
+      if (error.code === "FORBIDDEN") missing.push(what);
+      return [];
+    });
   const [peers, services, networks, rules, access] = await Promise.all([
     client.allPeers(),
-    client.allServices(),
-    unlessUnavailable(client.allNetworks()),
-    unlessUnavailable(client.allRules()),
+    list("services", client.allServices()),
+    list("networks", client.allNetworks()),
+    list("rules", client.allRules()),
     unlessUnavailable(client.getAccess()),
   ]);
-  const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
-    const settings = Object.fromEntries(FIELDS[type].map((field) => [field, item[field]]));
-    return { type, id, settings, etag: item.etag as string | undefined };
-  };
-  const subjects = [
-    ...peers
-      .filter((peer) => !isEnded(peer))
-      .map((peer) => subjectOf("peer", peer.id, { ...peer, role: peer.entry?.role ?? "none" })),
-    ...services.map((service) => {
-      const routes = service.routes.map(({ route_id: _, ...route }) => route);
-      const isBlocked = access?.requires_approval === true && service.approval === "missing";
-      return { ...subjectOf("service", service.id, { ...service, routes }), isBlocked };
-    }),
-    ...(networks ?? []).map((network) => subjectOf("network", network.name, network)),
-    ...(rules ?? []).map((rule) => subjectOf("rule", rule.name, rule)),
-  ];
-  return { subjects, peers };
+  return { peers, services, networks, rules, access, missing: missing.sort() };
+}
+
+/** As {@link readCluster}, for a command whose result would be wrong without some of it. */
+export async function readWholeCluster(client: Client): Promise<ClusterView> {
+  const { missing, ...view } = await readCluster(client);
+  if (missing.length === 0) return view;
+  throw new Failure(EXIT.authentication, "FORBIDDEN", `${missingText(missing)}. Nothing was done.`, {
+    next: "Ask an admin for a login with --role viewer or --role operator.",
+  });
+}
+
+export function missingText(missing: readonly string[]): string {
+  const scopes = [...new Set(missing.map((what) => (what === "services" ? "services.read" : "access.read")))];
+  return `this login cannot read ${missing.join(" and ")}, because it lacks ${scopes.join(" and ")}`;
+}
+
+export async function readConfiguration(client: Client): Promise<Configuration> {
+  return configurationOf(await readWholeCluster(client));
 }
 
 /** `undefined` if the agent is too old for the request, or if the caller lacks its scope. */
@@ -91,36 +73,8 @@ export async function withFormerNames(client: Client, peers: readonly Peer[]): P
 }
 
 function explainOldAgent(error: unknown): never {
-  if (!(error instanceof ApiError && error.code === "NOT_FOUND" && error.message.includes("/v1/history"))) throw error;
+  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
   throw new Failure(EXIT.general, "NO_HISTORY", "the answering peer is older than 0.3, and keeps no history.", {
     next: "Upgrade it, or ask another peer with --peer.",
   });
-}
-
-/** The peers that a service or a network depends on. */
-export function peersIn({ source_peer_id, target_peer_id, peer_ids = [] }: Settings): string[] {
-  return [source_peer_id, target_peer_id, peer_ids].flat().filter((id) => typeof id === "string");
-}
-
-/** The settings with other peers in the place of those that they name. */
-export function withPeersMapped(settings: Settings, map: (id: string) => string): Settings {
-  const { source_peer_id, target_peer_id, peer_ids } = settings;
-  if (Array.isArray(peer_ids)) return { ...settings, peer_ids: [...new Set(peer_ids.map(map))] };
-  if (source_peer_id === undefined) return settings;
-  return { ...settings, source_peer_id: map(String(source_peer_id)), target_peer_id: map(String(target_peer_id)) };
-}
-
-const REPLACED = "replaced by a new host with the name ";
-
-/** The reason for revoking a peer that is replaced. {@link successorOf} reads it. */
-export function reasonForReplacing(name: string): string {
-  return REPLACED + name;
-}
-
-/** The member that has replaced a peer, or else the peer itself. */
-export function successorOf(id: string, peers: readonly Peer[]): string {
-  const { reason } = peers.find((peer) => peer.id === id) ?? {};
-  if (reason?.startsWith(REPLACED) !== true) return id;
-  const [found, another] = peers.filter((peer) => !isEnded(peer) && reasonForReplacing(peer.name) === reason);
-  return found === undefined || another !== undefined ? id : found.id;
 }

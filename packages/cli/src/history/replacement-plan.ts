@@ -1,14 +1,16 @@
 import type { Change } from "@arctic/agent/client";
-import { isEnded } from "../session/pick.ts";
 import {
   type Configuration,
+  inOrder,
+  isEnded,
+  type Plan,
   peersIn,
   type Settings,
+  type Step,
   type Subject,
   successorOf,
   withPeersMapped,
-} from "./configuration.ts";
-import { inOrder, type Plan, type Step } from "./steps.ts";
+} from "@arctic/agent/client/portable";
 
 /** What ends with a peer's revocation: its own settings, and the services that start there. */
 export interface Legacy {

@@ -13,10 +13,14 @@ export async function confirm(
   if (flags.yes) return;
   if (!process.stdin.isTTY)
     throw usageFailure(`this needs a confirmation, and there is no terminal: ${question}`, next);
+  if (!(await ask(question))) throw new Failure(EXIT.general, "NOT_CONFIRMED", "nothing was changed.");
+}
+
+/** Asks on the terminal. Anything but yes means no. */
+export async function ask(question: string): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const answer = await terminal.question(`${question} [y/N] `);
-    if (!/^y(es)?$/i.test(answer.trim())) throw new Failure(EXIT.general, "NOT_CONFIRMED", "nothing was changed.");
+    return /^y(es)?$/i.test((await terminal.question(`${question} [y/N] `)).trim());
   } finally {
     terminal.close();
   }

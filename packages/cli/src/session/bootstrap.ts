@@ -1,4 +1,5 @@
 import {
+  ApiError,
   type Bootstrap,
   type Bootstrapped,
   type ClientAuth,
@@ -63,4 +64,14 @@ export function clusterFrom(reply: Bootstrapped, name: string | undefined, endpo
       },
     ],
   };
+}
+
+/** A new host knows no root for the license that `arctic init` has signed, and only its own root user can give it one. */
+export function explainOwnLicense(error: unknown): never {
+  if (!(error instanceof ApiError && error.code === "LICENSE_INVALID")) throw error;
+  throw new Failure(EXIT.general, error.code, `${error.endpoint} does not accept the license: ${error.message}.`, {
+    next:
+      "If arctic init made the cluster, form it in the same way. On the first host: arctic init --name NAME --license-key FILE. " +
+      "For each other host: arctic peers invite there, and arctic join TICKET --name NAME on that host. Then apply the file again.",
+  });
 }

@@ -1,8 +1,9 @@
 import { ApiError, ConnectionError, TlsMismatchError } from "@arctic/agent/client";
+import { isUnknownField } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** Turns an error of the API client into a Failure. Returns other errors unchanged. */
-export function failureFromClient(error: unknown): unknown {
+export function failureFromClient(error: unknown, isFirstStep = true): unknown {
   if (error instanceof ConnectionError) {
     return new Failure(EXIT.connection, "CONNECTION", `${error.message}.`, {
       next: error.wasSent
@@ -19,11 +20,16 @@ export function failureFromClient(error: unknown): unknown {
   }
   if (error instanceof ApiError) {
     return new Failure(exitCodeOf(error), error.code, `${sentence(error.message)} (${error.code}, ${error.endpoint})`, {
-      next: /Unrecognized key/.test(error.message) ? UPGRADE : nextSteps[error.code],
+      next: isUnknownField(error.details) ? UPGRADE : nextStep(error.code, isFirstStep),
       details: error.details,
     });
   }
   return error;
+}
+
+function nextStep(code: string, isFirstStep: boolean): string | undefined {
+  const isUnchanged = isFirstStep && (code === "STORAGE_FULL" || code === "PEER_UNREACHABLE");
+  return isUnchanged ? `Nothing was changed. ${nextSteps[code]}` : nextSteps[code];
 }
 
 const UPGRADE =
@@ -34,7 +40,8 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
     "The cluster does not accept this client or token. Check the current cluster with arctic config list. If the host " +
     "joined another cluster, use that cluster's configuration.",
   TOKEN_EXPIRED: "Get a new token, or run the command without --token.",
-  FORBIDDEN: "The client lacks the scope for this. arctic credentials list shows its scopes.",
+  FORBIDDEN:
+    "Ask an admin for a login with that scope. The role viewer reads everything, and the role operator also changes it.",
   API_INTERNAL_ONLY: "Send the request to another peer with --url, and name this peer with --peer.",
   NOT_BOOTSTRAPPED:
     "To create a cluster there: arctic init on that host. To add it to a cluster: arctic peers invite on a member.",
@@ -50,10 +57,10 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
     "This needs an operator's signature. Run it where the operator's client is configured, usually on the host where arctic " +
     "init ran, without --token and --recovery-token-file.",
   REPLY_MALFORMED: "A proxy or another program may have answered. Check that --url is the address of the agent.",
-  STORAGE_FULL: "Free disk space on that host. Nothing was changed.",
+  STORAGE_FULL: "Free disk space on that host.",
   NODE_LIMIT_EXCEEDED: "Renew the license with a higher --max-nodes.",
   SERVICE_LIMIT_EXCEEDED: "Renew the license with a higher --max-services.",
-  PEER_UNREACHABLE: "Nothing was changed. To see which peers are down: arctic status",
+  PEER_UNREACHABLE: "To see which peers are down: arctic status",
   OUTCOME_UNKNOWN: "The change may have been made. Check before you repeat it.",
   PRECONDITION_FAILED: "Somebody else changed it at the same time. Run the command again.",
   RATE_LIMITED: "Wait a minute, then try again.",

@@ -9,17 +9,24 @@ import {
   parseEndpoint,
   type Trust,
 } from "@arctic/agent/client";
+import { createBatch } from "@arctic/agent/client/portable";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 
 /** The API clients of the running command. */
 const clients: Client[] = [];
+let batch: string | undefined;
+
+/** Makes all changes of the running command one entry of the history. */
+export function beginBatch(command: string): void {
+  batch = createBatch(command);
+}
 
 /** Opens a client of the API. `ClusterCommand` closes it when the command ends. */
 export function openClient({
   trust,
   ...options
 }: Omit<ClientOptions, "trust"> & { readonly trust: Trust | undefined }): Client {
-  const client = createClient(trust === undefined ? options : { ...options, trust });
+  const client = createClient({ ...options, batch, ...(trust && { trust }) });
   clients.push(client);
   return client;
 }

@@ -100,7 +100,7 @@ function readState(path: string): string {
 }
 
 function failureOf(error: unknown, url: string): unknown {
-  if (error instanceof ConnectionError && /ECONNREFUSED|refused/.test(error.message))
+  if (error instanceof ConnectionError && error.errno === "ECONNREFUSED")
     return new Failure(EXIT.connection, "NO_AGENT", `no agent answers at ${url}.`, {
       next: "Start it: systemctl start arctic-agent. journalctl -u arctic-agent says why it stopped. If it has another port, name it with --url.",
     });

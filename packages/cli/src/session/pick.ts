@@ -1,11 +1,9 @@
 import { ApiError, type Client, type Credential, type Peer, type Route, type Service } from "@arctic/agent/client";
+import { isEnded } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 
-/** Whether the peer has left the cluster or was revoked. Both are permanent. */
-export function isEnded({ state }: Pick<Peer, "state">): boolean {
-  return state === "left" || state === "revoked";
-}
+export { isEnded };
 
 /** The peer with that id or name. A name belongs to live peers only; an id may belong to an ended peer. */
 export function pickPeer(peers: readonly Peer[], text: string): Peer {

@@ -60,15 +60,16 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
       next,
     });
   if (error.code === "NOT_FOUND")
-    return new Failure(EXIT.general, "TICKET_USED", "the ticket was used already.", {
+    return new Failure(EXIT.general, "TICKET_USED", "the ticket was used already, or withdrawn.", {
       next: `${next}. If you did not use it, look there for an unknown host: arctic peers list`,
     });
   if (error.code === "CONFLICT") return usedElsewhere(error);
-  if (error.code === "INVALID_REQUEST" && /^body\.time/.test(error.message))
+  const { time } = (error.details ?? {}) as { readonly time?: string };
+  if (error.code === "INVALID_REQUEST" && time !== undefined)
     return new Failure(
       EXIT.general,
       "CLOCK_WRONG",
-      `this host's clock is wrong, or the inviting host's: ${error.message.slice(11)}.`,
+      `this host's clock is wrong, or the inviting host's: the new host's clock shows ${rfc3339FromMs(Date.now())}, and that peer's ${time}.`,
       {
         next: "Set it (timedatectl set-ntp true), then run the same command again. The ticket is unused.",
       },

@@ -1,4 +1,4 @@
-import type { Credential } from "@arctic/agent/client";
+import { type Credential, ROLES } from "@arctic/agent/client";
 import { revocationText } from "./peers.ts";
 import { table } from "./table.ts";
 
@@ -7,6 +7,7 @@ export function credentialsTable(credentials: readonly Credential[]): string {
     [
       { head: "client", cell: (client) => (client.is_current ? `${client.client_id} *` : client.client_id) },
       { head: "name", cell: (client) => client.name ?? "" },
+      { head: "role", cell: (client) => roleOf(client.scopes) },
       { head: "scopes", cell: (client) => scopesText(client.scopes) },
       { head: "shared", cell: (client) => (client.is_shared ? "yes" : "no") },
       { head: "created by", cell: (client) => client.created_by ?? "-" },
@@ -19,5 +20,15 @@ export function credentialsTable(credentials: readonly Credential[]): string {
 
 /** The short names of the scopes, as `--scopes` accepts them. */
 export function scopesText(scopes: readonly string[]): string {
-  return scopes.map((scope) => scope.slice(scope.lastIndexOf(":") + 1)).join(",");
+  return shortNames(scopes).join(",");
+}
+
+/** Empty if no role has exactly these scopes. */
+export function roleOf(scopes: readonly string[]): string {
+  const held = shortNames(scopes).sort().join();
+  return Object.entries(ROLES).find(([, own]) => own.toSorted().join() === held)?.[0] ?? "";
+}
+
+function shortNames(scopes: readonly string[]): string[] {
+  return scopes.map((scope) => scope.slice(scope.lastIndexOf(":") + 1));
 }

@@ -11,7 +11,8 @@ export function namesOf(peers: readonly Peer[]): NameById {
 }
 
 export function servicesTable(services: readonly Service[], names: NameById, paint?: Paint): string {
-  if (services.length === 0) return "There are no services. To create one: arctic services create --target-peer PEER";
+  if (services.length === 0)
+    return "There are no services. Most sites need none: see arctic networks add and arctic access allow";
   return table(
     [
       { head: "name", cell: (service) => service.name },

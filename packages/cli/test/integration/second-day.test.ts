@@ -40,7 +40,7 @@ afterAll(async () => {
 
 test("a second operator logs in with a ticket that works once", async () => {
   const { ticket } = await alice.json(...words("credentials invite --name bob"));
-  expect(await alice.ok("credentials", "list")).not.toContain("bob");
+  expect(JSON.stringify((await alice.json("credentials", "list")).credentials)).not.toContain("bob");
   expect((await bob.arctic("join", ticket)).stderr).toContain("arctic login");
   expect(await bob.ok("login", ticket)).toContain("Logged in to a's cluster as bob.");
   expect(readFileSync(at("bob.yaml"), "utf8")).toContain(addressOf("b"));

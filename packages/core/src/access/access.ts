@@ -128,10 +128,10 @@ export class Access {
     }));
   }
 
-  /** Why a network is not in force, or would not be in place of the one of its name. It completes "the network NAME …". */
-  problemOfNetwork(network: Network): string | undefined {
+  /** Why a network is not in force, or would not be in place of `replaced`. It completes "the network NAME …". */
+  problemOfNetwork(network: Network, replaced: string = network.name): string | undefined {
     const site = siteOf(network);
-    const others = this.networks.filter(({ name }) => name !== network.name);
+    const others = this.networks.filter(({ name }) => name !== replaced);
     return site === undefined ? "has no valid CIDR" : conflictOf(site, others);
   }
 
@@ -141,16 +141,27 @@ export class Access {
   }
 
   /** Why a part of a rule has no effect. It completes "the rule NAME …". */
-  problemOfRule({ from, to }: Rule): string | undefined {
+  problemOfRule(rule: Rule): string | undefined {
+    return this.flawOfRule(rule)?.join(": ");
+  }
+
+  /** The two halves of {@link problemOfRule}. */
+  flawOfRule({ from, to }: Rule): readonly [what: string, remedy: string] | undefined {
     const unknown = [...from, ...to].find((selector) => this.select(selector).addresses.length === 0);
-    if (unknown === ALL) return "names all, but there is no network yet: add one with arctic networks add";
+    if (unknown === ALL) return ["names all, but there is no network yet", "add one with arctic networks add"];
     if (unknown !== undefined && parseCidr(unknown) !== undefined)
-      return `names ${unknown}, which is not inside a network: name a part of one network, or add it with arctic networks add`;
+      return [
+        `names ${unknown}, which is not inside a network`,
+        "name a part of one network, or add it with arctic networks add",
+      ];
     if (unknown !== undefined)
-      return `names ${unknown}, which is neither a network nor a group with a network in it: see arctic networks list`;
+      return [
+        `names ${unknown}, which is neither a network nor a group with a network in it`,
+        "see arctic networks list",
+      ];
     const outside = from.find((selector) => this.select(selector).networks[0]?.isInternet);
     if (outside === undefined) return undefined;
-    return `has ${outside} as its source, but connections from the internet are never carried: name a LAN`;
+    return [`has ${outside} as its source, but connections from the internet are never carried`, "name a LAN"];
   }
 
   #select(selector: string): Selection {
@@ -200,14 +211,17 @@ function siteOf(network: Network): Site | undefined {
 function conflictOf(site: Site, others: readonly Site[]): string | undefined {
   if (site.name === ALL || site.groups.includes(ALL)) return `uses the name ${ALL}, which stands for every network`;
   if (site.isInternet && site.groups.length > 0) return "is the internet, which is in no group: name it in rules";
-  if (site.groups.includes(site.name)) return "is in a group of its own name: rename one of them";
+  if (site.groups.some((group) => group === site.name || group === site.first_name))
+    return "is in a group of its own name: rename one of them";
   for (const other of others) {
     if (other.groups.includes(site.name)) return `has the name of a group of ${other.name}: choose another name`;
     if (site.groups.includes(other.name)) return `is in the group ${other.name}, but that is the name of a network`;
+    if (site.groups.includes(other.first_name ?? ""))
+      return `is in the group ${other.first_name}, but that was the first name of ${other.name}: choose another group`;
     if (site.isInternet !== other.isInternet || !overlaps(site.addresses, other.addresses)) continue;
     const remedy = site.isInternet
       ? `add its peer to ${other.name} as a second gateway`
-      : "give it other addresses with --as";
+      : "give it other addresses with --as, or with the field as";
     return `(${site.as ?? site.cidr}) overlaps the network ${other.name} (${other.as ?? other.cidr}): ${remedy}`;
   }
   return undefined;

@@ -165,12 +165,14 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
   ];
 }
 
+const ADD_NETWORK = "name its LAN with arctic networks add CIDR --peer PEER";
+
 /** Why no gateway takes a connection, in the terms of networks. `said` is the entry's own reason. */
 function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
   const [source, destination] = [traffic.source, traffic.destination].map(formatAddress);
   if (from === undefined)
-    return `${source} is in no network of the cluster, and no service takes it: see arctic networks list, and give the mapped address if its network has one`;
-  if (to === undefined) return `${destination} is in no network of the cluster; ${said}`;
+    return `${source} is in no network of the cluster, and no service takes it: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
+  if (to === undefined) return `${destination} is in no network of the cluster; ${said || ADD_NETWORK}`;
   if (!isCarried(from, to))
     return "both addresses are at one site, whose gateway routes and filters this traffic by itself";
   if (to.isInternet)

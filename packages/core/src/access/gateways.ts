@@ -45,9 +45,9 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
 
 /**
  * Whether a peer's record lists a feature. `access`: it knows networks, rules and approvals. `gateway`: it reports on its site, and
- * takes TCP from the tunnel.
+ * takes TCP from the tunnel. `names`: it knows renamed networks.
  */
-export function hasFeature(body: PeerBody | undefined, feature: "access" | "gateway"): boolean {
+export function hasFeature(body: PeerBody | undefined, feature: "access" | "gateway" | "names"): boolean {
   const { features } = (body ?? {}) as { readonly features?: unknown };
   return Array.isArray(features) && features.includes(feature);
 }

@@ -10,27 +10,44 @@ const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };
 
 const MAX_LISTED = 3;
 
-/** Why the rule, or a part of it, has no effect. Each text is a sentence for a person, in which "it" is the rule. */
-export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
+/** Why a rule, or a part of it, has no effect. */
+export interface Obstacle {
+  readonly code: "matches_nothing" | "network_unusable" | "target_hidden" | "keeps_proxy" | "ipv6_bypass";
+  /** A sentence for a person, in which "it" is the rule. */
+  readonly text: string;
+  /** The network that no gateway carries. */
+  readonly network?: string;
+}
+
+/** All that keeps a rule from taking effect. Pure. */
+export function findObstacles(given: Rule, access: Access, gateways: Gateways): Obstacle[] {
+  const coded = (code: Obstacle["code"], ...texts: string[]) => texts.map((text) => ({ code, text }));
   const invalid = access.problemOfRule(given);
-  if (invalid !== undefined) return [`it ${invalid}`];
+  if (invalid !== undefined) return coded("matches_nothing", `it ${invalid}`);
   const rule = access.resolve(given);
   const [from, to] = [networksOf(rule.from), networksOf(rule.to)];
   if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
-    return ["it has only IPv4 on one side and only IPv6 on the other: name networks of one family on both sides"];
+    return coded("matches_nothing", TWO_FAMILIES);
   const clients = from.filter((client) => to.some((server) => isCarried(client, server)));
   const servers = to.filter((server) => from.some((client) => isCarried(client, server)));
-  if (clients.length === 0)
-    return [
-      "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site",
-    ];
+  if (clients.length === 0) return coded("matches_nothing", ONE_GATEWAY);
   const obstacles = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
-    ...hiddenTargets(rule, clients, access),
-    ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
-    ...ipv6Bypasses(rule, clients, access, gateways),
+    ...coded("target_hidden", ...hiddenTargets(rule, clients, access)),
+    ...coded("keeps_proxy", ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : [])),
+    ...coded("ipv6_bypass", ...ipv6Bypasses(rule, clients, access, gateways)),
   ];
-  const texts = [...new Set(obstacles)];
+  return [...new Map(obstacles.map((one) => [one.text, one])).values()];
+}
+
+const TWO_FAMILIES =
+  "it has only IPv4 on one side and only IPv6 on the other: name networks of one family on both sides";
+const ONE_GATEWAY =
+  "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site";
+
+/** The first few of {@link findObstacles} as sentences. */
+export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
+  const texts = findObstacles(given, access, gateways).map(({ text }) => text);
   return texts.length > MAX_LISTED ? [...texts.slice(0, MAX_LISTED), `and ${texts.length - MAX_LISTED} more`] : texts;
 }
 
@@ -39,11 +56,12 @@ function networksOf(side: readonly Selection[]): Site[] {
 }
 
 /** The networks that no gateway carries. An invited site is no obstacle while the side has other networks. */
-function unusable(side: readonly Site[], gateways: Gateways): string[] {
+function unusable(side: readonly Site[], gateways: Gateways): Obstacle[] {
   const joined = side.filter(({ peer_ids }) => !peer_ids.every((peer) => gateways(peer).isAwaited));
   return (joined.length > 0 ? joined : side).flatMap((network) => {
     const reasons = network.peer_ids.map(gateways).map((one) => one.problem ?? faultsOf(network, one)[0]);
-    return reasons.includes(undefined) ? [] : `it has no effect for ${network.name}, because ${reasons[0]}`;
+    const text = `it has no effect for ${network.name}, because ${reasons[0]}`;
+    return reasons.includes(undefined) ? [] : { code: "network_unusable", text, network: network.name };
   });
 }
 

@@ -9,10 +9,11 @@ import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versio
 import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
+import { namesShape, presentNames, withNames } from "./names.ts";
 import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
 
 /** What a policy record is about. An approval is named by its service's id. */
-export type Subject = `${"network" | "rule" | "proxy" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
+export type Subject = `${"network" | "name" | "rule" | "proxy" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
 
 /** Once a record of this subject counts, every service needs an approval. */
 export const APPROVALS_REQUIRED = "setting:approvals";
@@ -46,15 +47,22 @@ export class Policy {
   #access: Access | undefined;
 
   constructor({ registry, cluster }: PolicySource) {
-    for (const record of registry.live("policy").toSorted(byPrecedence)) {
+    const records = registry.live("policy").toSorted(byPrecedence);
+    const isAboutName = ({ id }: LiveRecord) => policySubjectOf(id).startsWith("name:");
+    for (const record of [...records.filter(isAboutName), ...records.filter((one) => !isAboutName(one))]) {
       const author = authorOf(record, cluster.clients);
-      if (author === undefined) continue;
+      if (author === undefined || !this.#hasTrueNames(record)) continue;
       this.#latestBySubject.delete(policySubjectOf(record.id));
       this.#latestBySubject.set(policySubjectOf(record.id), { record, author });
     }
-    this.networks = this.#valuesOf("network:", networkShape);
+    const networks = this.#valuesOf("network:", networkShape);
+    const names = presentNames(networks, (first) => this.namesOf(first));
+    this.networks = networks.map((network) => {
+      const name = names.get(network.name);
+      return name === undefined ? network : { ...network, name, first_name: network.name };
+    });
     this.rules = this.#valuesOf("rule:", ruleShape)
-      .map((rule) => (this.#isUnproxied(rule.name) ? { ...rule, proxy: false } : rule))
+      .map((rule) => withNames(this.#isUnproxied(rule.name) ? { ...rule, proxy: false } : rule, names))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     const founder = founderOf(cluster.id);
     const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
@@ -76,6 +84,20 @@ export class Policy {
   /** The date of a subject's latest record, or 0. The next one must be later. */
   changedAt(subject: Subject): Millis {
     return versionAt(this.#latestBySubject.get(subject)?.record.version ?? 0);
+  }
+
+  /** The names that operators have given to the network with this first name, the latest one last. */
+  namesOf(firstName: string): readonly string[] {
+    const value: unknown = this.#latestBySubject.get(`name:${firstName}`)?.record.body.value;
+    return hasShape(namesShape, value) ? value.names : [];
+  }
+
+  /**
+   * An agent tells the operator which first name stands for a name, and the operator signs both. So a lying agent cannot point a
+   * rule at another network.
+   */
+  #hasTrueNames({ body }: LiveRecord): boolean {
+    return Object.entries(body.typed ?? {}).every(([name, first]) => this.namesOf(String(first)).includes(name));
   }
 
   #isUnproxied(name: string): boolean {
@@ -106,13 +128,15 @@ export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">,
 /**
  * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the subject. Any
  * operator with the scope may replace or delete what another one has signed.
+ * @param notes further fields of the body, which peers of 0.3 ignore
  */
-export function signPolicy(by: Decider, subject: Subject, value: object | undefined): SignedRecord {
-  const { crypto, operator, customerId, now, after = 0 } = by;
+export function signPolicy(by: Decider, subject: Subject, value: object | undefined, notes: object = {}): SignedRecord {
+  const { crypto, operator, customerId, now, after = 0, batch } = by;
   const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
   // Peers of 0.2 keep the 256 lowest ids of an owner. With a falling stamp these are the latest records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
-  return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, { body: policyBody(value) });
+  const content = { body: policyBody(value, notes), ...(batch && { batch }) };
+  return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, content);
 }
 
 /**
@@ -130,8 +154,8 @@ export function noProxyValue({ signature }: SignedRecord): object {
 }
 
 /** The body of the record that {@link signPolicy} signs. */
-export function policyBody(value: object | undefined): JsonObject {
-  return value === undefined ? { deleted: true } : JSON.parse(JSON.stringify({ value }));
+export function policyBody(value: object | undefined, notes: object = {}): JsonObject {
+  return JSON.parse(JSON.stringify({ ...notes, ...(value === undefined ? { deleted: true } : { value }) }));
 }
 
 /** As `foundCluster`, for a cluster whose services need an approval from the start. */

@@ -19,6 +19,8 @@ import { parsePorts } from "./match.ts";
 /** A LAN with a name. The network `0.0.0.0/0` or `::/0` is the internet. */
 export interface Network {
   readonly name: string;
+  /** Present if it was renamed. Records and derived ids use this name. */
+  readonly first_name?: string | undefined;
   /** Its addresses at its own site. */
   readonly cidr: string;
   /** Its addresses for all other sites, if they differ. Both have the same size. */
@@ -45,7 +47,7 @@ export interface Rule {
 export const ALL = "all";
 
 /** The longest lists in networks and rules. */
-export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64 } as const;
+export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64, names: 64 } as const;
 
 /** True for the name of a network, a group or a rule. It cannot be mistaken for an address. */
 export function isName(text: string): boolean {

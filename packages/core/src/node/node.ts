@@ -164,9 +164,9 @@ export class Node implements ClusterNode {
         this.#links.closed(input.link);
         return {};
       case "write":
-        return written(this.#own.write(input.kind, input.id, input.body, input.by));
+        return written(this.#own.write(input.kind, input.id, input.body, input));
       case "delete":
-        return written(this.#own.delete(input.kind, input.id, input.by));
+        return written(this.#own.delete(input.kind, input.id, input));
       case "join":
         return rejected(this.#join(input));
       case "decide":

@@ -27,6 +27,8 @@ export interface Decider {
    * if `now` is earlier. A peer refuses a rotation or revocation that would void one of them unasked.
    */
   readonly after?: Millis | undefined;
+  /** Names the command that the decision is a step of. It is signed as the record's field `batch`. */
+  readonly batch?: string | undefined;
 }
 
 /**
@@ -103,6 +105,8 @@ function consented({ crypto, operator }: Decider, { keyId, clientId, publicKey, 
   return { public_key: base64urlFromBytes(publicKey), consent };
 }
 
-function signDecision({ crypto, operator, customerId, now }: Decider, kind: string, id: string, body: JsonObject) {
-  return issueRecord(crypto, operator, { kind, id, version: now * VERSION_PER_MS, customerId }, { body });
+function signDecision(by: Decider, kind: string, id: string, body: JsonObject) {
+  const { crypto, operator, customerId, now, batch } = by;
+  const content = { body, ...(batch && { batch }) };
+  return issueRecord(crypto, operator, { kind, id, version: now * VERSION_PER_MS, customerId }, content);
 }

@@ -86,9 +86,7 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
     return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
   const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
   if (near === undefined)
-    return ignored(
-      `no service has a route to ${to}: arctic services create --target-peer PEER --dest-cidr NETWORK, or arctic routes add`,
-    );
+    return ignored(`no network or service leads to ${to}: name its LAN with arctic networks add CIDR --peer PEER`);
   const { name } = near.service;
   return ignored(
     `${name} leads to ${to}, but its route ${routeText(near.route)} does not cover the client ${from}: arctic routes add --service ${name} --source-cidr NETWORK --dest-cidr NETWORK`,

@@ -55,3 +55,20 @@ export const inspectionSchema = z.strictObject({
   texts: z.array(z.strictObject({ name: z.string(), text: z.string() })),
 });
 export type Inspection = z.infer<typeof inspectionSchema>;
+
+/** The agent's catalog of problems has the severity and the remedy of each. */
+export const FAULT_CODES = [
+  ...["kernel_incomplete", "pegasus_failed", "wireguard_failed", "traffic_not_carried", "no_link", "no_tunnel"],
+  ...["firewall_drops", "port_closed", "uplink_open", "no_bbr", "peer_behind_vpn", "routing_loop"],
+  ...["table_nearly_full", "clock_not_kept", "disk_low", "capability_missing"],
+] as const;
+
+/** An agent passes on a code that only a newer data plane knows. */
+export const hostFaultSchema = z.object({
+  code: z.string(),
+  /** What was found, and the command that corrects it. */
+  detail: z.string(),
+  /** The other end, if the fault concerns one peer. */
+  peer_id: z.string().optional(),
+});
+export type HostFault = z.infer<typeof hostFaultSchema> & { readonly code: (typeof FAULT_CODES)[number] };

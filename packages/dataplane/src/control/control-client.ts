@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
-import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
+import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
@@ -22,6 +22,8 @@ export interface DataplaneClient {
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
   /** The loss on the way to each peer, and the cost of its repair. A data plane of 0.3 refuses it. */
   repairs(): Promise<PathRepair[]>;
+  /** What is wrong on this host, by code. A data plane of 0.3 refuses it. */
+  faults(): Promise<HostFault[]>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -45,6 +47,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     inspect: (withTexts) => connection.call("inspect", { with_texts: withTexts }),
     gateway: (request) => connection.call("gateway", request),
     repairs: () => connection.call("repairs"),
+    faults: () => connection.call("faults") as Promise<HostFault[]>,
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

@@ -1,7 +1,13 @@
 import type { Socket } from "node:net";
 import * as z from "zod";
 import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
-import { inspectionSchema, inspectRequestSchema, traceRequestSchema, traceSchema } from "../contract/inspection.ts";
+import {
+  hostFaultSchema,
+  inspectionSchema,
+  inspectRequestSchema,
+  traceRequestSchema,
+  traceSchema,
+} from "../contract/inspection.ts";
 import { pathRepairSchema } from "../contract/loss-repair.ts";
 import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
 import { createLineReader } from "./line-reader.ts";
@@ -15,6 +21,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("observe") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("rotate_tunnel_key") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("repairs") }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("faults") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("trace"), params: traceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("gateway"), params: gatewayRequestSchema }),
@@ -40,6 +47,7 @@ export const resultSchemas = {
   observe: observationSchema,
   rotate_tunnel_key: dataplaneIdentitySchema,
   repairs: z.array(pathRepairSchema),
+  faults: z.array(hostFaultSchema),
   trace: traceSchema,
   inspect: inspectionSchema,
   gateway: gatewayReportSchema,

@@ -4,7 +4,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
-import type { Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
+import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
@@ -29,6 +29,7 @@ export interface ControlHandler {
   /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   repairs(): PathRepair[];
+  faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
 }
 
@@ -123,6 +124,8 @@ async function perform(
       return { id, result: dataplane.gateway(request.params.twins) };
     case "repairs":
       return { id, result: dataplane.repairs() };
+    case "faults":
+      return { id, result: await dataplane.faults() };
     case "apply": {
       const checked = checkPlan(request.params.plan);
       if (checked.ok) return { id, result: await dataplane.apply(checked.plan) };

@@ -1,5 +1,6 @@
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, networkOf } from "../addresses/cidr.ts";
+import type { HostFault } from "../contract/inspection.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { ServiceInterface } from "../planning/desired.ts";
@@ -12,12 +13,11 @@ import type { ForeignChain } from "./foreign-chain.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export interface Finding {
+  readonly code: HostFault["code"];
   /** The affected traffic. `tunnel`: everything except TCP. `speed`: it only slows TCP down. `nothing`: it stops no traffic. */
   readonly part: "all" | "tcp" | "tunnel" | "route" | "speed" | "nothing";
   /** Absent if it concerns all services. */
   readonly serviceId?: string;
-  /** Whether it is about one of the data plane's own ports. Traffic may pass all the same, because this host dials, too. */
-  readonly isClosedPort?: true;
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
 }
@@ -54,6 +54,7 @@ export function findingsFrom(input: ConflictInput): Finding[] {
 }
 
 const NO_BBR: Finding = {
+  code: "no_bbr",
   part: "speed",
   text: "TCP over long or lossy paths is slow, because this kernel has no BBR: install a kernel with the module tcp_bbr (Debian's has it) and restart arctic-dataplane",
 };
@@ -129,7 +130,8 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
     const links = [...new Set(probes.map(({ inLink }) => inLink))].join(" and ");
     const what = `the packets of ${service.name} from ${links} to ${formatCidr(probes[0]?.destination ?? everything(4))}`;
     const openings = probes.flatMap((probe) => forwardOpenings(probe, chains));
-    return { part, serviceId: service.service_id, text: dropText(chain, chains, what, openings) };
+    const text = dropText(chain, chains, what, openings);
+    return { code: "firewall_drops", part, serviceId: service.service_id, text };
   });
 }
 
@@ -149,12 +151,16 @@ function uplinkFindings(input: ConflictInput): Finding[] {
     return found.slice(0, 1);
   });
   return open.map(({ uplink, lan, chain }) => ({
+    code: "uplink_open",
     part: "nothing",
     text: `${chainText(chain)} keeps machines on the uplink ${uplink} out of ${lan}, but lets them into ${VETH.host.name} and so to the far site: in the rule that accepts packets to arx-*, name the incoming link ${lan}`,
   }));
 }
 
-/** Reports a chain that drops the packets to one of the data plane's ports on every link of the host, in either family. */
+/**
+ * Reports a chain that drops the packets to one of the data plane's ports on every link of the host, in either family. Traffic may
+ * pass all the same, because this host dials, too.
+ */
 function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp", port: number): Finding[] {
   const what =
     protocol === "tcp" ? `the links of other hosts on TCP port ${port}` : `the tunnel's packets on UDP port ${port}`;
@@ -171,11 +177,16 @@ function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp",
     if (first?.type !== "dropped" || passages.some(({ type }) => type !== "dropped")) return [];
     return [dropText(first.chain, chains, what, [{ family, protocol, port }])];
   });
-  return [...new Set(texts)].map((text) => ({ part: protocol === "tcp" ? "tcp" : "tunnel", isClosedPort: true, text }));
+  return [...new Set(texts)].map((text) => ({
+    code: "port_closed",
+    part: protocol === "tcp" ? "tcp" : "tunnel",
+    text,
+  }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
   return peersBehindVpn.map(({ peer, address, link }) => ({
+    code: "peer_behind_vpn",
     part: "nothing",
     text: `the way to ${peer} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   }));

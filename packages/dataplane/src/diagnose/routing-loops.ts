@@ -25,7 +25,7 @@ export async function circleFindings(runner: Runner): Promise<Finding[]> {
     .flatMap(({ code, stdout }) => (code === 0 ? nftObjects(nftJsonFrom(stdout), "set", circledSchema) : []))
     .flatMap(({ elem }) => elem.map((one) => one.elem.val));
   const text = `routing loop: packets of this site to ${destinations.join(", ")} went to another site and came back. ${ADVICE}`;
-  return destinations.length === 0 ? [] : [{ part: "route", text }];
+  return destinations.length === 0 ? [] : [{ code: "routing_loop", part: "route", text }];
 }
 
 /** Names the routing loops that this host's entries have seen. Pure. */
@@ -37,6 +37,6 @@ export function loopFindings(plan: NetworkPlan, counters: readonly PegasusServic
     const text =
       `service ${service.name}: routing loop: at ${new Date(lastLoop.at).toISOString()}, a connection to ${lastLoop.text} ` +
       `went to ${exit} and came back. ${ADVICE}`;
-    return [{ part: "route", serviceId, text }];
+    return [{ code: "routing_loop", part: "route", serviceId, text }];
   });
 }

@@ -5,12 +5,13 @@ import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
-import type { Runner } from "../linux/runner.ts";
+import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { ProbeOutcome } from "../pegasus/contract.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
+import { isEchoAnswered } from "./echo.ts";
 import { type Client, type Connection, entryHop, exitHop, failing, type HostContext } from "./host-hops.ts";
 
 /** The host's state and the probes that a trace uses. */
@@ -24,6 +25,7 @@ export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "rou
   readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
   readonly host: HostFacts;
+  readonly deleteFlows: DeleteFlows;
 }
 
 /** Any port that a client could use. */
@@ -201,16 +203,31 @@ async function exitHops(
     ? await exitHop({ ...connection, destination: server }, context)
     : unknown("exit", IN_PLACE);
   if (exit.status === "failing" || protocol === "tcp") return [exit];
-  if (protocol === "icmp") return [exit, await echoHop(formatAddress(server), context.runner)];
+  const client = verdict.legs[0].fullyTransparent ? connection.source : undefined;
+  if (protocol === "icmp") return [exit, await echoHop(client, server, context)];
   return [exit, unknown("destination", "not tested: a UDP server answers only the requests of its own protocol")];
 }
 
-async function echoHop(to: string, runner: Runner): Promise<Hop> {
-  const { code, stdout } = await runner.run(["ping", "-n", "-c", "2", "-i", "0.2", "-W", "1", to]);
+/** @param client undefined if the server sees this host's address. */
+async function echoHop(client: IpAddress | undefined, server: IpAddress, context: TraceContext): Promise<Hop> {
+  const own = await ownEchoHop(formatAddress(server), context);
+  if (client === undefined || context.host.isHostAddress(server)) return own;
+  const [from, to] = [formatAddress(client), formatAddress(server)];
+  const isAnswered = await isEchoAnswered(client, server, context.deleteFlows).catch(() => undefined);
+  if (isAnswered === true) return ok("destination", `${to} answers echo requests from ${from}`);
+  if (own.status === "failing") return own;
+  if (isAnswered === undefined)
+    return unknown("destination", `not tested: the exit cannot send in the name of ${from}`);
+  const remedy =
+    "give it a route to the client by this gateway, open its firewall, or use arctic networks update NAME --masquerade";
+  return failing("destination", `no answer of ${to} to ${from} comes back to the exit: ${remedy}`);
+}
+
+async function ownEchoHop(to: string, { runner }: TraceContext): Promise<Hop> {
+  const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", "0.2", "-W", "1", to]);
   if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
   if (code === 127) return unknown("destination", "not tested: the exit has no program ping");
-  const lost = /(\d+)% packet loss/.exec(stdout)?.[1] ?? "100";
-  return failing("destination", `${to} does not answer the exit's echo requests (${lost} % lost): is the host up?`);
+  return failing("destination", `${to} does not answer the exit's echo requests: is the host up?`);
 }
 
 function peerName({ peer_id }: PlanService, plan: NetworkPlan): string {

@@ -15,7 +15,7 @@ export type PegasusReport =
   | { readonly type: "running"; readonly counters: PegasusCounters }
   | { readonly type: "failed"; readonly reason: string };
 
-interface Observed {
+export interface Observed {
   readonly plan: NetworkPlan;
   readonly kernel: KernelReport;
   readonly pegasus: PegasusReport;
@@ -26,35 +26,35 @@ interface Observed {
 /** Returns a function for the state of each service. It evaluates shared parts once. */
 export function serviceStates(observed: Observed): (service: PlanService) => ServiceState {
   const { kernel, conflicts } = observed;
+  const paths = pathFaults(observed);
   const conflictsByService = Map.groupBy(
-    conflicts.filter(({ isClosedPort }) => !isClosedPort),
+    conflicts.filter(({ code }) => code !== "port_closed"),
     ({ serviceId }) => serviceId,
   );
   const stops = (serviceId: string, ...parts: Finding["part"][]): string[] =>
     [...(conflictsByService.get(undefined) ?? []), ...(conflictsByService.get(serviceId) ?? [])]
       .filter(({ part }) => parts.includes(part))
       .map(({ text }) => text);
-  const pendingByOwner = Map.groupBy(kernel.pending, ({ owner }) => owner);
   const faultsByService = Map.groupBy(kernel.desired.faults, ({ serviceId }) => serviceId);
-  const pendingFaults = (owner: string): string[] => pendingText(pendingByOwner.get(owner) ?? []);
-  const hostFaults = [...tableFaults(kernel), ...pendingFaults("host"), ...sysctlFaults(kernel)];
+  const withClosedPorts = (faults: readonly string[], part: "tcp" | "tunnel"): string[] =>
+    faults.length === 0 ? [] : [...faults, ...closedPorts(observed, part)];
   const pegasusFaults = {
-    entry: perPeer((peerId) => linkFaults(observed, peerId, true)),
-    exit: perPeer((peerId) => linkFaults(observed, peerId, false)),
+    entry: perPeer((peerId) => withClosedPorts(paths.link(peerId, true), "tcp")),
+    exit: perPeer((peerId) => {
+      const faults = withClosedPorts(paths.link(peerId, false), "tcp");
+      return faults.length > 0 || paths.isLinked(peerId) ? faults : closedPorts(observed, "tcp");
+    }),
   };
-  const tunnelFaults = perPeer((peerId) => {
-    const faults = faultsOfTunnel(observed, peerId, pendingFaults);
-    return faults.length === 0 ? [] : [...faults, ...closedPorts(observed, "tunnel")];
-  });
+  const tunnelFaults = perPeer((peerId) => withClosedPorts(paths.tunnel(peerId), "tunnel"));
   const probedAt = perPeer((peerId) => {
-    const ageMs = tunnelStatusOf(kernel, peerId)?.probeAgeMs;
+    const ageMs = paths.tunnelStatus(peerId)?.probeAgeMs;
     return ageMs === undefined ? {} : { probed_at: new Date(observed.now - ageMs).toISOString() };
   });
   return (service) => ({ ...stateOf(service), ...probedAt(service.peer_id) });
 
   function stateOf({ service_id: serviceId, peer_id: peerId, role }: PlanService): ServiceState {
     const faults = faultsByService.get(serviceId) ?? [];
-    const all = [...reasonsOf(faults, "all"), ...reasonsOf(faults, "exit"), ...hostFaults, ...stops(serviceId, "all")];
+    const all = [...reasonsOf(faults, "all"), ...reasonsOf(faults, "exit"), ...paths.host, ...stops(serviceId, "all")];
     if (all.length > 0) return { state: "inactive", reason: all.join("; ") };
     const tcp = [...reasonsOf(faults, "tcp"), ...pegasusFaults[role](peerId), ...stops(serviceId, "tcp")];
     const tunnel = [...reasonsOf(faults, "tunnel"), ...tunnelFaults(peerId), ...stops(serviceId, "tunnel")];
@@ -64,7 +64,7 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
       ...reasonsOf(faults, "interface"),
       ...reasonsOf(faults, "route"),
       ...stops(serviceId, "route"),
-      ...pendingFaults(serviceId),
+      ...paths.pending(serviceId),
     ];
     const slow = stops(serviceId, "speed");
     if (reasons.length === 0)
@@ -105,44 +105,44 @@ function sysctlFaults({ sysctlFailures }: KernelReport): string[] {
 
 /** A closed port is a fault only while nothing crosses to the peer. */
 const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): string[] =>
-  conflicts.filter((one) => one.isClosedPort && one.part === part).map(({ text }) => text);
+  conflicts.filter((one) => one.code === "port_closed" && one.part === part).map(({ text }) => text);
 
-/** An entry needs an open link. An exit knows only of those that it dials itself. */
-function linkFaults(observed: Observed, peerId: string, isEntry: boolean): string[] {
-  const { plan, pegasus } = observed;
-  if (pegasus.type === "failed") return [pegasus.reason];
-  const link = pegasus.counters.links.find((one) => one.peerId === peerId);
-  if (link !== undefined && link.open > 0) return [];
-  const closed = closedPorts(observed, "tcp");
-  if (link === undefined || (link.lastError === undefined && !isEntry)) return isEntry ? [] : closed;
-  return [`no link to ${nameOfPeer(plan, peerId)}: ${link.lastError ?? "no answer yet"}`, ...closed];
-}
-
-function tunnelStatusOf({ desired, tunnelPeers }: KernelReport, peerId: string): TunnelPeerStatus | undefined {
-  return tunnelPeers.get(desired.tunnel?.peers.find((peer) => peer.peerId === peerId)?.publicKey ?? "");
-}
-
-function faultsOfTunnel(
-  { plan, kernel, now }: Observed,
-  peerId: string,
-  pendingFaults: (owner: string) => string[],
-): string[] {
-  const { tunnel } = kernel.desired;
-  const peer = tunnel?.peers.find((entry) => entry.peerId === peerId);
-  if (peer === undefined) return [];
-  if (kernel.tunnelError !== undefined) return [kernel.tunnelError];
-  const pending = [...pendingFaults(TUNNEL_OWNER), ...pendingFaults(peerId)];
-  if (pending.length > 0) return pending;
-  const { handshakeAt, probeAgeMs } = tunnelStatusOf(kernel, peerId) ?? {};
-  if (probeAgeMs !== undefined) return [];
-  if (handshakeAt !== undefined && now - handshakeAt < HANDSHAKE_FRESH_MS)
-    return [`probes through the tunnel to ${nameOfPeer(plan, peerId)} get no answer: is its data plane running?`];
-  const when = handshakeAt === undefined ? "yet" : `since ${new Date(handshakeAt).toISOString()}`;
-  return [
-    `no tunnel handshake with ${nameOfPeer(plan, peerId)} at ${endpointText(peer.endpoint)} ${when}; UDP must pass between the two hosts on that port`,
-  ];
-}
-
-function nameOfPeer(plan: NetworkPlan, peerId: string): string {
-  return plan.peers.find((peer) => peer.peer_id === peerId)?.name ?? peerId;
+/** Why the host as a whole, or its way to one peer, carries nothing. Each lookup takes constant time. */
+export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
+  const byPeer = <T>(all: readonly T[], idOf: (one: T) => string) => new Map(all.map((one) => [idOf(one), one]));
+  const peers = byPeer(plan.peers, ({ peer_id }) => peer_id);
+  const links = byPeer(pegasus.type === "running" ? pegasus.counters.links : [], ({ peerId }) => peerId);
+  const tunnelPeers = byPeer(kernel.desired.tunnel?.peers ?? [], ({ peerId }) => peerId);
+  const pendingByOwner = Map.groupBy(kernel.pending, ({ owner }) => owner);
+  const nameOf = (peerId: string): string => peers.get(peerId)?.name ?? peerId;
+  const pending = (owner: string): string[] => pendingText(pendingByOwner.get(owner) ?? []);
+  const isLinked = (peerId: string): boolean => (links.get(peerId)?.open ?? 0) > 0;
+  const tunnelStatus = (peerId: string): TunnelPeerStatus | undefined =>
+    kernel.tunnelPeers.get(tunnelPeers.get(peerId)?.publicKey ?? "");
+  return {
+    ...{ pending, isLinked, tunnelStatus },
+    host: [...tableFaults(kernel), ...pending("host"), ...sysctlFaults(kernel)],
+    /** An entry needs an open link. An exit knows only of those that it dials itself. */
+    link(peerId: string, isEntry: boolean): string[] {
+      if (pegasus.type === "failed") return [pegasus.reason];
+      const link = links.get(peerId);
+      if (link === undefined || link.open > 0 || (link.lastError === undefined && !isEntry)) return [];
+      return [`no link to ${nameOf(peerId)}: ${link.lastError ?? "no answer yet"}`];
+    },
+    tunnel(peerId: string): string[] {
+      const peer = tunnelPeers.get(peerId);
+      if (peer === undefined) return [];
+      if (kernel.tunnelError !== undefined) return [kernel.tunnelError];
+      const missing = [...pending(TUNNEL_OWNER), ...pending(peerId)];
+      if (missing.length > 0) return missing;
+      const { handshakeAt, probeAgeMs } = tunnelStatus(peerId) ?? {};
+      if (probeAgeMs !== undefined) return [];
+      if (handshakeAt !== undefined && now - handshakeAt < HANDSHAKE_FRESH_MS)
+        return [`probes through the tunnel to ${nameOf(peerId)} get no answer: is its data plane running?`];
+      const when = handshakeAt === undefined ? "yet" : `since ${new Date(handshakeAt).toISOString()}`;
+      return [
+        `no tunnel handshake with ${nameOf(peerId)} at ${endpointText(peer.endpoint)} ${when}; UDP must pass between the two hosts on that port`,
+      ];
+    },
+  };
 }

@@ -88,7 +88,14 @@ export function decisionOf(
   const ended = kind === "rotation" ? caller?.clientId : id;
   const after = isId("cli", ended) ? peer.node.cluster.decidedUntil(ended) : undefined;
   if (operator !== undefined)
-    return sign({ crypto, operator, customerId: peer.metadata.customer_id, now: clock.now(), after });
+    return sign({
+      crypto,
+      operator,
+      customerId: peer.metadata.customer_id,
+      now: clock.now(),
+      after,
+      batch: caller?.batch,
+    });
   throw new Problem(
     "SIGNATURE_NEEDED",
     "an operator has to sign this: use the arctic command, or a token that this peer issued since its last start",

@@ -24,6 +24,8 @@ export interface TokenTerms {
   readonly request?: string;
   /** The only peer that may carry the request out. */
   readonly peer?: PeerId | undefined;
+  /** The command that the request is a step of. A token passes through relays, and a header would not. */
+  readonly batch?: string | undefined;
   /** The secret of a client from 0.1. Peers know no key of such a client, only this secret's hash. */
   readonly oldSecret?: string | undefined;
 }
@@ -31,7 +33,7 @@ export interface TokenTerms {
 /** Creates a JWT (RFC 7519) that is signed with a client's own key (EdDSA, RFC 8037). */
 export function signToken(crypto: Pick<Crypto, "sign">, operator: OperatorKey, terms: TokenTerms, now: Millis): string {
   const issuedAt = Math.floor(now / 1000);
-  const { scopes, request, peer, oldSecret } = terms;
+  const { scopes, request, peer, oldSecret, batch } = terms;
   const claims = {
     iss: operator.clientId,
     sub: operator.clientId,
@@ -41,6 +43,7 @@ export function signToken(crypto: Pick<Crypto, "sign">, operator: OperatorKey, t
     ...(scopes === undefined ? {} : { scope: scopes.map(scopeName).join(" ") }),
     ...(request === undefined ? {} : { request }),
     ...(peer === undefined ? {} : { peer }),
+    ...(batch === undefined ? {} : { batch }),
     ...(oldSecret === undefined ? {} : { old_secret: oldSecret }),
   };
   const signed = `${part({ alg: "EdDSA", typ: "JWT", kid: operator.keyId })}.${part(claims)}`;

@@ -19,6 +19,7 @@ import {
   ulidOf,
 } from "@arctic/core";
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
+import { batchFrom } from "../../history/batch.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { oldClientsOf, type SignIn, signIn } from "./old-clients.ts";
@@ -41,6 +42,8 @@ export interface Caller {
   readonly peer: PeerId | undefined;
   /** The client's key, if it gave its secret to this peer. This peer then signs the client's decisions. */
   readonly operator: OperatorKey | undefined;
+  /** The command that the request is a step of. */
+  readonly batch?: string | undefined;
   /** True for a client from 0.1, which has no key for decisions. `clientId` is then its stand-in. */
   readonly isOld?: boolean;
 }
@@ -71,7 +74,13 @@ export class TokenVerifier {
     const known = keyId === undefined ? undefined : clients.key(keyId);
     const old = known === undefined ? this.#oldSignIn(node, token, keyId) : undefined;
     const key = validKey(clients, known ?? old?.key, now);
-    const { jti = "", scope, request, peer } = await claimsOf(token, key, old?.operator.clientId ?? key.clientId, now);
+    const {
+      jti = "",
+      scope,
+      request,
+      peer,
+      batch,
+    } = await claimsOf(token, key, old?.operator.clientId ?? key.clientId, now);
     const granted = clients.get(key.clientId)?.scopes ?? [];
     const operator = this.#operatorByToken.get(jti)?.operator;
     const wanted = typeof scope === "string" ? parseScopes(scope.split(" ")) : undefined;
@@ -84,6 +93,7 @@ export class TokenVerifier {
       peer: isId("peer", peer) ? peer : undefined,
       // Callers choose the ids of their tokens, so another client's token may have the same one.
       operator: known !== undefined && operator?.keyId === key.keyId ? operator : undefined,
+      ...(batchFrom(batch) && { batch: batch as string }),
       ...(old === undefined ? {} : { isOld: true }),
     };
   }

@@ -1,18 +1,17 @@
 /** The client's methods for networks, rules and approvals. */
-import { type Decider, msFromRfc3339, type ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Subject, signNoProxy, signPolicy } from "@arctic/core/access";
-import {
-  type Grant,
-  type Network,
-  type NetworkInput,
-  type Rule,
-  type RuleInput,
-  valueOfNetwork,
-  valueOfRule,
-} from "../schema/access.ts";
+import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord, versionAt } from "@arctic/core";
+import { APPROVALS_REQUIRED, policySubjectOf, signNoProxy, signPolicy } from "@arctic/core/access";
+import type { Grant, Network, NetworkInput, Rule, RuleInput } from "../schema/access.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
 import type { Service } from "../schema/service.ts";
 import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
+import {
+  networkStatements,
+  ruleStatement,
+  type SigningFacts,
+  type Statement,
+  signingFactsSchema,
+} from "../statements.ts";
 import { ApiError, ConnectionError } from "./error.ts";
 import { allPages } from "./pages.ts";
 import type { CallHeaders, Parts, Session } from "./session.ts";
@@ -25,14 +24,13 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     session.call(OPERATIONS[name], parts, headers) as Promise<ReplyOf<N>>;
 
   /**
-   * Sends a write, and signs the policy record that the agent asks for.
-   * @param valueFor returns the value to sign, given the one that the agent proposes
+   * Sends a write, and signs its policy records if the agent asks for that.
+   * @param statementsFor returns what to sign, given the agent's facts and the value that it proposes
    */
   const signed = async <N extends OperationName>(
     name: N,
     parts: Parts,
-    subject: Subject,
-    valueFor: (proposed: object) => object | undefined,
+    statementsFor: (facts: SigningFacts, proposed: object) => readonly Statement[],
     headers = extra,
   ): Promise<ReplyOf<N>> => {
     let decision: Parts["decision"];
@@ -41,11 +39,13 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         return await call(name, { ...parts, decision }, headers);
       } catch (error) {
         const details = (error instanceof ApiError ? error.details : undefined) as Asked | undefined;
-        if (details?.subject !== subject || !session.canSign || left === 0) throw error;
-        const after = msFromRfc3339(details.after);
+        if (details?.subject === undefined || !session.canSign || left === 0) throw error;
+        const statements = statementsFor(signingFactsSchema.parse(details.facts ?? {}), details.value ?? {});
+        if (statements[0]?.subject !== details.subject) throw error;
         const sign = (by: Decider) => {
-          const record = signPolicy({ ...by, after }, subject, valueFor(details.value ?? {}));
-          return name === "putRule" && isUnproxied(parts.body) ? [record, signNoProxy(by, record)] : record;
+          const records = signAll({ ...by, after: msFromRfc3339(details.after) }, statements);
+          const isUnproxied = name === "putRule" && ruleBody(parts.body).proxy === false;
+          return isUnproxied ? records.flatMap((rule) => [rule, signNoProxy(by, rule)]) : records;
         };
         decision = await session.decision(sign, headers);
       }
@@ -55,14 +55,27 @@ export function accessMethods(session: Session, extra: CallHeaders) {
   /** The agent that was called proposes an approval, never a peer that it relays to. */
   const direct: CallHeaders = { peer: undefined, idempotencyKey: undefined };
   const approve = (service_id: ServiceId, body: Grant) => {
-    const checked = (proposed: object) => withinGrant(proposed, body, session.currentEndpoint);
-    return signed("approveService", { params: { service_id }, body }, `approval:${service_id}`, checked, direct);
+    const checked = (_: SigningFacts, proposed: object) =>
+      just(`approval:${service_id}`, withinGrant(proposed, body, session.currentEndpoint));
+    return signed("approveService", { params: { service_id }, body }, checked, direct);
   };
   const end = (service_id: ServiceId) =>
-    signed("endService", { params: { service_id } }, `approval:${service_id}`, DELETED, {
+    signed("endService", { params: { service_id } }, () => just(`approval:${service_id}`, undefined), {
       ...direct,
       ifMatch: extra.ifMatch,
     });
+  /** Agents of 0.2 have no approvals, and clients from 0.1 cannot sign. */
+  const ignoreIfUnsupported = async (error: unknown): Promise<false> => {
+    if (!(error instanceof ApiError)) throw error;
+    const isOldAgent = () =>
+      call("getAccess", {}, direct).then(
+        () => false,
+        ({ code }) => code === "NOT_FOUND",
+      );
+    if (error.code === "NOT_FOUND" ? await isOldAgent() : error.code === "FORBIDDEN" && session.isOldClient)
+      return false;
+    throw error;
+  };
   const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
 
   /** Carries out a write of a service, and approves what the request names. */
@@ -90,10 +103,15 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (query) => call("listNetworks", { query }),
         (page) => page.networks,
       ),
-    /** Names a network, or replaces the one of that name. */
+    /** Names a network, or replaces the one of that name. With `body.name` it gets another name, and its rules follow. */
     putNetwork: (name: string, body: NetworkInput) =>
-      signed("putNetwork", { params: { name }, body }, `network:${nameOf(name)}`, () => networkValue(body)),
-    deleteNetwork: (name: string) => signed("deleteNetwork", { params: { name } }, `network:${nameOf(name)}`, DELETED),
+      signed("putNetwork", { params: { name }, body }, (facts) =>
+        networkStatements(nameOf(name), OPERATIONS.putNetwork.body.parse(body), facts),
+      ),
+    deleteNetwork: (name: string) =>
+      signed("deleteNetwork", { params: { name } }, ({ typed }) =>
+        networkStatements(nameOf(name), undefined, { typed }),
+      ),
 
     listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),
     /** All pages of `listRules`. */
@@ -104,14 +122,15 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ),
     /** Allows connections, or replaces the rule of that name. */
     putRule: (name: string, body: RuleInput) =>
-      signed("putRule", { params: { name }, body }, `rule:${nameOf(name)}`, () => ruleValue(body)),
-    deleteRule: (name: string) => signed("deleteRule", { params: { name } }, `rule:${nameOf(name)}`, DELETED),
+      signed("putRule", { params: { name }, body }, (facts) => [ruleStatement(nameOf(name), ruleBody(body), facts)]),
+    deleteRule: (name: string) =>
+      signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
 
     getAccess: () => call("getAccess"),
     /** From now on, exits carry only approved services. It cannot be undone. */
-    requireApproval: () => signed("requireApproval", {}, APPROVALS_REQUIRED, () => ({})),
+    requireApproval: () => signed("requireApproval", {}, () => just(APPROVALS_REQUIRED, {})),
     /** Approves a service as it was read: its source, target, routes and flags. */
     approveService: (service: Service) => approve(service.id, grantOfWhole(service)),
     /** Ends a service without its source peer. Its exit refuses it, and its source deletes it when it learns of this. */
@@ -134,20 +153,21 @@ interface Asked {
   readonly subject: string;
   readonly after: string;
   readonly value?: object;
+  readonly facts?: unknown;
 }
 
-const DELETED = () => undefined;
+const just = (subject: Statement["subject"], value: object | undefined): Statement[] => [{ subject, value }];
 
-function networkValue(body: NetworkInput): object {
-  return valueOfNetwork(OPERATIONS.putNetwork.body.parse(body));
-}
+const ruleBody = (body: unknown): RuleInput => OPERATIONS.putRule.body.parse(body);
 
-function isUnproxied(body: unknown): boolean {
-  return OPERATIONS.putRule.body.parse(body).proxy === false;
-}
-
-function ruleValue(body: RuleInput): object {
-  return valueOfRule(OPERATIONS.putRule.body.parse(body));
+/** A second record about one subject is dated just after the first. */
+function signAll(by: Decider, statements: readonly Statement[]): SignedRecord[] {
+  const records: SignedRecord[] = [];
+  for (const { subject, value, notes } of statements) {
+    const earlier = records.find(({ id }) => policySubjectOf(id) === subject);
+    records.push(signPolicy({ ...by, after: earlier ? versionAt(earlier.version) : by.after }, subject, value, notes));
+  }
+  return records;
 }
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */
@@ -165,16 +185,10 @@ function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, e
   );
 }
 
-/** Agents of 0.2 have no approvals, and clients from 0.1 cannot sign. */
-function ignoreIfUnsupported(error: unknown): false {
-  if (error instanceof ApiError && /^there is no (PUT|DELETE) |^a client from 0\.1 /.test(error.message)) return false;
-  throw error;
-}
-
 /** The error of an approval whose service is written already. It must not promise that nothing has changed. */
 function halfDone(serviceId: ServiceId, error: unknown): unknown {
   if (!(error instanceof ApiError || error instanceof ConnectionError)) return error;
-  const cause = error.message.replace(`${error.endpoint}: `, "");
+  const cause = error instanceof ConnectionError ? error.reason : error.message;
   const message = `the service was saved, but not approved (${cause}): check it, and run "arctic services approve ${serviceId}"`;
   return error instanceof ApiError
     ? new ApiError(error.endpoint, 500, error.code, message, error.details)

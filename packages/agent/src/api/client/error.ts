@@ -20,9 +20,15 @@ export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly endpoint: string;
   readonly wasSent: boolean;
+  /** The message without the endpoint. */
+  readonly reason: string;
+  /** The system's code for the failure, such as `ECONNREFUSED`, if there is one. */
+  readonly errno?: string | undefined;
 
-  constructor(endpoint: string, message: string, wasSent: boolean) {
+  constructor(endpoint: string, message: string, wasSent: boolean, errno?: string) {
     super(`${endpoint}: ${message}`);
+    this.reason = message;
+    this.errno = errno;
     this.endpoint = endpoint;
     this.wasSent = wasSent;
   }

@@ -32,7 +32,7 @@ import { allPages } from "./pages.ts";
 import { prepareLogin } from "./portable/ticket.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./session.ts";
 
-export { parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
+export { parseScope, ROLES, SCOPES, type Scope, scopeName } from "@arctic/core";
 export { differencesOf, settingsText } from "../../history/describe.ts";
 export { hideSecrets } from "../../host/hide-secrets.ts";
 export { createSecret } from "../access/secret.ts";
@@ -58,7 +58,7 @@ export type {
 } from "../schema/credential.ts";
 export type { Change, ClusterEvent, History } from "../schema/event.ts";
 export { readBy } from "../schema/fields.ts";
-export type { Readiness } from "../schema/health.ts";
+export type { Fault, Readiness } from "../schema/health.ts";
 export type { LicenseReply } from "../schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
 export { PROBLEM_CODES, type ProblemCode } from "../schema/problem.ts";
@@ -74,7 +74,7 @@ export {
   type UpdateService,
   updateServiceSchema,
 } from "../schema/service.ts";
-export type { Redeemed } from "../schema/ticket.ts";
+export type { ListedTicket, Redeemed } from "../schema/ticket.ts";
 export { sizeProblemOfNew } from "../service-body.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export type { DeletedPeer, KeptToken, TokenStore } from "./deprecated.ts";
@@ -198,6 +198,11 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Signs the admission of a peer whose key its ticket determines. */
     createTicket: (body: BodyOf<"createTicket">) =>
       decided("createTicket", { body }, (by) => admitPeer(by, body.peer_id as PeerId)),
+    /** The open tickets of all peers, as far as the caller may read them. */
+    listTickets: () => call("listTickets"),
+    /** Withdraws the ticket for the peer or client with this id. The network that was prepared for it ends, too. */
+    deleteTicket: (id: string) =>
+      decided("deleteTicket", { params: { id } }, (by) => revoke(by, id as PeerId, "its ticket was withdrawn")),
     redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),

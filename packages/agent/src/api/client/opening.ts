@@ -158,9 +158,9 @@ function once(
     }
     callback(error);
   };
-  const failed = (reason: string) => settle(new ConnectionError(endpoint.text, reason, false));
+  const failed = (reason: string, errno?: string) => settle(new ConnectionError(endpoint.text, reason, false, errno));
   const onOpen = () => settle();
-  const onError = (error: Error) => failed(reasonOf(error));
+  const onError = (error: NodeJS.ErrnoException) => failed(reasonOf(error), error.code);
   const onClose = () => failed("the connection was closed during its opening");
   const cancel = systemClock.after(timeoutMs, () => failed(`no connection within ${timeoutMs} ms`));
   socket.once(event, onOpen).once("error", onError).once("close", onClose);

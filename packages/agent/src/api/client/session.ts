@@ -35,6 +35,8 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /** The time in which some host has to accept the connection. `timeoutMs` by default. */
   readonly acceptTimeoutMs?: number;
+  /** Makes the changes of this client one entry of the history. See `createBatch`. */
+  readonly batch?: string | undefined;
   /** @deprecated Has no effect. */
   readonly tokens?: TokenStore;
 }
@@ -59,9 +61,9 @@ export interface CallHeaders {
 }
 
 /** @throws TypeError for a malformed client id. */
-function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "credentials" }>): Signer {
+function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "credentials" }>, batch?: string): Signer {
   if (!isId("cli", clientId)) throw new TypeError(`"${clientId}" is not a client id, such as cli_01KB…`);
-  return new Signer(clientId, clientSecret);
+  return new Signer(clientId, clientSecret, batch);
 }
 
 /** Sends signed requests to the first endpoint that answers. */
@@ -78,7 +80,7 @@ export class Session {
     this.#options = options;
     this.#timeoutMs = options.timeoutMs ?? 30_000;
     const { auth } = options;
-    this.#signer = auth?.type === "credentials" ? signerOf(auth) : undefined;
+    this.#signer = auth?.type === "credentials" ? signerOf(auth, options.batch) : undefined;
     this.#connections = options.endpoints.map(
       (text) => new Connection(parseEndpoint(text), options.trust, this.#timeoutMs),
     );
@@ -139,6 +141,10 @@ export class Session {
   /** Whether the caller has a secret, and so a key. */
   get canSign(): boolean {
     return this.#signer !== undefined;
+  }
+
+  get isOldClient(): boolean {
+    return this.#signer?.isOld === true;
   }
 
   /** For the few requests that hand the secret to the agent. Throws a TypeError if the caller has none. */
@@ -272,7 +278,7 @@ export class Session {
         const wire = { method, path, headers, body, timeoutMs: this.#timeoutMs, isRepeatable: isSafe };
         const reply = { ...(await connection.send(wire)), endpoint: connection.endpoint.text };
         // An internal peer refuses before it reads the request, so another peer can still answer it.
-        if (reply.status === 403 && reply.text.includes('"API_INTERNAL_ONLY"') && !("x-arctic-peer" in headers)) {
+        if (reply.status === 403 && !("x-arctic-peer" in headers) && isInternal(reply)) {
           internal = reply;
           continue;
         }
@@ -308,6 +314,8 @@ const ADJUSTMENTS = 2;
 
 const NO_EXTRA: CallHeaders = { peer: undefined, idempotencyKey: undefined };
 
+const isInternal = ({ status, text }: WireReply): boolean => problemOf("", status, text).code === "API_INTERNAL_ONLY";
+
 function jsonHeader(body: string | undefined): Record<string, string> {
   return body === undefined ? {} : { "content-type": "application/json" };
 }
@@ -329,11 +337,7 @@ function summaryOf(failures: readonly (ConnectionError | TlsMismatchError)[]): E
   if (first === undefined) return new Error("no endpoint was tried");
   if (failures.length === 1) return first;
   const rest = failures.slice(1).map((failure) => failure.message);
-  return new ConnectionError(
-    first.endpoint,
-    [first.message.slice(first.endpoint.length + 2), ...rest].join("; "),
-    false,
-  );
+  return new ConnectionError(first.endpoint, [(first as ConnectionError).reason, ...rest].join("; "), false);
 }
 
 /** The path with its parameters and query. Throws a TypeError if a parameter is missing. */

@@ -33,7 +33,10 @@ export class Signer {
   /** The agent's clock minus ours, if the difference is too large for a token. */
   #skewMs = 0;
 
-  constructor(clientId: ClientId, clientSecret: string) {
+  readonly #batch: string | undefined;
+
+  constructor(clientId: ClientId, clientSecret: string, batch?: string) {
+    this.#batch = batch;
     this.#secret = clientSecret;
     this.#operator = operatorKeyFrom(this.#crypto, clientSecret, { clientId });
   }
@@ -41,13 +44,18 @@ export class Signer {
   /** Signs a token that is valid only for this request, and only for `peer` if it is set. */
   tokenFor({ method, path, body, peer, id, ttlSeconds = REQUEST_TTL_SECONDS }: RequestToSign): string {
     const tokenId = id ?? createRequestId(this.#crypto);
-    const terms = { tokenId, ttlSeconds, request: requestDigest(method, path, body), peer };
+    const terms = { tokenId, ttlSeconds, request: requestDigest(method, path, body), peer, batch: this.#batch };
     const oldSecret = this.#isOld ? this.#secret : undefined;
     return signToken(this.#crypto, this.#operator, { ...terms, oldSecret }, this.#now());
   }
 
   decider(customerId: CustomerId): Decider {
-    return { crypto: this.#crypto, operator: this.#operator, customerId, now: this.#now() };
+    return { crypto: this.#crypto, operator: this.#operator, customerId, now: this.#now(), batch: this.#batch };
+  }
+
+  /** True once an agent has shown that this client is from 0.1. */
+  get isOld(): boolean {
+    return this.#isOld;
   }
 
   /** Adjusts to the agent's clock. Returns false if that changes nothing. */

@@ -1,12 +1,16 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../host/clock.ts";
-import { fittedReport, GATEWAY_REPORT } from "../../peer/gateway-record.ts";
+import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
-import { ownProblems } from "../resources/peer-state.ts";
-import { bodyOf, liveServices, liveState } from "../resources/service-records.ts";
+import { entryOf } from "../../problems/catalog.ts";
+import type { Tickets } from "../../state/tickets.ts";
+import { ownFaults } from "../problems/own-faults.ts";
+import { ownNetworkStates, ownProblems } from "../resources/peer-state.ts";
+import { liveServices, liveState } from "../resources/service-records.ts";
+import { endLapsedTickets, ticketReport } from "../tickets/open-tickets.ts";
 
 const DEBOUNCE_MS = 200;
 /** A token bucket, because every peer stores every report, and a flapping line must not wear out their disks. */
@@ -16,11 +20,20 @@ const REFILL_MS = 5_000;
 const OUTLIVED_MS = 2_000;
 
 /** Keeps this peer's reports up to date until the peer stops. */
-export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }): void {
+export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }, tickets?: Tickets): void {
+  if (tickets !== undefined)
+    tickets.onChange = keepRecord(peer, clock, TICKET_REPORT, (held) => {
+      endLapsedTickets(peer, tickets, clock.now());
+      const report = ticketReport(peer, tickets, clock.now());
+      return held === undefined && report.tickets.length === 0 ? undefined : report;
+    });
   keepRecord(peer, clock, STATE_REPORT, (held) => {
     const report = currentReport(peer);
-    // A peer that never had a service or a problem writes none.
-    return held === undefined && report.newest === "" && report.problems.length === 0 ? undefined : report;
+    const { newest, problems, faults = [], networks = {}, without_agent } = report;
+    const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(
+      ({ length }) => length === 0,
+    );
+    return held === undefined && isEmpty ? undefined : report;
   });
   // Also before the host is a gateway: its twin must know its addresses from the first packet on.
   keepRecord(peer, clock, GATEWAY_REPORT, (held) => {
@@ -31,8 +44,16 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
   });
 }
 
-/** @param wanted returns the body that the record should have, or `undefined` while none is needed */
-function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?: object) => object | undefined): void {
+/**
+ * Returns a function that schedules an update.
+ * @param wanted returns the body that the record should have, or `undefined` while none is needed
+ */
+function keepRecord(
+  peer: LocalPeer,
+  clock: Clock,
+  kind: string,
+  wanted: (held?: object) => object | undefined,
+): () => void {
   const id = peer.identity.peerId;
   let fullAtMs = 0;
   let cancel: (() => void) | undefined;
@@ -55,6 +76,9 @@ function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?:
     }
   };
 
+  const schedule = () => {
+    cancel ??= clock.after(Math.max(DEBOUNCE_MS, fullAtMs - BURST * REFILL_MS - clock.elapsedMs()), update);
+  };
   const unsubscribe = peer.subscribe((notice) => {
     if (notice.type === "stopped") {
       unsubscribe();
@@ -62,25 +86,28 @@ function keepRecord(peer: LocalPeer, clock: Clock, kind: string, wanted: (held?:
     }
     // With a data plane, an observation follows each change.
     const isChange = notice.type === "applied" && peer.dataplane.status.type === "absent";
-    if (notice.type !== "services_observed" && !isChange) return;
-    cancel ??= clock.after(Math.max(DEBOUNCE_MS, fullAtMs - BURST * REFILL_MS - clock.elapsedMs()), update);
+    if (notice.type === "services_observed" || isChange) schedule();
   });
+  return schedule;
 }
 
 function currentReport(peer: LocalPeer): StateReport {
   const stateById = new Map<string, EndState>();
-  const probedAtByPeer = new Map<PeerId, string>();
   for (const record of liveServices(peer)) {
-    const { local_role, state, reason, probed_at } = liveState(peer, record);
-    if (local_role === "none") continue;
-    stateById.set(record.id, { state, reason });
-    const other = local_role === "exit" ? record.owner : (bodyOf(record).target_peer_id as PeerId);
-    if (state === "active" && probed_at !== undefined) probedAtByPeer.set(other, probed_at);
+    const { local_role, state, reason } = liveState(peer, record);
+    if (local_role !== "none") stateById.set(record.id, { state, reason });
+  }
+  const probedAtByPeer = new Map<PeerId, string>();
+  for (const { service_id, peer_id } of peer.dataplane.planned) {
+    const { state, probed_at } = peer.dataplane.observationOf(service_id) ?? {};
+    if (state === "active" && probed_at !== undefined) probedAtByPeer.set(peer_id as PeerId, probed_at);
   }
   const withoutAgent = [...probedAtByPeer].filter(([id, probedAt]) => {
     const view = peer.node.peers.get(id);
     if (view?.lastSeenAt === undefined || !isDown(view)) return false;
     return (msFromRfc3339(probedAt) ?? 0) > view.lastSeenAt + OUTLIVED_MS;
   });
-  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort(), ownProblems(peer));
+  const faults = ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note" && !entryOf(code).isOfCluster);
+  const site = { faults, networks: ownNetworkStates(peer) };
+  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort(), ownProblems(peer), site);
 }

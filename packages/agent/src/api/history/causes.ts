@@ -40,8 +40,10 @@ function recordBehind(
     among
       .filter((one) => one.kind === "policy" && policySubjectOf(one.id) === subject)
       .sort((a, b) => b.version - a.version)[0];
-  if (type === "rule") return statement(`rule:${id}`, arrived) ?? statement(`proxy:${id}`, arrived) ?? revocation;
-  if (type === "network") return statement(`network:${id}`, arrived) ?? revocation;
+  const rename = arrived?.findLast((one) => one.kind === "policy" && policySubjectOf(one.id).startsWith("name:"));
+  if (type === "rule")
+    return statement(`rule:${id}`, arrived) ?? statement(`proxy:${id}`, arrived) ?? rename ?? revocation;
+  if (type === "network") return statement(`network:${id}`, arrived) ?? statement(`name:${id}`, arrived) ?? revocation;
   if (type === "setting") return statement(`setting:${id}`, arrived) ?? revocation;
   if (type === "peer" && action === "created") return decision("admission", id) ?? record;
   if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");

@@ -13,6 +13,7 @@ import {
   versionAt,
 } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
+import { batchFrom } from "../../history/batch.ts";
 import { differencesOf, type Settings, settingsText } from "../../history/describe.ts";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
@@ -120,7 +121,9 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
   if (action === "created" && Date.parse(head.at) < Math.min(scene.since, scene.now)) return undefined;
   const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : (scene.clientNames.get(text) ?? text));
   const details = before && after ? differencesOf(before, after, nameOf) : settingsText(after ?? before ?? {}, nameOf);
-  const isAutomatic = head.by === undefined && details.every((text) => text.startsWith("addresses:"));
+  const isAutomatic =
+    head.by === undefined &&
+    differencesOf({ ...before, addresses: [] }, { ...after, addresses: [] }, String).length === 0;
   if (action === "changed" && (details.length === 0 || isAutomatic)) return undefined;
   const name = String((after ?? before)?.name ?? scene.clientNames.get(id) ?? id);
   const change = { ...head, type, subject_id: id, name, action, before, after, revoked } as const;
@@ -162,11 +165,12 @@ function headOf(
   identity: string,
   cause: SignedRecord | undefined,
   scene: Scene,
-): Pick<Change, "id" | "at" | "by" | "by_name"> {
+): Pick<Change, "id" | "at" | "by" | "by_name" | "batch"> {
   return {
     id: createHash("sha256").update(identity).digest("hex").slice(0, 8),
     at: rfc3339FromMs(cause === undefined ? scene.now : timeOf(cause, scene)),
     ...authorOf(cause, scene),
+    batch: batchFrom((cause as { readonly batch?: unknown } | undefined)?.batch),
   };
 }
 

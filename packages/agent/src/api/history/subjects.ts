@@ -60,12 +60,10 @@ function subjectOf(type: string, record: LiveRecord, settingsOf: (record: LiveRe
 const subjectsByPolicy = new WeakMap<Policy, Subject[]>();
 
 function policySubjects(policy: Policy): Subject[] {
-  const subjectOf = (type: string, { name, changed_at: _, changed_by: __, ...value }: Authored & { name: string }) => ({
-    type,
-    id: name,
-    settings: JSON.stringify({ name, ...value }),
-    record: undefined,
-  });
+  const subjectOf = (type: string, item: Authored & { name: string; first_name?: string | undefined }) => {
+    const { name, first_name: id = name, changed_at: _, changed_by: __, ...value } = item;
+    return { type, id, settings: JSON.stringify({ name, ...value }), record: undefined };
+  };
   const subjects = subjectsByPolicy.get(policy) ?? [
     ...policy.networks.map((network) => subjectOf("network", network)),
     ...policy.rules.map((rule) => subjectOf("rule", rule)),

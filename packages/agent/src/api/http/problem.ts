@@ -70,7 +70,7 @@ const CODE_BY_REJECTION: Partial<Record<RejectionCode, ProblemCode>> = {
 
 /** The refusal of a malformed request. Its message starts with the wrong field. */
 export function problemFromIssues(where: string, error: z.ZodError): Problem {
-  const issues = error.issues.map((issue) => ({ path: [where, ...issue.path].join("."), message: issue.message }));
+  const issues = error.issues.map(({ path, message, code }) => ({ path: [where, ...path].join("."), message, code }));
   const [first] = error.issues;
   const place = [where, ...(first?.path ?? [])].join(".");
   return new Problem(codeOfIssue(first), `${place}: ${first?.message ?? "malformed"}`, { issues: issues.slice(0, 20) });
@@ -80,7 +80,7 @@ function codeOfIssue(issue: z.core.$ZodIssue | undefined): ProblemCode {
   const last = issue?.path.at(-1);
   if (last === "transport_type") return "INVALID_TRANSPORT";
   if (issue?.code === "custom" && issue.params?.code === "INVALID_CIDR") return "INVALID_CIDR";
-  if (issue?.code === "invalid_type" && /received undefined$/.test(issue.message)) return "MISSING_FIELD";
+  if (issue?.code === "invalid_type" && issue.input === undefined) return "MISSING_FIELD";
   if (issue?.code === "invalid_union") return codeOfIssue(issue.errors[0]?.[0]);
   return "INVALID_REQUEST";
 }

@@ -55,6 +55,7 @@ export async function signedForBrowser(
       ttlSeconds: operation.format === "event_stream" ? STREAM_TTL_SECONDS : REQUEST_TTL_SECONDS,
       request: requestDigest(method, path + search, body),
       peer: wantedPeer(headers) ?? (operation.isAboutItself ? context.peer()?.identity.peerId : undefined),
+      batch: headers.get("x-arctic-batch") ?? undefined,
       ...(scopes === undefined ? {} : { scopes }),
     },
     now,

@@ -8,25 +8,27 @@ import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import { loginHandlers } from "../login/handlers.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { networkHandlers } from "../policy/networks.ts";
+import { traceHandlers } from "../policy/trace.ts";
 import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
 import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
 import { credentialHandlers } from "../resources/credentials.ts";
 import { dashboardHandlers } from "../resources/dashboard.ts";
-import { healthHandlers } from "../resources/health.ts";
+import { healthHandlers, NOT_IN_A_CLUSTER } from "../resources/health.ts";
 import { initHandlers } from "../resources/init.ts";
 import { licenseHandlers } from "../resources/license.ts";
 import { peerHandlers } from "../resources/peers.ts";
 import { reportHandlers } from "../resources/report.ts";
 import { serviceHandlers } from "../resources/services.ts";
 import { sharedClientHandlers } from "../resources/shared-client.ts";
-import { ticketHandlers } from "../resources/tickets.ts";
 import type { OperationName } from "../schema/operations.ts";
+import { openTicketHandlers } from "../tickets/handlers.ts";
+import { ticketHandlers } from "../tickets/hosts.ts";
+import { loginHandlers } from "../tickets/logins.ts";
 import { logWrite } from "./audit.ts";
 import {
   type AuthState,
@@ -53,12 +55,14 @@ const HANDLERS: Handlers = {
   ...networkHandlers,
   ...approvalHandlers,
   ...checkHandlers,
+  ...traceHandlers,
   ...credentialHandlers,
   ...sharedClientHandlers,
   ...reportHandlers,
   ...dashboardHandlers,
   ...historyHandlers,
   ...loginHandlers,
+  ...openTicketHandlers,
 };
 
 /** State that all requests share. */
@@ -144,8 +148,7 @@ const NO_BYTES = new Uint8Array();
 /** Throws Problem if this host is not bootstrapped. */
 export function requirePeer(context: ApiContext): LocalPeer {
   const peer = context.peer();
-  if (peer === undefined)
-    throw new Problem("NOT_BOOTSTRAPPED", "this host is not bootstrapped yet: run arctic bootstrap");
+  if (peer === undefined) throw new Problem("NOT_BOOTSTRAPPED", NOT_IN_A_CLUSTER);
   return peer;
 }
 

@@ -167,7 +167,7 @@ export function checkJson(contentType: string): void {
 }
 
 function checked(where: string, schema: z.ZodType, value: unknown): unknown {
-  const parsed = schema.safeParse(value);
+  const parsed = schema.safeParse(value, { reportInput: true });
   if (!parsed.success) throw problemFromIssues(where, parsed.error);
   return parsed.data;
 }

@@ -5,7 +5,13 @@ import { AGENT_VERSION } from "../../host/version.ts";
 import { describedAs } from "../../metrics/meters.ts";
 import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { problemsOf } from "../../problems/cluster-problems.ts";
+import { accessStatusOf } from "../policy/approvals.ts";
+import { networkFrom, ruleFrom, sceneOf } from "../policy/networks.ts";
 import type { ApiContext } from "../resources/context.ts";
+import { allPeers } from "../resources/peers.ts";
+import { liveServices, serviceStates } from "../resources/service-records.ts";
+import { serviceFrom } from "../resources/services.ts";
 
 /** The metrics as Prometheus text: counters that the agent keeps while it runs, and values that are read now. */
 export async function metricsText(context: ApiContext): Promise<string> {
@@ -19,6 +25,7 @@ export async function metricsText(context: ApiContext): Promise<string> {
     measureServices(peer, read);
     measureRepairs(peer, read);
     measureUplinks(peer, read);
+    measureProblems(context, peer, read);
   }
   return `${await meters.registry.metrics()}\n${await read.registry.metrics()}`;
 }
@@ -88,7 +95,7 @@ function measurePeer(context: ApiContext, peer: LocalPeer, { gauge }: Readings):
   gauge("dataplane_connected").set(peer.dataplane.status.type === "connected" ? 1 : 0);
   gauge("identity_duplicate_seen_timestamp_seconds").set(Math.floor((peer.duplicateSeenAt ?? 0) / 1000));
   gauge("writes_open").set(now >= cluster.writesFrom ? 1 : 0);
-  gauge("storage_invalid_records").set(context.gauges.invalidRecords().length);
+  gauge("storage_invalid_records").set(peer.invalidRecords().length);
   gauge("foreign_licenses").set(cluster.otherLicenseHashes.length);
 }
 
@@ -134,6 +141,20 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
     bytes.inc({ ...labels, direction: "sent" }, carried.sentBytes);
     bytes.inc({ ...labels, direction: "received" }, carried.receivedBytes);
   }
+}
+
+function measureProblems(context: ApiContext, peer: LocalPeer, { gauge }: Readings): void {
+  const [scene, stateOf] = [sceneOf(peer, context), serviceStates(peer)];
+  const problems = problemsOf({
+    peers: allPeers(peer),
+    networks: peer.policy.networks.map((network) => networkFrom(scene, network)),
+    rules: peer.policy.rules.map((rule) => ruleFrom(scene, rule)),
+    services: liveServices(peer).map((record) => serviceFrom(peer, record, stateOf)),
+    access: accessStatusOf(peer),
+  });
+  const counts = gauge("problems");
+  for (const { code, severity, subject } of problems)
+    counts.inc({ code, severity, subject_type: subject.type, subject: subject.name });
 }
 
 function measureRepairs(peer: LocalPeer, { gauge, counter }: Readings): void {

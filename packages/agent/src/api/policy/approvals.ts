@@ -8,12 +8,11 @@ import type { Answer } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { bodyOf, liveServices, serviceEtag, serviceRecord } from "../resources/service-records.ts";
-import type { Grant } from "../schema/access.ts";
+import type { AccessStatus, Grant } from "../schema/access.ts";
 import { grantOf, type ServiceWrite, withApproval } from "../service-grant.ts";
 
 export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {
-  getAccess: ({ peer }) =>
-    reply({ requires_approval: peer().policy.requiresApproval, outdated_peers: outdatedPeers(peer()) }),
+  getAccess: ({ peer }) => reply(accessStatusOf(peer())),
   requireApproval: (call) => {
     if (!call.peer().policy.requiresApproval) enact(call, APPROVALS_REQUIRED, {});
     return reply(undefined);
@@ -64,6 +63,10 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
     ),
   };
   return after.source_peer_id === undefined || after.target_peer_id === undefined ? undefined : (after as Approval);
+}
+
+export function accessStatusOf(peer: LocalPeer): AccessStatus {
+  return { requires_approval: peer.policy.requiresApproval, outdated_peers: outdatedPeers(peer) };
 }
 
 function outdatedPeers(peer: LocalPeer) {

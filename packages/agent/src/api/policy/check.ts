@@ -1,6 +1,6 @@
 /** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
 import { type PeerId, parseAddress } from "@arctic/core";
-import { followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
+import { type Followed, followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
@@ -11,20 +11,20 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { liveServices } from "../resources/service-records.ts";
 
 export const checkHandlers: Pick<Handlers, "checkAccess"> = {
-  checkAccess: (call) => {
-    const [peer, hopById] = [call.peer(), new Map<PeerId, Hop>()];
-    const down = peer.otherMembers().filter(isDown);
-    return reply(
-      followConnection(trafficFrom(call.query), {
-        access: peer.policy.access,
-        gateways: gatewaysIn(peer.planSource()),
-        serviceSources: liveServices(peer).map(({ owner }) => owner as PeerId),
-        hopAt: (id) => hopById.get(id) ?? (hopById.set(id, hopAt(peer, id)).get(id) as Hop),
-        isDown: (id) => down.some(({ peerId }) => peerId === id),
-      }),
-    );
-  },
+  checkAccess: (call) => reply(checkTraffic(call.peer(), trafficFrom(call.query))),
 };
+
+export function checkTraffic(peer: LocalPeer, traffic: Traffic): Followed {
+  const hopById = new Map<PeerId, Hop>();
+  const down = peer.otherMembers().filter(isDown);
+  return followConnection(traffic, {
+    access: peer.policy.access,
+    gateways: gatewaysIn(peer.planSource()),
+    serviceSources: liveServices(peer).map(({ owner }) => owner as PeerId),
+    hopAt: (id) => hopById.get(id) ?? (hopById.set(id, hopAt(peer, id)).get(id) as Hop),
+    isDown: (id) => down.some(({ peerId }) => peerId === id),
+  });
+}
 
 function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
   const [source, destination] = [parseAddress(query.source), parseAddress(query.destination)];

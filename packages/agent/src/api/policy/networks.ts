@@ -2,10 +2,17 @@ import { canonicalJson, type PeerId } from "@arctic/core";
 import {
   type Authored,
   faultsOf,
+  findObstacles,
+  firstNames,
+  firstNamesFor,
+  type Gateways,
+  hasFeature,
   isMappable,
+  MOST,
   type Network as NetworkValue,
   obstaclesTo,
   type Rule as RuleValue,
+  withNames,
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
 import { forbiddenKindOf } from "@arctic/dataplane";
@@ -13,30 +20,45 @@ import { serviceIdsInto } from "../../network/plan-from-access.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
-import { enact, enactRule, isSameValue } from "../access/enact.ts";
+import { isDown } from "../../peer/state-report.ts";
+import { fault } from "../../problems/catalog.ts";
+import { enact, enactAll, enactRule, isSameValue } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../resources/context.ts";
+import { type ApiContext, type Call, type Handlers, reply } from "../resources/context.ts";
+import { BEST_FIRST, peersWithoutAgent, stateReportOfPeer } from "../resources/peer-state.ts";
 import { type Network, type Rule, valueOfNetwork, valueOfRule } from "../schema/access.ts";
+import type { Fault } from "../schema/health.ts";
+import { networkStatements, ruleStatement, type SigningFacts } from "../statements.ts";
+import { openTickets } from "../tickets/open-tickets.ts";
 
 export const networkHandlers: Pick<
   Handlers,
   "listNetworks" | "putNetwork" | "deleteNetwork" | "listRules" | "putRule" | "deleteRule"
 > = {
-  listNetworks: ({ peer, query }) => {
+  listNetworks: ({ peer, query, context }) => {
     const sorted = peer().policy.networks.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const { items, ...next } = pageOf(sorted, ({ name }) => name, query);
-    const gateways = gatewaysIn(peer().planSource());
-    return reply({ networks: items.map((network) => networkFrom(peer(), network, gateways)), ...next });
+    const scene = sceneOf(peer(), context);
+    return reply({ networks: items.map((network) => networkFrom(scene, network)), ...next });
   },
   putNetwork: (call) => {
-    const { name } = call.params;
+    const [peer, { tickets }] = [call.peer(), call.context];
+    const { name = call.params.name } = call.body;
     const value = valueOfNetwork(call.body);
-    const before = current(call, "network", call.peer().policy.networks);
-    checkNetwork(call, { name, ...value }, before);
-    if (!isSameValue(before && signedPartOf(before), value)) enact(call, `network:${name}`, value);
-    return reply(networkFrom(call.peer(), existing("network", name, call.peer().policy.networks)));
+    const before = current(call, "network", peer.policy.networks);
+    if (call.body.name !== undefined) existing("network", call.params.name, peer.policy.networks);
+    const naming = namingFor(peer, name, before);
+    const first_name = naming?.first_name ?? before?.first_name;
+    checkNetwork(call, { name, first_name, ...value }, before);
+    const invited = tickets.ofHosts.find(({ peer_id }) => value.peer_ids.every((id) => id === peer_id));
+    const is_unchanged = isSameValue(before && signedPartOf(before), value);
+    const ends_with_ticket = invited !== undefined && !is_unchanged;
+    const facts = { typed: typedIn(peer, [call.params.name]), naming, is_unchanged, ends_with_ticket };
+    const endings = enactAll(call, networkStatements(call.params.name, call.body, facts), facts);
+    if (invited !== undefined) tickets.addEndings(invited.peer_id, endings);
+    return reply(networkFrom(sceneOf(peer, call.context), existing("network", name, peer.policy.networks)));
   },
   deleteNetwork: (call) => {
     const { networks, rules } = call.peer().policy;
@@ -49,13 +71,14 @@ export const networkHandlers: Pick<
         "CONFLICT",
         `rules still name the network ${name}: first change or delete ${naming.join(", ")}`,
       );
-    enact(call, `network:${name}`, undefined);
+    const facts = { typed: typedIn(call.peer(), [name]) };
+    enactAll(call, networkStatements(name, undefined, facts), facts);
     return reply(undefined);
   },
-  listRules: ({ peer, query }) => {
+  listRules: ({ peer, query, context }) => {
     const { items, ...next } = pageOf(peer().policy.rules, ({ name }) => name, query);
-    const gateways = gatewaysIn(peer().planSource());
-    return reply({ rules: items.map((rule) => ruleFrom(peer(), rule, gateways)), ...next });
+    const scene = sceneOf(peer(), context);
+    return reply({ rules: items.map((rule) => ruleFrom(scene, rule)), ...next });
   },
   putRule: (call) => {
     const { name } = call.params;
@@ -65,8 +88,10 @@ export const networkHandlers: Pick<
     const problem = policy.access.problemOfRule({ name, ...value });
     if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the rule ${name} ${problem}`);
     const proxy = call.body.proxy === false ? false : undefined;
-    if (!isSameValue(before && signedPartOf(before), { ...value, proxy })) enactRule(call, name, value, proxy ?? true);
-    return reply(ruleFrom(call.peer(), existing("rule", name, call.peer().policy.rules)));
+    const facts = { typed: typedIn(call.peer(), [...value.from, ...value.to]) };
+    if (!isSameValue(before && signedPartOf(before), { ...value, proxy }))
+      enactRule(call, ruleStatement(name, call.body, facts), facts, proxy ?? true);
+    return reply(ruleFrom(sceneOf(call.peer(), call.context), existing("rule", name, call.peer().policy.rules)));
   },
   deleteRule: (call) => {
     const { rules } = call.peer().policy;
@@ -76,16 +101,16 @@ export const networkHandlers: Pick<
   },
 };
 
-type Named = Authored & { readonly name: string };
+type Named = Authored & { readonly name: string; readonly first_name?: string | undefined };
 
 /** The network or rule that a write is about. Throws Problem if the write's conditions do not hold. */
 function current<T extends Named>(
-  { params: { name }, conditions }: Pick<Call<"deleteRule">, "params" | "conditions">,
+  { params: { name }, conditions, peer }: Pick<Call<"deleteRule">, "params" | "conditions" | "peer">,
   what: string,
   all: readonly T[],
 ): T | undefined {
   const found = all.find((one) => one.name === name);
-  checkConditions(conditions, found && etagFor(found), `the ${what} ${name}`);
+  checkConditions(conditions, found && etagFor(peer(), found), `the ${what} ${name}`);
   return found;
 }
 
@@ -98,6 +123,30 @@ function existing<T extends Named>(what: string, name: string, all: readonly T[]
     "NOT_FOUND",
     `there is no ${what} ${name}; ${others}${all.length > names.length ? " and more" : ""}`,
   );
+}
+
+/** The first names of the renamed networks among these. */
+function typedIn({ policy }: LocalPeer, names: readonly string[]): Record<string, string> {
+  return Object.fromEntries([...firstNames(policy.networks)].filter(([name]) => names.includes(name)));
+}
+
+/** Present if the network needs a record of its names. Throws Problem if it cannot have this name. */
+function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefined): SigningFacts["naming"] {
+  const { policy } = peer;
+  if (name === before?.name) return undefined;
+  if (policy.networks.some((other) => other.name === name))
+    throw new Problem("ALREADY_EXISTS", `the network ${name} exists already: choose another name`);
+  const taken = new Set(policy.networks.flatMap((one) => [one.first_name ?? one.name, ...one.groups]));
+  const isFree = (one: string) => !taken.has(one) || (one === name && policy.access.select(name).networks.length > 0);
+  const first_name = before === undefined ? firstNamesFor(name).find(isFree) : (before.first_name ?? before.name);
+  const former = policy.namesOf(first_name ?? name);
+  if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
+    throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
+  if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
+  const outdated = peer.otherMembers().filter(({ peerId }) => !hasFeature(peer.bodyOf(peerId), "names"));
+  if (outdated.length === 0) return { first_name, former: [...former] };
+  const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
+  throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
 }
 
 function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: NetworkValue | undefined): void {
@@ -114,31 +163,65 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
     if (kind !== undefined)
       throw new Problem("INVALID_CIDR", `no exit carries traffic to ${text}, because its first address is ${kind}`);
   }
-  const now = call.context.clock.now();
+  const { invited } = sceneOf(peer, call.context);
   const stranger = network.peer_ids.find(
-    (id) => !peer.node.peers.isMember(id) && !call.context.tickets.isFor(id, now) && !before?.peer_ids.includes(id),
+    (id) => !peer.node.peers.isMember(id) && !invited.has(id) && !before?.peer_ids.includes(id),
   );
   if (stranger !== undefined)
     throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
-  const problem = peer.policy.access.problemOfNetwork(network);
+  const problem = peer.policy.access.problemOfNetwork(network, before?.name);
   if (problem !== undefined) throw new Problem("CONFLICT", `the network ${name} ${problem}`);
 }
 
-function networkFrom(
-  peer: LocalPeer,
-  network: NetworkValue & Authored,
-  gateways = gatewaysIn(peer.planSource()),
-): Network {
+/** What all items of a list share. */
+interface Scene {
+  readonly peer: LocalPeer;
+  readonly gateways: Gateways;
+  /** The hosts that open tickets invite. */
+  readonly invited: ReadonlySet<string>;
+}
+
+export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "tickets" | "clock">): Scene {
+  const invited = new Set(openTickets(peer, tickets, clock.now()).tickets.map(({ id }) => id));
+  return { peer, gateways: gatewaysIn(peer.planSource()), invited };
+}
+
+export function networkFrom(scene: Scene, network: NetworkValue & Authored): Network {
+  const { peer, gateways } = scene;
   const conflict = peer.policy.access.conflictOf(network.name);
   const lasting = conflict ? `it ${conflict}` : network.peer_ids.map((id) => gateways(id).problem).find(Boolean);
   const refused_by = lasting ? [] : network.peer_ids.filter((id) => faultsOf(network, gateways(id)).length > 0);
   const problem = lasting ?? refused_by.flatMap((id) => faultsOf(network, gateways(id))).join("; ");
+  const faults = conflict ? [fault("network_conflict", { detail: `it ${conflict}` })] : gatewayFaults(scene, network);
   return {
-    ...{ ...network, peer_ids: [...network.peer_ids], groups: [...network.groups], etag: etagFor(network) },
+    ...{ ...network, peer_ids: [...network.peer_ids], groups: [...network.groups], etag: etagFor(peer, network) },
     ...(problem && { problem }),
     ...(refused_by.length > 0 && { refused_by }),
     ...stateOf(peer, network),
+    faults,
+    overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(peer, network),
   };
+}
+
+/** A fault of one gateway only degrades a network that has another. A host with an open ticket is no fault. */
+function gatewayFaults({ gateways, invited }: Scene, network: NetworkValue): Fault[] {
+  const expected = network.peer_ids.filter((id) => !invited.has(id));
+  const found = expected.flatMap((peer_id) => {
+    const { problem } = gateways(peer_id);
+    const [detail] = problem === undefined ? faultsOf(network, gateways(peer_id)) : [problem];
+    return detail === undefined
+      ? []
+      : fault(problem ? "network_without_gateway" : "network_refused", { detail, peer_id });
+  });
+  return found.length === expected.length ? found : found.map(({ facts }) => fault("network_degraded", facts));
+}
+
+function overallState(peer: LocalPeer, { name, first_name = name, peer_ids }: NetworkValue): Network["overall_state"] {
+  const views = peer_ids.map((id) => ({ id, view: peer.node.peers.get(id) }));
+  const up = views.filter(({ view }) => view === undefined || !isDown(view));
+  if (up.length === 0) return views.some(({ id }) => peersWithoutAgent(peer).has(id)) ? "degraded" : "inactive";
+  const states = up.map(({ id }) => stateReportOfPeer(peer, id)?.networks?.[first_name]);
+  return BEST_FIRST.find((state) => states.includes(state));
 }
 
 /** The best state of this peer's services into the network. */
@@ -147,19 +230,32 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
   if (network.peer_ids.includes(self)) return { state: "local" };
   const seen = serviceIdsInto(network, self).flatMap((id) => peer.dataplane.observationOf(id) ?? []);
   const { state = "unknown", reason } =
-    ["active", "degraded", "inactive"].flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
+    BEST_FIRST.flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
   return { state, ...(reason === undefined ? {} : { reason }) };
 }
 
-function ruleFrom(peer: LocalPeer, rule: RuleValue & Authored, gateways = gatewaysIn(peer.planSource())): Rule {
-  const problem = obstaclesTo(rule, peer.policy.access, gateways).join("; ");
-  return { ...(rule as Rule), etag: etagFor(rule), ...(problem && { problem }) };
+export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & Authored): Rule {
+  const { access } = peer.policy;
+  const obstacles = findObstacles(rule, access, gateways);
+  const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
+  const faults = obstacles
+    .filter(({ network }) => network === undefined || !isInvited(network))
+    .slice(0, MAX_FAULTS)
+    .map(({ code, text, network }) => fault(`rule_${code}`, { detail: text, ...(network && { network }) }));
+  const problem = obstacles.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
+  return { ...(rule as Rule), etag: etagFor(peer, rule), ...(problem && { problem }), faults };
 }
 
-function signedPartOf({ name: _, changed_at: __, changed_by: ___, ...value }: Named): object {
+/** A list of rules has to fit into a relayed answer. */
+const MAX_FAULTS = 8;
+
+function signedPartOf({ name: _, first_name: __, changed_at: ___, changed_by: ____, ...value }: Named): object {
   return value;
 }
 
-function etagFor(named: Named): string {
-  return etagOf(canonicalJson(jsonFromBody(signedPartOf(named))));
+/** A rule keeps its tag if one of its networks is renamed. */
+function etagFor({ policy }: LocalPeer, named: Named): string {
+  const value = signedPartOf(named);
+  const signed = "from" in value ? withNames(value as RuleValue, firstNames(policy.networks)) : value;
+  return etagOf(canonicalJson(jsonFromBody(signed)));
 }

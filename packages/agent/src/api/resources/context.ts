@@ -1,4 +1,4 @@
-import type { Crypto, PeerId, RecordKey, SignedRecord, Voucher } from "@arctic/core";
+import type { Crypto, PeerId, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
@@ -58,8 +58,6 @@ export interface ApiContext {
     readonly loopWatch: LoopWatch;
     readonly voucher: () => Voucher | undefined;
     readonly traffic: Traffic;
-    /** Stored records whose signature was not valid in the check after the start. */
-    readonly invalidRecords: () => readonly RecordKey[];
   };
 }
 
@@ -107,8 +105,8 @@ export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {})
 }
 
 /** The caller as records name it: a client's id, or `root` for the recovery token. */
-export function authorOf({ caller }: Pick<Call<OperationName>, "caller">): string {
-  return caller?.clientId ?? "root";
+export function authorOf({ caller }: Pick<Call<OperationName>, "caller">): { by: string; batch: string | undefined } {
+  return { by: caller?.clientId ?? "root", batch: caller?.batch };
 }
 
 export function relayTo<R>(to: PeerId): HandlerResult<R> {

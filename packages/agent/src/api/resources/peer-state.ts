@@ -1,6 +1,7 @@
 import { isTombstone, type PeerBody, type PeerId, type PeerView } from "@arctic/core";
+import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
+import { isDown, STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
 import type { Peer } from "../schema/peer.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
@@ -19,7 +20,7 @@ export function servesDashboard(body: (PeerBody & { readonly dashboard?: unknown
   return body?.dashboard !== false;
 }
 
-/** The faults of this site that it tells all members of. */
+/** The faults of this site as texts, which peers and programs of 0.3 read. */
 export function ownProblems(peer: LocalPeer): string[] {
   const { status, uplinks = [] } = peer.dataplane;
   // The record of a host that never had a data plane says so already.
@@ -33,8 +34,36 @@ export function ownProblems(peer: LocalPeer): string[] {
   return [status.type === "connected" ? status.refusal : lost, ...lines].filter((text) => text !== undefined);
 }
 
-/** The faults that another site has reported. */
-export function reportedProblems({ node }: LocalPeer, id: PeerId): string[] {
+/** What another site has last reported. */
+export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
   const record = node.registry.get(STATE_REPORT, id, id);
-  return record === undefined || isTombstone(record) ? [] : (record.body as unknown as StateReport).problems;
+  return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
 }
+
+/** The peers whose data plane answers a peer that is up, although their agent is down. */
+export function peersWithoutAgent(peer: LocalPeer): Set<string> {
+  const up = [peer.identity.peerId, ...peer.otherMembers().flatMap((view) => (isDown(view) ? [] : view.peerId))];
+  return new Set(up.flatMap((id) => stateReportOfPeer(peer, id)?.without_agent ?? []));
+}
+
+/** The best state of the ways into each network of this host, by the network's first name. Sites that are down do not count. */
+export function ownNetworkStates(peer: LocalPeer): NonNullable<StateReport["networks"]> {
+  const { identity, dataplane, node, policy } = peer;
+  const ways = dataplane.planned.filter(({ is_filtered, role, peer_id }) => {
+    const view = is_filtered && role === "exit" ? node.peers.get(peer_id as PeerId) : undefined;
+    return view?.standing === "member" && !isDown(view);
+  });
+  const waysByName = Map.groupBy(ways, ({ name }) => name);
+  const own = policy.access.networks.filter(({ peer_ids }) => peer_ids.includes(identity.peerId));
+  return Object.fromEntries(
+    own.flatMap(({ name, first_name = name }) => {
+      const seen = waysByName
+        .get(legNameInto(name))
+        ?.map(({ service_id }) => dataplane.observationOf(service_id)?.state);
+      const best = BEST_FIRST.find((state) => seen?.includes(state));
+      return best === undefined ? [] : [[first_name, best]];
+    }),
+  );
+}
+
+export const BEST_FIRST = ["active", "degraded", "inactive"] as const;

@@ -7,19 +7,29 @@ import {
   revoke,
   rfc3339FromMs,
 } from "@arctic/core";
+import { hasFeature } from "@arctic/core/access";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { isDown } from "../../peer/state-report.ts";
+import { entryOf } from "../../problems/catalog.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import { ownFaults } from "../problems/own-faults.ts";
 import type { Peer } from "../schema/peer.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
-import { ownProblems, ownState, reportedProblems, servesDashboard, stateOfPeer } from "./peer-state.ts";
+import {
+  ownProblems,
+  ownState,
+  peersWithoutAgent,
+  servesDashboard,
+  stateOfPeer,
+  stateReportOfPeer,
+} from "./peer-state.ts";
 
 export const peerHandlers: Pick<
   Handlers,
@@ -167,8 +177,9 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
   return peerOrProblem(peer, peer.identity.peerId);
 }
 
-function allPeers(peer: LocalPeer): Peer[] {
-  const others = peer.node.peers.list().map((view) => otherPeer(peer, view));
+export function allPeers(peer: LocalPeer): Peer[] {
+  const withoutAgent = peersWithoutAgent(peer);
+  const others = peer.node.peers.list().map((view) => otherPeer(peer, view, withoutAgent));
   return [ownPeer(peer), ...others].sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
@@ -191,10 +202,12 @@ function ownPeer(peer: LocalPeer): Peer {
     is_local: true,
     state: ownState(peer),
     problems: ownProblems(peer),
+    faults: ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note"),
   };
 }
 
-function otherPeer(peer: LocalPeer, view: PeerView): Peer {
+function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutAgent(peer)): Peer {
+  const { problems = [], faults } = stateReportOfPeer(peer, view.peerId) ?? {};
   return {
     ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
     id: view.peerId,
@@ -202,7 +215,10 @@ function otherPeer(peer: LocalPeer, view: PeerView): Peer {
     is_local: false,
     ...(isDown(view) ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
     state: stateOfPeer(view),
-    problems: reportedProblems(peer, view.peerId),
+    ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
+    problems,
+    // A peer that was downgraded may have left a report behind. One that has never had a fault has written none.
+    ...(hasFeature(peer.bodyOf(view.peerId), "names") && { faults: faults ?? [] }),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
   };

@@ -1,4 +1,4 @@
-import { includesScope, type PeerId, type PeerView, rfc3339FromMs, type ServiceId } from "@arctic/core";
+import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
 import { messageOf } from "../../host/log.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
@@ -6,25 +6,20 @@ import { interfaceNetworks } from "../../network/own-addresses.ts";
 import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
-import type { Report, Trace } from "../schema/report.ts";
+import { lossTo, ownFaults } from "../problems/own-faults.ts";
+import type { Report } from "../schema/report.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
 import { bodyOf, liveServices, liveState } from "./service-records.ts";
 
-export const reportHandlers: Pick<Handlers, "getReport" | "trace"> = {
+export const reportHandlers: Pick<Handlers, "getReport"> = {
   getReport: async (call) => {
     const { detail = "state" } = call.query;
-    if (detail === "texts") requireScope(call, "admin");
+    if (detail === "texts" && !ROLES.viewer.every((scope) => hasScope(call, scope)))
+      throw new Problem("FORBIDDEN", `query.detail: rules and logs need the scopes ${ROLES.viewer.join(", ")}`);
     const state = stateReport(call);
     return reply(detail === "state" ? state : { ...state, ...(await hostReport(call, detail === "texts")) });
-  },
-  trace: async (call) => {
-    const { dataplane: sync } = call.peer();
-    const trace = await askDataplane(call, (dataplane) => dataplane.trace(call.body));
-    const taking = networkEntries(sync.planned).find(({ service_id }) => service_id === trace.service_id);
-    const exit = taking && { id: taking.peer_id, name: call.peer().nameOf(taking.peer_id as PeerId) };
-    return reply({ ...trace, exit } as Trace);
   },
 };
 
@@ -40,6 +35,7 @@ function stateReport(call: Call<"getReport">): Report {
     networks: interfaceNetworks(),
     ...(peer.dataplane.uplinks === undefined ? {} : { uplinks: [...peer.dataplane.uplinks] }),
     links: linksOf(peer),
+    problems: ownFaults(peer),
     faults: includesScope(call.caller?.scopes ?? [], "services.read") ? faultsOf(peer) : [],
   };
 }
@@ -56,7 +52,7 @@ async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<
   }
 }
 
-async function askDataplane<T>(
+export async function askDataplane<T>(
   { context }: Pick<Call<"getReport">, "context">,
   ask: (dataplane: DataplaneClient) => Promise<T>,
 ): Promise<T> {
@@ -108,8 +104,7 @@ function pathTo(
   const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;
   const repair = peer.dataplane.repairTo(peerId);
-  const resent = path === undefined || path.segments_sent === 0 ? undefined : path.segments_resent / path.segments_sent;
-  const loss = repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
+  const loss = lossTo(peer, peerId);
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),
     ...(loss === undefined ? {} : { loss }),
@@ -132,7 +127,6 @@ function faultsOf(peer: LocalPeer): Report["faults"] {
   return [...ofServices, ...ofNetworks];
 }
 
-function requireScope(call: Call<"getReport">, scope: "admin"): void {
-  if (includesScope(call.caller?.scopes ?? [], scope)) return;
-  throw new Problem("FORBIDDEN", `query.detail: rules and logs need the scope ${scope}`);
+export function hasScope({ caller }: Pick<Call<"getReport">, "caller">, scope: Scope): boolean {
+  return includesScope(caller?.scopes ?? [], scope);
 }

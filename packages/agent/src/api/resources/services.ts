@@ -66,7 +66,7 @@ export const serviceHandlers: Pick<
     // The source of an ended service deletes it when it is back.
     const canAsk = call.caller?.request !== undefined && peer.node.peers.get(record.owner)?.link !== undefined;
     if (!isOwn) return isEnded && !canAsk ? reply(undefined) : relayTo(record.owner);
-    throwIfRejected(peer.feed({ type: "delete", kind: "service", id, by: authorOf(call) }));
+    throwIfRejected(peer.feed({ type: "delete", kind: "service", id, ...authorOf(call) }));
     return reply(undefined);
   },
   listRoutes: ({ peer, params, query }) => {
@@ -230,7 +230,7 @@ function isWanted(service: Service, query: Filter): boolean {
   );
 }
 
-function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = serviceStates(peer)): Service {
+export function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = serviceStates(peer)): Service {
   const body = bodyOf(record);
   return {
     id: record.id as ServiceId,

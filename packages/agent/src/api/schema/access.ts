@@ -2,6 +2,7 @@ import { MOST, readName, readPorts, readSelector } from "@arctic/core/access";
 import { interfaceAddressReader, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./fields.ts";
+import { faults } from "./health.ts";
 import { base, type Operation } from "./operation.ts";
 
 /** The name of a network, a group or a rule. */
@@ -14,9 +15,13 @@ const changed = {
   etag: z.string(),
   /** Why it is not in force, or not wholly. */
   problem: z.string().optional(),
+  /** The same by codes. */
+  faults,
 };
 
 export const networkInputSchema = z.strictObject({
+  /** Renames an existing network. */
+  name: policyName.optional(),
   /** Its addresses at its own site. `0.0.0.0/0` and `::/0` are the internet. */
   cidr,
   /** Its addresses for all other sites, if they differ. */
@@ -37,6 +42,8 @@ export function valueOfNetwork({ cidr, as, peer_ids, groups = [], masquerade = f
 
 const networkSchema = z.object({
   name: z.string(),
+  /** Present if it was renamed. The history knows it by this name. */
+  first_name: z.string().optional(),
   cidr: z.string(),
   as: z.string().optional(),
   peer_ids: z.array(peerId),
@@ -46,6 +53,8 @@ const networkSchema = z.object({
   /** Whether the answering peer reaches a gateway of it. `unknown` if no rule leads there from that peer's networks. */
   state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
   reason: z.string().optional(),
+  /** The same on every peer: whether other sites reach it, as its gateways report. Absent if no rule leads there. */
+  overall_state: z.enum(["active", "degraded", "inactive"]).optional(),
   /** Present if gateways report that they refuse it. `problem` then has their reasons. */
   refused_by: z.array(peerId).optional(),
 });

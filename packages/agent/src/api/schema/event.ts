@@ -63,6 +63,8 @@ const changeSchema = z.object({
   subject_id: z.string(),
   name: z.string(),
   action: z.enum(["created", "changed", "deleted"]),
+  /** The command that it is a step of. All steps of one command have the same `id`. */
+  batch: z.object({ id: z.string(), command: z.string() }).optional(),
   /** The change in one line. */
   summary: z.string(),
   /** The subject's settings, under the names that the API has for them. */

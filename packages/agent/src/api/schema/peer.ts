@@ -4,6 +4,7 @@ import {
   address,
   apiAccess,
   choice,
+  clientId,
   description,
   instant,
   name,
@@ -15,8 +16,9 @@ import {
   tlsFingerprint,
   yesOrNo,
 } from "./fields.ts";
+import { faults } from "./health.ts";
 import { base, type Operation } from "./operation.ts";
-import { createTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
+import { createTicketSchema, listedTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
 
 /** `server` is the primary. The field's name `entry` has nothing to do with the entry of a service. */
 const roleClaimSchema = z.object({ role: z.enum(["server", "fallback", "none"]), claimed_at: instant });
@@ -47,8 +49,12 @@ const peerSchema = z.object({
   state: peerStateSchema,
   /** Present if no member reaches the peer. One that is only `unreachable` is up, but has no line to the answering peer. */
   is_down: z.boolean().optional(),
-  /** Faults of its site, as the peer last reported them. */
+  /** Present if it is down, but its data plane still answers other peers. */
+  is_agent_down: z.boolean().optional(),
+  /** Some faults of its site as texts. `faults` has all of them. */
   problems: z.array(z.string()).optional(),
+  /** What is wrong on its host and on its paths, as the peer last reported it. */
+  faults,
   last_seen_at: instant.optional(),
   /** The client that revoked it, or `license`. */
   revoked_by: z.string().optional(),
@@ -135,6 +141,31 @@ export const peerOperations = {
     body: createTicketSchema,
     reply: ticketSchema,
     status: 201,
+  },
+  listTickets: {
+    ...base,
+    method: "GET",
+    path: "/v1/tickets",
+    access: "any_token",
+    summary: "The open tickets of the cluster: for hosts with peers.read, for clients with credentials.read",
+    reply: z.object({
+      tickets: z.array(listedTicketSchema),
+      /** These peers have more open tickets than they can tell others of. Ask them for the rest. */
+      partial_at: z.array(peerId),
+    }),
+  },
+  deleteTicket: {
+    ...base,
+    method: "DELETE",
+    path: "/v1/tickets/{id}",
+    access: "any_token",
+    effect: "write",
+    license: "exempt",
+    summary:
+      "Withdraws a ticket with its network, given peers.write or credentials.write; relayed to the peer that issued it",
+    params: z.strictObject({ id: z.union([peerId, clientId]) }),
+    reply: undefined,
+    status: 204,
   },
   redeemTicket: {
     ...base,

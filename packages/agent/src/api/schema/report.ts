@@ -2,7 +2,7 @@ import { readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts";
 import { choice, instant, integer, peerId, readBy, serviceId } from "./fields.ts";
-import { checkSchema } from "./health.ts";
+import { checkSchema, faults } from "./health.ts";
 import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { serviceStateSchema } from "./service.ts";
@@ -10,7 +10,7 @@ import { serviceStateSchema } from "./service.ts";
 const count = z.int().min(0);
 const address = readBy(readHost, z.union([z.ipv4(), z.ipv6()]));
 
-/** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs `admin`. */
+/** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs all read scopes. */
 const reportQuery = z.strictObject({ detail: choice(["state", "host", "texts"]).optional() });
 
 /** One of the links that a host's data plane uses side by side. */
@@ -69,6 +69,8 @@ const reportSchema = z.object({
   faults: z.array(
     z.object({ service_id: serviceId, name: z.string(), state: serviceStateSchema, reason: z.string().optional() }),
   ),
+  /** What is wrong on this host and on its paths, with the notes that it does not gossip. */
+  problems: faults,
   /** Problems that block services on this host, and their remedies. Absent with `state`, or without a data plane. */
   findings: z.array(z.object({ part: z.string(), text: z.string() })).optional(),
   texts: z.array(z.object({ name: z.string(), text: z.string() })).optional(),
@@ -136,9 +138,10 @@ export const reportOperations = {
     isAboutItself: true,
     method: "POST",
     path: "/v1/trace",
-    access: "services.write",
+    access: "any_token",
     license: "exempt",
-    summary: "Follows a connection over the answering peer, and tries each hop for real",
+    summary:
+      "Follows a connection over the answering peer, and tries each hop; needs access.read, services.read or services.write",
     body: traceRequestSchema,
     reply: traceSchema,
   },

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { address, bytes32, clusterId, instant, licenseRoot, name, peerId, tlsFingerprint } from "./fields.ts";
+import { address, bytes32, clientId, clusterId, instant, licenseRoot, name, peerId, tlsFingerprint } from "./fields.ts";
 
 const license = z.record(z.string(), z.unknown());
 const records = z.array(z.record(z.string(), z.unknown())).max(1024);
@@ -22,6 +22,21 @@ export const ticketSchema = z.object({
   license_root: licenseRoot,
 });
 export type TicketTerms = z.infer<typeof ticketSchema>;
+
+/** An open ticket, without anything that would redeem it. */
+export const listedTicketSchema = z.object({
+  /** The id that the new peer or client will have. */
+  id: z.string(),
+  type: z.enum(["peer", "client"]),
+  /** Of a client. */
+  name: z.string().optional(),
+  scopes: z.array(z.string()).optional(),
+  created_by: clientId,
+  /** The peer that keeps it. */
+  issued_by: peerId,
+  expires_at: instant,
+});
+export type ListedTicket = z.infer<typeof listedTicketSchema>;
 
 export const redeemSchema = z.strictObject({
   /** Derived from the ticket's secret. */

@@ -110,7 +110,7 @@ function licensePath(compose: Compose, file: string, given: string | undefined):
   if (compose.license === undefined) {
     throw usageFailure(
       `${file} names no license, and a bootstrap needs one.`,
-      "Add --license-file FILE. Nothing was changed.",
+      "Add --license-file FILE. Without a license, first form the cluster with arctic init, arctic peers invite and arctic join. Nothing was changed.",
     );
   }
   return isAbsolute(compose.license) ? compose.license : join(dirname(file), compose.license);

@@ -1,15 +1,17 @@
 import * as Flags from "@oclif/core/flags";
-import { observeAccess } from "../../compose/access-plan.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
+import { readWholeCluster, unlessUnavailable } from "../../history/configuration.ts";
 import { writeNew } from "../../host/files.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { say } from "../../view/output.ts";
+import { oneLine } from "../../view/table.ts";
 
 export default class ComposeExport extends ClusterCommand {
   static override summary = "Write a compose file for the running cluster.";
   static override description =
-    "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out.";
+    "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out. Whatever a file cannot hold is named on stderr.";
   static override examples = [
     "arctic compose export > cluster.yaml",
     "arctic compose export --license-file license.json --out cluster.yaml",
@@ -27,8 +29,17 @@ export default class ComposeExport extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeExport);
     const { client } = await this.connect(flags);
-    const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-    const value = composeFrom(peers, services, flags["license-file"], await observeAccess(client));
+    const [cluster, clients] = await Promise.all([
+      readWholeCluster(client),
+      unlessUnavailable(client.allCredentials()),
+    ]);
+    const leaveOut = (what: string) => say(oneLine(`Not in the file: ${what}.`));
+    const value = composeFrom(cluster.peers, cluster.services, flags["license-file"], cluster, leaveOut);
+    for (const { name, approval } of cluster.access?.requires_approval ? cluster.services : [])
+      if (approval === "missing") leaveOut(`that the service ${name} is not approved. Applying the file approves it`);
+    const others = clients?.filter(({ is_shared }) => !is_shared).map(({ name, client_id }) => name ?? client_id);
+    if (others?.length !== 0)
+      leaveOut(`the logins${others ? ` ${others.join(", ")}` : ""}. A new cluster needs new ones`);
     const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
     if (flags.out === undefined) process.stdout.write(text);
     else writeNew(flags.out, text, 0o644, "the compose file");

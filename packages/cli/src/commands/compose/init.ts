@@ -25,32 +25,30 @@ export default class ComposeInit extends BaseCommand {
 export const TEMPLATE = `# A cluster in one file. Check it with arctic compose validate, apply it with arctic compose apply.
 version: v1
 
-# Path of the license, relative to this file. To create one: arctic license keygen, then arctic license issue.
+# Only for hosts that arctic init and arctic join have not joined yet: the path of a license, relative to this file.
 license: license.json
 
-# All hosts that run an agent. The first one creates the cluster.
+# All hosts that run an agent.
 peers:
   - name: alpha
-    address: 10.0.0.1:8080
+    address: 203.0.113.1:8080
   - name: beta
-    address: 10.0.0.2:8080
+    address: 203.0.113.2:8080
 
-services:
-  # Carries traffic for beta's LAN from alpha to beta.
-  - name: beta-lan
-    source_peer: alpha
-    target_peer: beta
-    routes:
-      - priority: 0
-        dest_cidr: 192.168.2.0/24
-  # A service with its own address in alpha's LAN. The destination sees the client's address.
-  # - name: web
-  #   source_peer: alpha
-  #   target_peer: beta
-  #   fully_transparent: true
-  #   interface:
-  #     enabled: true
-  #     ipv4: 10.0.0.9/24
-  #   qos:
-  #     bandwidth_limit_mbps: 100
+# The LANs, each behind its gateway.
+networks:
+  - name: hq
+    cidr: 192.168.1.0/24
+    peer: alpha
+  - name: branch
+    cidr: 192.168.2.0/24
+    peer: beta
+    groups: [ branches ]
+
+# Nothing passes unless a rule allows it.
+access:
+  - name: web
+    from: [ branches ]
+    to: [ hq ]
+    ports: [ tcp/443, icmp ]
 `;

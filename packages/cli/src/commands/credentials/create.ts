@@ -1,5 +1,5 @@
 import * as Flags from "@oclif/core/flags";
-import { scopesFlag, scopesFrom } from "../../flags/scopes-flag.ts";
+import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
 import { scopesText } from "../../view/credentials.ts";
@@ -16,7 +16,7 @@ export default class CredentialsCreate extends ClusterCommand {
   ];
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the client, which the history shows." }),
-    scopes: scopesFlag,
+    ...scopeFlags,
   };
 
   async run(): Promise<void> {

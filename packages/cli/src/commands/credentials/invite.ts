@@ -1,5 +1,5 @@
 import * as Flags from "@oclif/core/flags";
-import { scopesFlag, scopesFrom } from "../../flags/scopes-flag.ts";
+import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
 
@@ -9,12 +9,12 @@ export default class CredentialsInvite extends ClusterCommand {
     "Run arctic login with the ticket on the other machine. It must be able to reach the answering peer, and gets a client " +
     "of its own, which the history shows under this name. The ticket works once, within one hour. Keep it secret until then.";
   static override examples = [
-    "arctic credentials invite --name bob",
+    "arctic credentials invite --name bob --role operator",
     "arctic credentials invite --name pipeline --scopes peers.read,services.read,services.write",
   ];
   static override flags = {
     name: Flags.string({ required: true, helpValue: "NAME", summary: "Name of the person or machine." }),
-    scopes: scopesFlag,
+    ...scopeFlags,
   };
 
   async run(): Promise<void> {

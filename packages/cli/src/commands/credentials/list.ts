@@ -1,10 +1,11 @@
 import * as Flags from "@oclif/core/flags";
 import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { openTickets, ticketsTable } from "../../ticket/open-tickets.ts";
 import { credentialsTable } from "../../view/credentials.ts";
 
 export default class CredentialsList extends ClusterCommand {
-  static override summary = "List the clients of the cluster.";
+  static override summary = "List the clients of the cluster, and the open tickets for new ones.";
   static override description = "An asterisk marks the client that you use. Secrets are never shown.";
   static override examples = ["arctic credentials list", "arctic credentials list --all --json"];
   static override flags = { all: Flags.boolean({ summary: "Include revoked clients." }), ...watchFlags };
@@ -14,7 +15,8 @@ export default class CredentialsList extends ClusterCommand {
     const { client } = await this.connect(flags);
     await watch(flags, async () => {
       const credentials = await client.allCredentials(flags.all ? { include_revoked: "true" } : {});
-      this.print(flags, { credentials }, () => credentialsTable(credentials));
+      const tickets = await openTickets(client, "client");
+      this.print(flags, { credentials, tickets }, () => credentialsTable(credentials) + ticketsTable(tickets));
     });
   }
 }

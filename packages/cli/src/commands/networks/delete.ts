@@ -1,5 +1,6 @@
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { warnOfEffects } from "../../access/preview.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
@@ -15,7 +16,9 @@ export default class NetworksDelete extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NetworksDelete);
     const { client } = await this.connect(flags);
-    const { name, cidr, etag } = pickNamed("network", await client.allNetworks(), args.network);
+    const [networks, rules] = await Promise.all([client.allNetworks(), client.allRules()]);
+    const { name, cidr, etag } = pickNamed("network", networks, args.network);
+    warnOfEffects({ networks, rules }, name, undefined);
     await confirm(`Delete the network ${name} (${cidr})?`, flags);
     await client.ifMatch(etag).deleteNetwork(name);
     this.print(flags, { deleted: name }, () => `Deleted the network ${name}.`);

@@ -1,6 +1,8 @@
+import type { Network } from "@arctic/agent/client";
 import * as Args from "@oclif/core/args";
 import { inputOf, pickNamed } from "../../access/changes.ts";
-import { cidrFlag, gatewayFlag, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
+import { cidrFlag, gatewayFlag, nameFlag, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
+import { warnOfEffects } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -8,15 +10,17 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 export default class NetworksUpdate extends ClusterCommand {
   static override summary = "Change a network.";
   static override description =
-    '--peer and --group replace the whole list. --group "" takes the network out of all groups, and --as with its own CIDR ends its mapping.';
+    '--peer and --group replace the whole list. --group "" takes the network out of all groups, and --as with its own CIDR ends its mapping. With --name, its rules follow and no connection ends.';
   static override examples = [
     "arctic networks update hq --peer paris,paris-2",
     "arctic networks update lyon --masquerade",
+    "arctic networks update hq --name office",
   ];
   static override args = {
     network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
   };
   static override flags = {
+    name: nameFlag({ helpValue: "NAME", summary: "New name of the network." }),
     cidr: cidrFlag({ helpValue: "CIDR", summary: "The addresses of the LAN." }),
     peer: gatewayFlag(false),
     ...networkFlags(),
@@ -26,13 +30,21 @@ export default class NetworksUpdate extends ClusterCommand {
     const { args, flags: given } = await this.parse(NetworksUpdate);
     const flags = { ...given, peer: undefined };
     const { client } = await this.connect(flags);
-    const [peers, networks] = await Promise.all([client.allPeers(), client.allNetworks()]);
+    const [peers, networks, rules] = await Promise.all([client.allPeers(), client.allNetworks(), client.allRules()]);
     const before = pickNamed("network", networks, args.network);
-    const fields = { ...networkFieldsFrom(given, peers), ...(flags.cidr === undefined ? {} : { cidr: flags.cidr }) };
+    const fields = {
+      ...networkFieldsFrom(given, peers),
+      ...(flags.cidr && { cidr: flags.cidr }),
+      ...(flags.name && { name: flags.name }),
+    };
     if (Object.keys(fields).length === 0)
-      throw usageFailure("there is nothing to change.", "Add --cidr, --peer, --group, --as or --masquerade.");
+      throw usageFailure("there is nothing to change.", "Add --name, --cidr, --peer, --group, --as or --masquerade.");
+    warnOfEffects({ networks, rules }, before.name, { ...before, ...fields } as Network);
     const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOf(before), ...fields });
     await warnOfOutdated(client);
-    this.print(flags, network, () => `The network ${network.name} is ${networkText(network, peers)}.`);
+    this.print(flags, network, () => {
+      const first = flags.name && network.first_name ? `, first named ${network.first_name},` : "";
+      return `The network ${network.name}${first} is ${networkText(network, peers)}.`;
+    });
   }
 }

@@ -1,13 +1,17 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { oldPeersDeleteFlags } from "../../flags/deprecated.ts";
+import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer } from "../../session/pick.ts";
+import { pickPeer, withName } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
+import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
+import { say } from "../../view/output.ts";
+import { oneLine } from "../../view/table.ts";
 
 export default class PeersDelete extends ClusterCommand {
-  static override summary = "Revoke a peer on all other peers, permanently.";
+  static override summary = "Revoke a peer permanently, or withdraw its ticket.";
   static override description =
     "Closes its connections, ends its services and blocks its id. The host can only come back as a new peer. All peers see the reason, " +
     "and so does the revoked one. To let a peer leave by itself, use arctic peers remove-self.";
@@ -26,8 +30,19 @@ export default class PeersDelete extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersDelete);
     const session = await this.connect(flags);
-    const peer = pickPeer(await session.client.allPeers(), args.peer);
+    const { client } = session;
+    const peers = await client.allPeers();
+    const isPeer = peers.some(({ id }) => id === args.peer) || withName(peers, args.peer).length > 0;
+    const ticket = isPeer ? undefined : findTicket(await openTickets(client, "peer"), args.peer);
+    if (ticket !== undefined) {
+      const { value, text } = await withdraw(client, ticket, flags);
+      return this.print(flags, value, () => oneLine(text));
+    }
+    const peer = pickPeer(peers, args.peer);
     const name = `${peer.name} (${peer.id})`;
+    for (const network of (await unlessUnavailable(client.allNetworks())) ?? [])
+      if (network.peer_ids.includes(peer.id))
+        say(`Warning: the network ${network.name} loses ${network.peer_ids.length > 1 ? "a" : "its only"} gateway.`);
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     const revoked = await session.client.deletePeer(peer.id, flags.reason);
     savePeers(session, await session.client.allPeers());

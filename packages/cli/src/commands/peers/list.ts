@@ -5,6 +5,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { cacheNames } from "../../session/name-cache.ts";
 import { isEnded } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
+import { openTickets, ticketsTable } from "../../ticket/open-tickets.ts";
 import { peersTable } from "../../view/peers.ts";
 
 export default class PeersList extends ClusterCommand {
@@ -14,7 +15,7 @@ export default class PeersList extends ClusterCommand {
   static override flags = {
     local: Flags.boolean({ summary: "Show only the peer that answers.", exclusive: ["remote"] }),
     remote: Flags.boolean({ summary: "Show only the other peers." }),
-    all: Flags.boolean({ summary: "Include peers that left or were revoked." }),
+    all: Flags.boolean({ summary: "Include open tickets, and peers that left or were revoked." }),
     ...watchFlags,
   };
 
@@ -29,7 +30,12 @@ export default class PeersList extends ClusterCommand {
         (peer) => (!flags.local || peer.is_local) && (!flags.remote || !peer.is_local) && (flags.all || !isEnded(peer)),
       );
       const named = peers.some(isEnded) ? await withFormerNames(session.client, peers) : peers;
-      this.print(flags, { peers }, (paint) => peersTable(named, Date.now(), paint));
+      const tickets = flags.all && !flags.local ? await openTickets(session.client, "peer") : undefined;
+      this.print(
+        flags,
+        { peers, tickets },
+        (paint) => peersTable(named, Date.now(), paint) + ticketsTable(tickets ?? []),
+      );
     });
   }
 }

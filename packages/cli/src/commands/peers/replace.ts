@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, ConnectionError, type Peer } from "@arctic/agent/client";
+import { type Configuration, reasonForReplacing } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { type Configuration, readConfiguration, readHistory, reasonForReplacing } from "../../history/configuration.ts";
+import { readConfiguration, readHistory } from "../../history/configuration.ts";
 import { type Legacy, legaciesIn, legacyOfMember, replacementPlan } from "../../history/replacement-plan.ts";
 import { carryOut } from "../../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";

@@ -6,7 +6,7 @@ import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 const report = { name: "alpha", checks: [], links: [] } as unknown as Report;
 const alpha = samplePeer("alpha", { is_local: true });
 const overview = (more: Partial<Answers>) =>
-  overviewOf({ report, peers: [alpha], services: [], networks: [], now: 0, ...more });
+  overviewOf({ report, peers: [alpha], services: [], networks: [], rules: [], ...more });
 
 test("a dead site is one problem, however many services it has, and comes before warnings", () => {
   const { problems, sites } = overview({
@@ -17,7 +17,7 @@ test("a dead site is one problem, however many services it has, and comes before
     ],
     services: ["x", "y"].map((name) => sampleService(name, { state: "inactive", reason: name })),
   });
-  expect(problems).toEqual([
+  expect(problems).toMatchObject([
     { severity: "failing", text: "beta is down. It affects 2 services. If it is lost: arctic peers replace beta" },
     { severity: "warning", text: "gamma: the backup line is down" },
   ]);

@@ -76,4 +76,6 @@ export type DialId = string;
 export interface Authored {
   /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
   readonly by?: string | undefined;
+  /** Names the command that the change is a step of. It is signed like `by`. */
+  readonly batch?: string | undefined;
 }

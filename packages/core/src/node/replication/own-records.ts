@@ -17,6 +17,7 @@ import {
   versionAt,
 } from "../../registry/record.ts";
 import { isAhead, isDurable, isExpired, renewAt } from "../../registry/retention.ts";
+import type { Authored } from "../contract/input.ts";
 import { checkLicensed, checkServiceLimit } from "../membership/licensing.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Apply } from "./apply.ts";
@@ -57,7 +58,7 @@ export class OwnRecords {
     return this.#writesFrom === 0 ? 0 : this.#state.wallTimeOf(this.#writesFrom);
   }
 
-  write(kind: string, id: string, body: JsonObject, by?: string): Result<SignedRecord> {
+  write(kind: string, id: string, body: JsonObject, { by, batch }: Authored = {}): Result<SignedRecord> {
     const { kinds, registry, self, cluster } = this.#state;
     const definition = kinds.get(kind);
     if (definition === undefined) return err("write_refused", `${kind} is not a known kind of record`);
@@ -77,12 +78,12 @@ export class OwnRecords {
       return err("record_quota", `${kind}: ${definition.limitPerOwner}`);
     const quota = kind === "service" && held === undefined ? checkServiceLimit(this.#state) : ok(undefined);
     if (!quota.ok) return quota;
-    const issued = this.#issue(kind, id, { body: content, ...(by && { by }) });
+    const issued = this.#issue(kind, id, { body: content, ...(by && { by }), ...(batch && { batch }) });
     if (issued.ok) this.#written.add(recordKey(issued.value));
     return issued;
   }
 
-  delete(kind: string, id: string, by?: string): Result<SignedRecord> {
+  delete(kind: string, id: string, { by, batch }: Authored = {}): Result<SignedRecord> {
     const { kinds, registry, self } = this.#state;
     const open = this.#checkOpen(kind);
     if (!open.ok) return open;
@@ -93,7 +94,7 @@ export class OwnRecords {
     const limit = limitOf(kinds.get(kind) ?? this.#state.unknownKinds, true);
     if (registry.countOf(kind, self, true) >= limit)
       return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
-    return this.#issue(kind, id, { deleted: true, ...(by && { by }) });
+    return this.#issue(kind, id, { deleted: true, ...(by && { by }), ...(batch && { batch }) });
   }
 
   /** The peer's own live `peer` record. */

@@ -18,6 +18,8 @@ import {
 /** One direction of an entry. `port` is that of the destination. */
 export interface Tuple extends Traffic {
   readonly sourcePort: number | undefined;
+  /** The identifier of an ICMP echo. */
+  readonly echoId?: number | undefined;
 }
 
 export interface TrackedFlow {
@@ -39,7 +41,7 @@ const IPCTNL_MSG_CT_GET = (1 << 8) | 1;
 const IPCTNL_MSG_CT_DELETE = (1 << 8) | 2;
 const CTA = { original: 1, reply: 2, status: 3, mark: 8, zone: 18, labels: 22 } as const;
 const CTA_TUPLE = { ip: 1, protocol: 2, zone: 3 } as const;
-const CTA_PROTO = { number: 1, sourcePort: 2, port: 3 } as const;
+const CTA_PROTO = { number: 1, sourcePort: 2, port: 3, icmpId: 4, icmpv6Id: 7 } as const;
 const IPS_EXPECTED = 1;
 const IPS_SEEN_REPLY = 2;
 const NFGENMSG_BYTES = 4;
@@ -89,7 +91,8 @@ function tupleFrom(parts: ReadonlyMap<number, Buffer>): Tuple | undefined {
   const protocol = fields.get(CTA_PROTO.number)?.readUInt8();
   if (source === undefined || destination === undefined || protocol === undefined) return undefined;
   const [sourcePort, port] = [CTA_PROTO.sourcePort, CTA_PROTO.port].map((type) => fields.get(type)?.readUInt16BE());
-  return { source, destination, protocol, sourcePort, port };
+  const echoId = (fields.get(CTA_PROTO.icmpId) ?? fields.get(CTA_PROTO.icmpv6Id))?.readUInt16BE();
+  return { source, destination, protocol, sourcePort, port, echoId };
 }
 
 const valuesIn = (bytes: Buffer = Buffer.alloc(0)): ReadonlyMap<number, Buffer> =>

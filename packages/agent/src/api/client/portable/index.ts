@@ -1,5 +1,24 @@
 /** The parts of the client that need nothing of Node, and so also run in a browser. The command and the dashboard share them. */
 
+export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
+export {
+  type Configuration,
+  configurationOf,
+  isEnded,
+  peersIn,
+  reasonForReplacing,
+  type Subject,
+  successorOf,
+  withPeersMapped,
+} from "../../../history/configuration.ts";
+export type { Settings } from "../../../history/describe.ts";
+export { rollbackPlan } from "../../../history/rollback-plan.ts";
+export { inOrder, type Plan, requestOf, type Step, stepText } from "../../../history/steps.ts";
+export { CATALOG } from "../../../problems/catalog.ts";
+export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
+export type { ClusterProblem } from "../../../problems/problem.ts";
+export { accessOf, type Preview, previewOf } from "./preview.ts";
+export { isUnknownField } from "./refusals.ts";
 export {
   clientSecretOf,
   hostTagOf,
@@ -12,4 +31,4 @@ export {
   type Ticket,
   ticketText,
 } from "./ticket.ts";
-export { entryFor, joinHops, traceBothEnds } from "./trace.ts";
+export { deadGatewayHop, entryFor, gatewayFor, joinHops, traceBothEnds } from "./trace.ts";

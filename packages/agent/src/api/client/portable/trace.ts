@@ -1,5 +1,6 @@
 import type { PeerId, ServiceId } from "@arctic/core";
 import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import type { Network } from "../../schema/access.ts";
 import type { Peer } from "../../schema/peer.ts";
 import type { Hop, Trace, TraceRequest } from "../../schema/report.ts";
 
@@ -24,6 +25,29 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
     ],
   );
   return { ...near, hops: joinHops(near.hops, far) };
+}
+
+/** The gateway that a client uses: the first of its network that is up, or else a dead one. `undefined` if it is in no network. */
+export function gatewayFor(source: string, networks: readonly Network[], peers: readonly Peer[]): Peer | undefined {
+  const lans = networks.filter(({ cidr }) => !cidr.endsWith("/0"));
+  const gateways = lans.flatMap(({ peer_ids, refused_by = [], cidr, as }) => {
+    const own = peer_ids.flatMap((id) => peers.find((peer) => peer.id === id) ?? []);
+    const peer = own.find(({ id, is_down }) => is_down !== true && !refused_by.includes(id)) ?? own[0];
+    return peer === undefined ? [] : { peer, cidr, as };
+  });
+  const by = (field: "as" | "cidr") =>
+    entryFor(
+      source,
+      gateways.map((one) => ({ peer: one.peer, cidrs: [one[field] ?? one.cidr] })),
+    );
+  return by("as") ?? by("cidr");
+}
+
+/** The only hop of a trace whose entry is down. */
+export function deadGatewayHop({ name, is_agent_down }: Peer): Hop {
+  return is_agent_down
+    ? { name: "entry", status: "unknown", text: `not tested: the agent of the client's gateway ${name} is down` }
+    : { name: "entry", status: "failing", text: `the client's gateway ${name} is down: see arctic status` };
 }
 
 /** The peer that a client's address belongs to: the one with the narrowest network around it. */

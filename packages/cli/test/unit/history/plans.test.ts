@@ -1,10 +1,17 @@
 import type { Change, Peer } from "@arctic/agent/client";
+import {
+  changesSince,
+  entriesOf,
+  type Plan,
+  reasonForReplacing,
+  rollbackPlan,
+  type Settings,
+  type Subject,
+  stepText,
+} from "@arctic/agent/client/portable";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { reasonForReplacing, type Settings, type Subject } from "../../../src/history/configuration.ts";
 import { legaciesIn, replacementPlan } from "../../../src/history/replacement-plan.ts";
-import { rollbackPlan } from "../../../src/history/rollback-plan.ts";
-import { type Plan, stepText } from "../../../src/history/steps.ts";
 import { peerId, samplePeer } from "../../support/samples.ts";
 
 const [alpha, beta] = [samplePeer("alpha"), samplePeer("beta")];
@@ -118,4 +125,18 @@ test("a replacement that is run again makes only the missing steps, and approves
   const plan = replacementPlan(legacy as NonNullable<typeof legacy>, heir.id, { subjects, peers });
   expect(texts(plan, peers)).toEqual(["change network hq", "create service two"]);
   expect(plan.steps[0]?.wanted?.peer_ids).toEqual([heir.id, beta.id]);
+});
+
+test("a rollback never undoes a part of a command, also if two commands ran at once", () => {
+  fc.assert(
+    fc.property(fc.array(fc.nat(4), { minLength: 1 }), fc.nat(), (commands, pick) => {
+      const changes = commands.map(
+        (id, at) => ({ id: `step ${at}`, batch: { id: `${id}`, command: "apply" } }) as Change,
+      );
+      const entries = entriesOf(changes);
+      const undone = changesSince(changes, entries[pick % entries.length] as (typeof entries)[number]);
+      expect(undone.length).toBeGreaterThan(0);
+      for (const { steps } of entries) expect(new Set(steps.map((step) => undone.includes(step))).size).toBe(1);
+    }),
+  );
 });

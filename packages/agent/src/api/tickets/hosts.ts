@@ -10,8 +10,9 @@ import {
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../state/tickets.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
+import { type Call, type Handlers, reply } from "../resources/context.ts";
 import type { TicketTerms } from "../schema/ticket.ts";
-import { type Call, type Handlers, reply } from "./context.ts";
+import { isInviterValid } from "./open-tickets.ts";
 
 /**
  * An operator admits a peer that does not exist yet. The host that redeems the ticket becomes that peer: its key needs
@@ -64,12 +65,15 @@ export function ticketTerms(
   };
 }
 
-function openTicketFor({ context, body }: Call<"redeemTicket">): OpenTicket {
+function openTicketFor({ context, body, peer }: Call<"redeemTicket">): OpenTicket {
   const { clock, crypto, tickets } = context;
   const hash = crypto.sha256(bytesFromBase64url(body.proof) ?? new Uint8Array());
   const ticket = tickets.find(base64urlFromBytes(hash), clock.now());
-  if (ticket === undefined)
-    throw new Problem("NOT_FOUND", "this ticket is not valid: it was used, or it is more than an hour old");
+  if (ticket === undefined || !isInviterValid(peer(), ticket.admission, clock.now()))
+    throw new Problem(
+      "NOT_FOUND",
+      "this ticket is not valid: it was used or withdrawn, or it is more than an hour old",
+    );
   if (ticket.host === undefined || ticket.host === body.host) return ticket;
   throw new Problem("CONFLICT", "another host has used this ticket", { peer_id: ticket.peer_id });
 }

@@ -1,22 +1,17 @@
 /** Which access a change of networks and rules opens and closes. */
-import {
-  type Access,
-  contains,
-  formatPorts,
-  isCarried,
-  joinPorts,
-  type Match,
-  type PortRange,
-  type Selection,
-} from "@arctic/core/access";
-import { type Cidr, formatCidr } from "@arctic/core/cidr";
+import { groupBy } from "../base/collections.ts";
+import { type Cidr, formatCidr } from "../encoding/cidr.ts";
+import { type Access, isCarried, type Selection } from "./access.ts";
+import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
 
+/** The access that a change opens and closes, one line for each pair of networks. */
 export interface AccessDifference {
   /** Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. */
   readonly opens: readonly string[];
   readonly closes: readonly string[];
 }
 
+/** Compares two states of networks and rules. Pure. */
 export function accessDifference(before: Access, after: Access): AccessDifference {
   const [was, is] = [grantsOf(before), grantsOf(after)];
   return { opens: beyond(is, was), closes: beyond(was, is) };
@@ -55,8 +50,8 @@ function grantsOf({ rules }: Access): Grant[] {
 
 /** The lines for what `grants` allow and `others` do not. */
 function beyond(grants: readonly Grant[], others: readonly Grant[]): string[] {
-  const othersByPair = Map.groupBy(others, ({ pair }) => pair);
-  const byEnds = Map.groupBy(grants, ({ pair, source, destination }) => {
+  const othersByPair = groupBy(others, ({ pair }) => pair);
+  const byEnds = groupBy(grants, ({ pair, source, destination }) => {
     const [from, to] = pair.split(" ");
     return `${from} (${formatCidr(source)}) → ${to} (${formatCidr(destination)})`;
   });

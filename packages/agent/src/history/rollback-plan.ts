@@ -1,13 +1,6 @@
-import type { Change } from "@arctic/agent/client";
-import { isEnded } from "../session/pick.ts";
-import {
-  type Configuration,
-  peersIn,
-  type Settings,
-  type Subject,
-  successorOf,
-  withPeersMapped,
-} from "./configuration.ts";
+import type { Change } from "../api/schema/event.ts";
+import { type Configuration, isEnded, peersIn, type Subject, successorOf, withPeersMapped } from "./configuration.ts";
+import type { Settings } from "./describe.ts";
 import { inOrder, type Plan, type Step } from "./steps.ts";
 
 /**

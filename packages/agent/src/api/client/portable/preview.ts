@@ -1,0 +1,50 @@
+import {
+  Access,
+  type AccessDifference,
+  accessDifference,
+  type Network as NetworkValue,
+  type Rule as RuleValue,
+  withNames,
+} from "@arctic/core/access";
+import type { Network, Rule } from "../../schema/access.ts";
+
+/** A change of one network or rule. What is replaced without a successor is deleted. */
+interface Edit {
+  readonly replacedNetwork?: string | undefined;
+  readonly network?: NetworkValue | undefined;
+  readonly replacedRule?: string | undefined;
+  readonly rule?: RuleValue | undefined;
+}
+
+export interface Preview extends AccessDifference {
+  /** A sentence for each rule that would lose its effect. */
+  readonly broken: readonly string[];
+}
+
+/** The networks and rules in force. Of two networks that overlap, that is the older one. */
+export function accessOf(networks: readonly Network[], rules: readonly RuleValue[]): Access {
+  return new Access(
+    networks.toSorted((a, b) => a.changed_at.localeCompare(b.changed_at)),
+    rules,
+  );
+}
+
+/** What a change would open, close and break. A new name changes nothing. Pure. */
+export function previewOf(
+  now: { readonly networks: readonly Network[]; readonly rules: readonly Rule[] },
+  edit: Edit,
+): Preview {
+  const { replacedNetwork, network, replacedRule, rule } = edit;
+  const names = new Map(replacedNetwork && network ? [[replacedNetwork, network.name]] : []);
+  const renamed = now.networks.map((one) => ({ ...one, name: names.get(one.name) ?? one.name }));
+  const rules = now.rules.map((one) => withNames(one, names));
+  const kept = rules.filter(({ name }) => name !== replacedRule);
+  const before = accessOf(renamed, rules);
+  const others = before.networks.filter(({ name }) => name !== (network?.name ?? replacedNetwork));
+  const after = new Access([...others, ...(network ? [network] : [])], [...kept, ...(rule ? [rule] : [])]);
+  const broken = kept.flatMap((one) => {
+    const [flaw] = (before.flawOfRule(one) === undefined && after.flawOfRule(one)) || [];
+    return flaw === undefined ? [] : `the rule ${one.name} then ${flaw}`;
+  });
+  return { ...accessDifference(before, after), broken };
+}

@@ -1,0 +1,133 @@
+/** What is wrong on this host. The peer gossips it, and its readiness checks say the same. */
+import { type PeerId, rfc3339FromMs } from "@arctic/core";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isDown } from "../../peer/state-report.ts";
+import { fault, type ProblemKind } from "../../problems/catalog.ts";
+import type { Fault } from "../schema/health.ts";
+
+const SKEW_NOTABLE_MS = 60_000;
+/** A report names the highest of these that a line's loss exceeds, so that it seldom changes. TCP slows down beyond the last. */
+const LOSS_PERCENTS = [20, 10, 5, 2];
+/** A few segments say nothing about a line. */
+const LEAST_SEGMENTS = 200;
+
+/** The faults behind each readiness check. */
+export function faultsByCheck(
+  peer: LocalPeer,
+): Record<"storage" | "identity" | "license" | "peers" | "clock" | "records", Fault[]> {
+  const { equivocations, otherLicenseHashes, license } = peer.node.cluster;
+  const members = peer.otherMembers().length + 1;
+  const ifAny = (count: number, code: ProblemKind) => (count > 0 ? [fault(code, { count: String(count) })] : []);
+  const licenseCode = LICENSE_CODES[peer.licenseState];
+  return {
+    storage: storage(peer),
+    identity: identity(peer),
+    license: licenseCode === undefined ? [] : [fault(licenseCode, { at: license.expires_at })],
+    peers:
+      members > license.max_nodes
+        ? [fault("license_exceeded", { count: `${members}`, most: `${license.max_nodes}` })]
+        : [],
+    clock: clock(peer),
+    records: [
+      ...ifAny(equivocations.count, "records_conflict"),
+      ...ifAny(otherLicenseHashes.length, "licenses_differ"),
+    ],
+  };
+}
+
+/** All faults of this host, and those of its paths to peers that are up. */
+export function ownFaults(peer: LocalPeer): Fault[] {
+  return [...Object.values(faultsByCheck(peer)).flat(), ...dataplane(peer), ...uplinks(peer), ...lossyLines(peer)];
+}
+
+const LICENSE_CODES = {
+  valid: undefined,
+  warning: "license_expires",
+  grace: "license_in_grace",
+  read_only: "license_read_only",
+  suspended: "license_suspended",
+} as const;
+
+function storage(peer: LocalPeer): Fault[] {
+  if (peer.storageError !== undefined) return [fault("storage_failed", { detail: peer.storageError.message })];
+  const invalid = peer.invalidRecords();
+  return invalid.slice(0, 1).map((example) => fault("storage_damaged", { count: String(invalid.length), example }));
+}
+
+function identity({ node, duplicateSeenAt, isCloned }: LocalPeer): Fault[] {
+  const { standing, ending } = node.cluster;
+  if (standing === "left") return [fault("peer_left")];
+  if (standing === "revoked") return [fault("peer_revoked", { by: `${ending?.by}`, reason: `${ending?.reason}` })];
+  if (standing === "unknown") return [fault("peer_not_admitted")];
+  return duplicateSeenAt !== undefined && isCloned
+    ? [fault("peer_cloned", { at: rfc3339FromMs(duplicateSeenAt) })]
+    : [];
+}
+
+/** The neighbours whose clocks differ from this host's, as a text, and whether they are the majority. */
+export function skewedClocks(peer: LocalPeer): { readonly peers: string; readonly areMost: boolean } | undefined {
+  const skews = peer.node.peers
+    .list()
+    .flatMap(({ peerId, skewMs }) => (skewMs === undefined ? [] : [{ peerId, skewMs }]));
+  const off = skews.filter(({ skewMs }) => Math.abs(skewMs) > SKEW_NOTABLE_MS);
+  const peers = off.map(({ peerId, skewMs }) => `${peer.nameOf(peerId) || peerId} by ${minutes(skewMs)}`).join(", ");
+  return off.length === 0 ? undefined : { peers, areMost: off.length * 2 > skews.length };
+}
+
+/** If this host's clock differs from most neighbours, it is wrong. If it differs from a few, those report theirs. */
+function clock(peer: LocalPeer): Fault[] {
+  const [skewed, { clockSkewMs }] = [skewedClocks(peer), peer.node.cluster];
+  if (skewed !== undefined) return skewed.areMost ? [fault("clock_wrong", { peers: skewed.peers })] : [];
+  return clockSkewMs === undefined ? [] : [fault("clock_fell_back", { by: minutes(-clockSkewMs) })];
+}
+
+function minutes(skewMs: number): string {
+  return `${skewMs < 0 ? "-" : "+"}${Math.round(Math.abs(skewMs) / 60_000)} min`;
+}
+
+/** Several faults of one kind count as one, because a hub may have hundreds. Each path keeps its own. */
+function dataplane(peer: LocalPeer): Fault[] {
+  const { status, faults } = peer.dataplane;
+  // The record of a host that never had a data plane says so already.
+  if (status.type === "absent")
+    return peer.ownBody()?.pegasus ? [fault("dataplane_down", { detail: status.reason })] : [];
+  if (status.refusal !== undefined) return [fault("plan_refused", { detail: status.refusal })];
+  const current = faults.filter(({ peer_id }) => peer_id === undefined || isUp(peer, peer_id as PeerId));
+  // A closed port stops nothing while this host's own dials succeed.
+  const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
+  return [...Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`).values()].flatMap(([first, ...rest]) => {
+    if (first === undefined) return [];
+    const { code, detail, peer_id } = first;
+    const facts = { detail, ...(peer_id && { peer_id }), ...(rest.length > 0 && { others: String(rest.length) }) };
+    return { code: code === "port_closed" && !isCut ? "port_filtered" : code, facts };
+  });
+}
+
+function isUp({ node }: LocalPeer, id: PeerId): boolean {
+  const view = node.peers.get(id);
+  return view?.standing === "member" && !isDown(view);
+}
+
+function uplinks({ dataplane }: LocalPeer): Fault[] {
+  return (dataplane.uplinks ?? [])
+    .filter(({ state }) => state !== "up" && state !== "unknown")
+    .map(({ name, state, reason = "" }) =>
+      fault("uplink_down", { uplink: name, state: state.replace("tcp_", "TCP "), detail: reason }),
+    );
+}
+
+/** The line's own loss towards a peer, from 0 to 1. While copies hide it from TCP, the probes tell it. */
+export function lossTo({ dataplane }: LocalPeer, id: PeerId): number | undefined {
+  const [path, repair] = [dataplane.linkTo(id)?.path, dataplane.repairTo(id)];
+  const resent = path === undefined || path.segments_sent === 0 ? undefined : path.segments_resent / path.segments_sent;
+  return repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
+}
+
+function lossyLines(peer: LocalPeer): Fault[] {
+  return peer.otherMembers().flatMap(({ peerId: peer_id }) => {
+    const segments = peer.dataplane.linkTo(peer_id)?.path?.segments_sent ?? 0;
+    const isMeasured = segments >= LEAST_SEGMENTS || peer.dataplane.repairTo(peer_id)?.is_repairing === true;
+    const percent = isMeasured ? LOSS_PERCENTS.find((one) => 100 * (lossTo(peer, peer_id) ?? 0) > one) : undefined;
+    return percent === undefined || !isUp(peer, peer_id) ? [] : fault("line_lossy", { peer_id, percent: `${percent}` });
+  });
+}

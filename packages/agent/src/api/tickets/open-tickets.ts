@@ -1,0 +1,80 @@
+/** Lists and ends open tickets. Each is kept by the peer that issued it, and that peer gossips its list. */
+import { type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import { StoreError } from "@arctic/core/host";
+import * as z from "zod";
+import { reportBodyOf, TICKET_REPORT } from "../../peer/gateway-record.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { MAX_REPORT_BYTES } from "../../peer/state-report.ts";
+import type { OpenTicket, Tickets } from "../../state/tickets.ts";
+import { type ListedTicket, listedTicketSchema } from "../schema/ticket.ts";
+
+const ticketReportSchema = z.object({ tickets: z.array(listedTicketSchema), is_partial: z.boolean().optional() });
+
+/** The earlier decisions of a revoked operator still count, so its open tickets have to end here. */
+export function isInviterValid({ node }: LocalPeer, { owner }: SignedRecord, now: Millis): boolean {
+  return now < (node.cluster.clients.key(owner as OperatorKeyId)?.opensUntil ?? 0);
+}
+
+function ownTickets(peer: LocalPeer, tickets: Tickets, now: Millis): ListedTicket[] {
+  return tickets.decisions(now).flatMap(({ decision, expiresAt }) => {
+    const key = peer.node.cluster.clients.key(decision.owner as OperatorKeyId);
+    if (key === undefined || !isInviterValid(peer, decision, now)) return [];
+    const { name, scopes } = ("body" in decision ? decision.body : {}) as Pick<ListedTicket, "name" | "scopes">;
+    const type = decision.kind === "admission" ? "peer" : "client";
+    const terms = { created_by: key.clientId, issued_by: peer.identity.peerId, expires_at: rfc3339FromMs(expiresAt) };
+    return { id: decision.id, type, name, scopes, ...terms };
+  });
+}
+
+/** The body of this peer's record of its tickets. */
+export function ticketReport(peer: LocalPeer, tickets: Tickets, now: Millis): z.infer<typeof ticketReportSchema> {
+  const all = ownTickets(peer, tickets, now);
+  let bytes = 0;
+  const fitting = all.filter((ticket) => {
+    bytes += Buffer.byteLength(JSON.stringify(ticket)) + 1;
+    return bytes < MAX_REPORT_BYTES;
+  });
+  return { tickets: fitting, ...(fitting.length < all.length && { is_partial: true }) };
+}
+
+/** The open tickets of the cluster. `partial_at`: these peers have more than their records can hold. */
+export function openTickets(
+  peer: LocalPeer,
+  own: Tickets,
+  now: Millis,
+): { tickets: ListedTicket[]; partial_at: PeerId[] } {
+  const reports = peer.otherMembers().flatMap(({ peerId }) => {
+    const report = reportBodyOf(peer, TICKET_REPORT, peerId, ticketReportSchema);
+    return report === undefined ? [] : { ...report, peerId };
+  });
+  const others = reports.flatMap(({ tickets, peerId }) => tickets.map((one) => ({ ...one, issued_by: peerId })));
+  const { peers, cluster } = peer.node;
+  const isOpen = ({ id, expires_at, created_by }: ListedTicket) =>
+    now < Date.parse(expires_at) &&
+    peer.bodyOf(id as PeerId) === undefined &&
+    peers.get(id as PeerId)?.standing !== "revoked" &&
+    cluster.clients.get(id as ListedTicket["created_by"]) === undefined &&
+    cluster.clients.get(created_by)?.ended === undefined;
+  return {
+    tickets: [...ownTickets(peer, own, now), ...others].filter(isOpen),
+    partial_at: reports.flatMap(({ is_partial, peerId }) => (is_partial ? peerId : [])),
+  };
+}
+
+/** Ends a host's ticket, and deletes the network that was prepared for it. Throws StoreError. */
+export function endTicket(peer: LocalPeer, tickets: Tickets, { peer_id, endings = [] }: OpenTicket): void {
+  // A deletion loses against any later change of its network, and is then refused or has no effect.
+  if (!peer.node.peers.isMember(peer_id))
+    for (const record of endings) peer.feed({ type: "decide", records: [record] });
+  tickets.forget(peer_id);
+}
+
+/** Ends the tickets that have expired or whose operator was revoked. The next call retries what the disk has refused. */
+export function endLapsedTickets(peer: LocalPeer, tickets: Tickets, now: Millis): void {
+  const lapsed = tickets.ofHosts.filter((one) => now >= one.expires_at || !isInviterValid(peer, one.admission, now));
+  try {
+    for (const ticket of lapsed) endTicket(peer, tickets, ticket);
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+  }
+}

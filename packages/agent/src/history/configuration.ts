@@ -1,0 +1,80 @@
+/** The cluster's present configuration, in the form that the history has for earlier ones. Pure. */
+import type { Peer } from "../api/schema/peer.ts";
+import type { ClusterView } from "../problems/cluster-problems.ts";
+import type { Settings } from "./describe.ts";
+
+/** A peer, a service, a network or a rule. Networks and rules have their first name as their id. */
+export interface Subject {
+  readonly type: string;
+  readonly id: string;
+  readonly settings: Settings;
+  readonly etag?: string | undefined;
+  /** True for a service that waits for an approval. */
+  readonly isBlocked?: boolean;
+}
+
+export interface Configuration {
+  readonly subjects: readonly Subject[];
+  /** Also those that left or were revoked. */
+  readonly peers: readonly Peer[];
+}
+
+const FIELDS = {
+  peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
+  service: [
+    ...["name", "source_peer_id", "target_peer_id", "requires_interface", "desired_ipv4_cidr", "desired_ipv6_cidr"],
+    ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
+  ],
+  network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
+  rule: ["name", "from", "to", "ports", "proxy"],
+};
+
+/** Whether the peer has left the cluster or was revoked. Both are permanent. */
+export function isEnded({ state }: Pick<Peer, "state">): boolean {
+  return state === "left" || state === "revoked";
+}
+
+export function configurationOf({ peers, services, networks, rules, access }: ClusterView): Configuration {
+  const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
+    const settings = Object.fromEntries(FIELDS[type].map((field) => [field, item[field]]));
+    return { type, id, settings, etag: item.etag as string | undefined };
+  };
+  const subjects = [
+    ...peers
+      .filter((peer) => !isEnded(peer))
+      .map((peer) => subjectOf("peer", peer.id, { ...peer, role: peer.entry?.role ?? "none" })),
+    ...services.map((service) => {
+      const routes = service.routes.map(({ route_id: _, ...route }) => route);
+      const isBlocked = access?.requires_approval === true && service.approval === "missing";
+      return { ...subjectOf("service", service.id, { ...service, routes }), isBlocked };
+    }),
+    ...networks.map((network) => subjectOf("network", network.first_name ?? network.name, network)),
+    ...rules.map((rule) => subjectOf("rule", rule.name, rule)),
+  ];
+  return { subjects, peers };
+}
+
+/** The peers that a service or a network depends on. */
+export function peersIn({ source_peer_id, target_peer_id, peer_ids = [] }: Settings): string[] {
+  return [source_peer_id, target_peer_id, peer_ids].flat().filter((id) => typeof id === "string");
+}
+
+/** The settings with other peers in the place of those that they name. */
+export function withPeersMapped(settings: Settings, map: (id: string) => string): Settings {
+  const { source_peer_id, target_peer_id, peer_ids } = settings;
+  if (Array.isArray(peer_ids)) return { ...settings, peer_ids: [...new Set(peer_ids.map(map))] };
+  if (source_peer_id === undefined) return settings;
+  return { ...settings, source_peer_id: map(String(source_peer_id)), target_peer_id: map(String(target_peer_id)) };
+}
+
+/** The reason for revoking a peer that is replaced. {@link successorOf} reads it. */
+export function reasonForReplacing(name: string): string {
+  return `replaced by a new host with the name ${name}`;
+}
+
+/** The member that has replaced a peer, or else the peer itself. */
+export function successorOf(id: string, peers: readonly Peer[]): string {
+  const { reason } = peers.find((peer) => peer.id === id) ?? {};
+  const [found, another] = peers.filter((peer) => !isEnded(peer) && reasonForReplacing(peer.name) === reason);
+  return found === undefined || another !== undefined ? id : found.id;
+}

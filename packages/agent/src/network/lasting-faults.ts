@@ -1,0 +1,21 @@
+import type { HostFault } from "@arctic/dataplane";
+
+/** A new link needs a second or two, and a dead peer is found to be down in about this time. */
+const LASTING_MS = 4_000;
+
+/** Keeps the data plane's faults, and shows those that have lasted. */
+export class LastingFaults {
+  #sinceByKey = new Map<string, number>();
+  #lasting: readonly HostFault[] = [];
+
+  get all(): readonly HostFault[] {
+    return this.#lasting;
+  }
+
+  update(faults: readonly HostFault[], nowMs: number): void {
+    const keyOf = ({ code, peer_id }: HostFault) => `${code} ${peer_id}`;
+    const since = new Map(faults.map((one) => [keyOf(one), this.#sinceByKey.get(keyOf(one)) ?? nowMs]));
+    this.#sinceByKey = since;
+    this.#lasting = faults.filter((one) => nowMs - (since.get(keyOf(one)) ?? nowMs) >= LASTING_MS);
+  }
+}

@@ -1,0 +1,197 @@
+/** Finds what is wrong in a cluster. Its input is gossiped, so every peer arrives at the same list. Pure. */
+import type { AccessStatus, Network, Rule } from "../api/schema/access.ts";
+import type { Fault } from "../api/schema/health.ts";
+import type { Peer } from "../api/schema/peer.ts";
+import type { Report } from "../api/schema/report.ts";
+import type { Service } from "../api/schema/service.ts";
+import { entryOf, fault, type ProblemKind } from "./catalog.ts";
+import {
+  CLUSTER,
+  type ClusterProblem,
+  EVERYTHING,
+  type Finding,
+  finding,
+  firewallKey,
+  hostKey,
+  networkKey,
+  pathKey,
+  rootCauses,
+} from "./problem.ts";
+
+/** The API's answers. A list is empty if the caller may not read it. */
+export interface ClusterView {
+  readonly peers: readonly Peer[];
+  readonly networks: readonly Network[];
+  readonly rules: readonly Rule[];
+  readonly services: readonly Service[];
+  readonly access?: AccessStatus | undefined;
+  /** Of the peers that were asked themselves. They are newer than gossip, and have the notes too. */
+  readonly reports?: readonly Report[];
+  /** The peers that were asked and did not answer. */
+  readonly silent?: readonly { readonly peer: Peer; readonly reason: string; readonly needsOperator?: boolean }[];
+}
+
+export function problemsOf(given: ClusterView): ClusterProblem[] {
+  const members = given.peers.filter(({ state, is_local }) => is_local || (state !== "left" && state !== "revoked"));
+  const view = { ...given, peers: members };
+  const finders = [peersDown, hostFaults, silentPeers, versions, networkFaults, ruleFaults, serviceFaults, namesakes];
+  return rootCauses(finders.flatMap((find) => find(view)));
+}
+
+const ofPeer = ({ id, name }: Peer) => ({ type: "peer", id, name: name || id }) as const;
+const named = (type: "network" | "rule", name: string) => ({ type, id: name, name });
+const ofService = ({ id, name }: Service) => ({ type: "service", id, name }) as const;
+const counted = (count: number, noun: string) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? "" : "s"}`);
+
+function peersDown({ peers, networks, services }: ClusterView): Finding[] {
+  const down = peers.filter(({ is_down }) => is_down === true);
+  const ids = new Set<string>(down.map(({ id }) => id));
+  if (down.length > 1 && down.length === peers.length - 1 && !down.some(({ is_agent_down }) => is_agent_down))
+    return [finding(CLUSTER, fault("site_cut_off"), { explains: [...ids].map(hostKey) })];
+  const cutOff = networks.filter(({ peer_ids }) => peer_ids.every((id) => ids.has(id)));
+  return down.map((peer) => {
+    const affects = [
+      counted(cutOff.filter(({ peer_ids }) => peer_ids.includes(peer.id)).length, "network"),
+      counted(services.filter((service) => endsOf(service).includes(peer.id)).length, "service"),
+    ].flat();
+    const facts = { seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
+    const found = peer.is_agent_down ? fault("agent_down") : fault("peer_down", facts);
+    return finding(ofPeer(peer), found, { explains: [hostKey(peer.id)] });
+  });
+}
+
+function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
+  const nameById = new Map<string, string>(peers.map(({ id, name }) => [id, name]));
+  const reportById = new Map(reports.map((report) => [report.peer_id, report]));
+  const seenPaths = new Set<string>();
+  const up = peers.filter(({ is_down }) => is_down !== true);
+  return up.flatMap((peer) =>
+    faultsOf(peer, reportById.get(peer.id)).flatMap((one): Finding | [] => {
+      const { stopsHost, isOfCluster } = entryOf(one.code);
+      const other = one.facts.peer_id;
+      if (isOfCluster) {
+        const explains = one.code === "license_suspended" ? [EVERYTHING] : [];
+        return peer.is_local ? finding(CLUSTER, one, { explains }) : [];
+      }
+      if (other === undefined) {
+        const explains = stopsHost ? [hostKey(peer.id)] : one.code === "firewall_drops" ? [firewallKey(peer.id)] : [];
+        return finding(ofPeer(peer), one, { explains });
+      }
+      // Both ends report the fault of a path.
+      const path = pathKey(peer.id, other);
+      if (seenPaths.has(`${one.code} ${path}`)) return [];
+      seenPaths.add(`${one.code} ${path}`);
+      const facts = { ...one.facts, peer: nameById.get(other) || other };
+      const isBroken = entryOf(one.code).severity === "failing";
+      const explainedBy = [hostKey(peer.id), hostKey(other), ...(isBroken ? [] : [path])];
+      return finding(ofPeer(peer), { ...one, facts }, { explains: isBroken ? [path] : [], explainedBy });
+    }),
+  );
+}
+
+/** A peer before 0.4 reports texts without codes. */
+function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
+  const idle = peer.has_dataplane || peer.name === "" ? [] : [fault("no_dataplane")];
+  const coded = report?.problems ?? peer.faults;
+  if (coded !== undefined) return [...idle, ...coded];
+  const skipped = ["peers", "writes", ...(peer.has_dataplane ? [] : ["dataplane"])];
+  const texts = [
+    ...(peer.problems ?? []),
+    ...(report?.checks ?? []).flatMap(({ name, reason }) => (skipped.includes(name) ? [] : (reason ?? []))),
+    ...(report?.findings ?? []).flatMap(({ part, text }) => (part === "nothing" ? [] : text)),
+  ];
+  return [...idle, ...[...new Set(texts)].map((detail) => fault("reported", { detail }))];
+}
+
+function silentPeers({ silent = [] }: ClusterView): Finding[] {
+  return silent.flatMap(({ peer, reason, needsOperator }) => {
+    if (peer.is_down === true) return [];
+    return finding(ofPeer(peer), needsOperator ? fault("peer_not_asked") : fault("peer_silent", { detail: reason }));
+  });
+}
+
+function versions({ peers, access }: ClusterView): Finding[] {
+  const known = peers.filter(({ agent_version }) => agent_version !== undefined);
+  const byVersion = Map.groupBy(known, ({ agent_version = "" }) => agent_version.split(".").slice(0, 2).join("."));
+  const namesOf = (all: readonly { name: string }[]) => all.map(({ name }) => name).join(", ");
+  const list = [...byVersion].map(([version, group]) => `${version} on ${namesOf(group)}`).join("; ");
+  const outdated = access?.outdated_peers ?? [];
+  return [
+    ...(outdated.length > 0 ? [fault("peers_outdated", { peers: namesOf(outdated) })] : []),
+    ...(outdated.length === 0 && byVersion.size > 1 ? [fault("versions_differ", { versions: list })] : []),
+    ...(access?.requires_approval === false ? [fault("approvals_off")] : []),
+  ].map((one) => finding(CLUSTER, one));
+}
+
+/** An agent before 0.4 has only `problem`, and the state as it sees it. */
+function networkFaults({ networks }: ClusterView): Finding[] {
+  return networks.flatMap(({ name, faults, problem, state, reason = state, peer_ids }) => {
+    const isBroken = state === "inactive" || state === "degraded";
+    const detail = problem ?? (isBroken ? reason : undefined);
+    const code = problem === undefined && state === "degraded" ? "network_degraded" : "network_refused";
+    const all = faults ?? (detail === undefined ? [] : [fault(code, { detail })]);
+    return all.map((one) => {
+      const gateways = one.facts.peer_id === undefined ? (faults ? [] : peer_ids) : [one.facts.peer_id];
+      return finding(named("network", name), one, { explains: [networkKey(name)], explainedBy: gateways.map(hostKey) });
+    });
+  });
+}
+
+function ruleFaults({ rules }: ClusterView): Finding[] {
+  return rules.flatMap(({ name, problem, faults }) =>
+    (faults ?? (problem === undefined ? [] : [fault("rule_matches_nothing", { detail: problem })])).map((one) => {
+      const { network } = one.facts;
+      return finding(named("rule", name), one, { explainedBy: network === undefined ? [] : [networkKey(network)] });
+    }),
+  );
+}
+
+const endsOf = ({ source_peer_id, target_peer_id }: Service): [string, string] => [source_peer_id, target_peer_id];
+
+const CODE_BY_STATE: Partial<Record<Service["state"], ProblemKind>> = {
+  inactive: "service_inactive",
+  degraded: "service_degraded",
+};
+
+/** Services between the same peers that have the same fault share a line. */
+function serviceFaults({ services, access }: ClusterView): Finding[] {
+  const isWaiting = ({ approval }: Service) => approval === "missing" && access?.requires_approval === true;
+  const others = services.filter((service) => !isWaiting(service));
+  const groups = Map.groupBy(others, (one) => `${endsOf(one)} ${one.state} ${one.reason}`);
+  return [
+    ...services.filter(isWaiting).map((service) => finding(ofService(service), fault("service_unapproved"))),
+    ...[...groups.values()].flatMap(([service, ...rest]) => {
+      const code = service && CODE_BY_STATE[service.state];
+      if (service === undefined || code === undefined) return [];
+      const facts = { detail: service.reason ?? "", ...(rest.length > 0 && { others: String(rest.length) }) };
+      const ends = endsOf(service);
+      const explainedBy = [...ends.map(hostKey), ...ends.map(firewallKey), pathKey(...ends)];
+      return finding(ofService(service), fault(code, facts), { explainedBy });
+    }),
+    ...shadowedRoutes(services),
+  ];
+}
+
+/** Of equal routes to one peer, only that of the older service gets traffic. Those to other peers replace it if it fails. */
+function shadowedRoutes(services: readonly Service[]): Finding[] {
+  const firstByRoute = new Map<string, Service>();
+  return services
+    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    .flatMap((service) =>
+      service.routes.flatMap(({ source_cidr = "any", dest_cidr = "any" }) => {
+        const route = `${source_cidr} → ${dest_cidr}`;
+        const first = firstByRoute.get(`${endsOf(service)} ${route}`) ?? service;
+        firstByRoute.set(`${endsOf(service)} ${route}`, first);
+        const facts = { route, other: first.name };
+        return first === service ? [] : finding(ofService(service), fault("service_shadowed", facts));
+      }),
+    );
+}
+
+function namesakes({ peers, services }: ClusterView): Finding[] {
+  const repeated = (what: string, all: readonly { readonly name: string }[]) =>
+    [...Map.groupBy(all, ({ name }) => name)]
+      .filter(([name, group]) => name !== "" && group.length > 1)
+      .map(([shared, { length }]) => finding(CLUSTER, fault("same_name", { what, shared, count: String(length) })));
+  return [...repeated("peers", peers), ...repeated("services", services)];
+}

@@ -1,0 +1,53 @@
+import type { Fault } from "../api/schema/health.ts";
+import { entryOf, type Severity } from "./catalog.ts";
+
+/** Something that is wrong in a cluster. `status`, `doctor`, the dashboard and the metrics show the same list of these. */
+export interface ClusterProblem extends Fault {
+  readonly severity: Severity;
+  readonly subject: {
+    readonly type: "cluster" | "peer" | "network" | "rule" | "service";
+    readonly id: string;
+    readonly name: string;
+  };
+  /** For a person. Programs read the code and the facts. */
+  readonly text: string;
+}
+
+/** A problem and its place among causes and consequences. Both lists have keys such as `host ID`. */
+export interface Finding {
+  readonly problem: ClusterProblem;
+  readonly explains: readonly string[];
+  readonly explainedBy: readonly string[];
+}
+
+export const CLUSTER: ClusterProblem["subject"] = { type: "cluster", id: "", name: "" };
+
+/** The keys of causes. `EVERYTHING` explains each problem that has any cause. */
+export const EVERYTHING = "everything";
+export const hostKey = (id: string): string => `host ${id}`;
+export const firewallKey = (id: string): string => `firewall ${id}`;
+export const pathKey = (one: string, other: string): string => `path ${[one, other].sort().join(" ")}`;
+export const networkKey = (name: string): string => `network ${name}`;
+
+export function finding(
+  subject: ClusterProblem["subject"],
+  { code, facts }: Fault,
+  { explains = [], explainedBy = [] }: Partial<Omit<Finding, "problem">> = {},
+): Finding {
+  const { severity, text } = entryOf(code);
+  const words = text({ ...(entryOf(code) === entryOf("reported") && { detail: code }), ...facts, ...subject });
+  return { problem: { code, severity, subject, facts, text: words }, explains, explainedBy };
+}
+
+const SEVERITIES: readonly Severity[] = ["failing", "warning", "note"];
+
+/** Leaves out each problem that another one explains. The worst comes first, in the same order on every peer. */
+export function rootCauses(findings: readonly Finding[]): ClusterProblem[] {
+  const explained = new Set(findings.flatMap(({ explains }) => explains));
+  const isExplained = ({ explainedBy }: Finding) =>
+    explainedBy.length > 0 && (explained.has(EVERYTHING) || explainedBy.some((key) => explained.has(key)));
+  return findings
+    .filter((one) => !isExplained(one))
+    .map(({ problem }) => problem)
+    .sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+}

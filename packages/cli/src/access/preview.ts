@@ -1,0 +1,19 @@
+/** Says what a change of networks breaks, before it is made. */
+import type { Network, Rule } from "@arctic/agent/client";
+import { previewOf } from "@arctic/agent/client/portable";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
+
+const SHOWN = 10;
+
+/** @param after `undefined` if the network is deleted */
+export function warnOfEffects(
+  now: { readonly networks: readonly Network[]; readonly rules: readonly Rule[] },
+  name: string,
+  after: Parameters<typeof previewOf>[1]["network"],
+): void {
+  const { closes, broken } = previewOf(now, { replacedNetwork: name, network: after });
+  for (const text of closes.slice(0, SHOWN)) say(oneLine(`This closes ${text}`));
+  if (closes.length > SHOWN) say(`This closes ${closes.length - SHOWN} more ways.`);
+  for (const text of broken) say(oneLine(`Warning: ${text}`));
+}

@@ -1,0 +1,39 @@
+import { accessOf } from "@arctic/agent/client/portable";
+import * as Args from "@oclif/core/args";
+import { pickNamed } from "../../access/changes.ts";
+import { gatewaysText, networkState, problemText, rulesTable } from "../../access/view.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { fields } from "../../view/table.ts";
+
+export default class NetworksGet extends ClusterCommand {
+  static override summary = "Show a network, and the rules that apply to it.";
+  static override examples = ["arctic networks get hq"];
+  static override args = {
+    network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(NetworksGet);
+    const { client } = await this.connect(flags);
+    const [peers, networks, all] = await Promise.all([client.allPeers(), client.allNetworks(), client.allRules()]);
+    const network = pickNamed("network", networks, args.network);
+    const access = accessOf(networks, all);
+    const isNamed = (selector: string) => access.select(selector).networks.some(({ name }) => name === network.name);
+    const rules = all.filter(({ from, to }) => [...from, ...to].some(isNamed));
+    this.print(flags, { ...network, rules }, (paint) => {
+      const head = fields([
+        ["name", network.name],
+        ["first name", network.first_name],
+        ["addresses", network.cidr],
+        ["known to others as", network.as],
+        ["gateways", gatewaysText(network, peers)],
+        ["groups", network.groups.join(",")],
+        ["masquerade", network.masquerade ? "yes" : "no"],
+        ["state", networkState(network).replace("unknown", "no rule leads there")],
+        ["problem", problemText(network)],
+        ["changed", `${network.changed_at} by ${network.changed_by}`],
+      ]);
+      return `${head}\n\n${rules.length === 0 ? "No rule applies to it." : rulesTable(rules, paint)}`;
+    });
+  }
+}

@@ -1,0 +1,24 @@
+import { Help } from "@oclif/core/help";
+
+/** In the order in which an operator first needs them. */
+const DAILY = [
+  ...["init", "peers:invite", "join", "networks:add", "access:allow"],
+  ...["status", "trace", "doctor", "history", "rollback", "credentials:invite", "dashboard"],
+];
+
+/** Begins the first screen with the daily commands. */
+export default class ArcticHelp extends Help {
+  protected override async showRootHelp(): Promise<void> {
+    const daily = DAILY.flatMap((id) => this.config.findCommand(id) ?? []);
+    const topics = this.sortedTopics.filter(({ name }) => !name.includes(":"));
+    const others = this.sortedCommands.filter(({ id }) => /^\w+$/.test(id) && !DAILY.includes(id));
+    const rows = daily.map((command) => [command.id.replace(":", " "), this.summary(command)]);
+    const sections = [
+      this.formatRoot(),
+      this.section("DAILY COMMANDS", this.renderList(rows, { indentation: 2, spacer: "\n" })),
+      this.formatTopics(topics),
+      this.section("OTHER COMMANDS", this.wrap(others.map(({ id }) => id).join(", "))),
+    ];
+    this.log(`${sections.join("\n\n")}\n`);
+  }
+}

@@ -1,0 +1,63 @@
+/** Lists and withdraws the tickets that no host or operator has used yet. */
+import type { Client, ListedTicket } from "@arctic/agent/client";
+import { unlessUnavailable } from "../history/configuration.ts";
+import { confirm } from "../host/prompt.ts";
+import { withName } from "../session/pick.ts";
+import { roleOf, scopesText } from "../view/credentials.ts";
+import { say } from "../view/output.ts";
+import { table } from "../view/table.ts";
+
+export interface OpenTicket extends ListedTicket {
+  /** The networks that wait for its host. */
+  readonly networks: readonly string[];
+}
+
+/** Says on stderr if the list is not complete. */
+export async function openTickets(client: Client, type: ListedTicket["type"]): Promise<OpenTicket[]> {
+  const listed = await unlessUnavailable(client.listTickets());
+  if (listed === undefined) say("Open tickets are missing: the answering peer is older than 0.4.");
+  for (const id of listed?.partial_at ?? []) say(`Some open tickets are missing. To list them, add --peer ${id}`);
+  const tickets = listed?.tickets.filter((ticket) => ticket.type === type) ?? [];
+  const networks = (tickets.length > 0 && (await unlessUnavailable(client.allNetworks()))) || [];
+  return tickets.map((ticket) => ({
+    ...ticket,
+    networks: networks.flatMap(({ name, peer_ids }) => (peer_ids.every((id) => id === ticket.id) ? name : [])),
+  }));
+}
+
+/** The table that follows a list. Empty without tickets. */
+export function ticketsTable(tickets: readonly OpenTicket[]): string {
+  if (tickets.length === 0) return "";
+  const text = table<OpenTicket>(
+    [
+      { head: "open ticket", cell: ({ id }) => id },
+      { head: "name", cell: ({ name = "" }) => name },
+      { head: "scopes", cell: ({ scopes = [] }) => roleOf(scopes) || scopesText(scopes) },
+      { head: "network", cell: ({ networks }) => networks.join(",") },
+      { head: "created by", cell: ({ created_by }) => created_by },
+      { head: "expires", cell: ({ expires_at }) => expires_at },
+    ],
+    tickets,
+  );
+  return `\n\n${text}`;
+}
+
+/** The one ticket with this id or name, or for the network of this name. */
+export function findTicket(tickets: readonly OpenTicket[], text: string): OpenTicket | undefined {
+  const names = tickets.flatMap((ticket) =>
+    [ticket.name ?? [], ticket.networks].flat().map((name) => ({ name, ticket })),
+  );
+  const [named, another] = withName(names, text);
+  return tickets.find(({ id }) => id === text) ?? (another === undefined ? named?.ticket : undefined);
+}
+
+/** Asks, withdraws the ticket, and returns what to print. */
+export async function withdraw(client: Client, { id, name, networks }: OpenTicket, flags: { readonly yes: boolean }) {
+  const what = `the ticket for ${name === undefined ? id : `${name} (${id})`}`;
+  await confirm(
+    `Withdraw ${what}${networks.length === 0 ? "" : `, and delete the network ${networks.join(", ")}`}?`,
+    flags,
+  );
+  await client.deleteTicket(id);
+  return { value: { withdrawn: id }, text: `Withdrew ${what}.` };
+}

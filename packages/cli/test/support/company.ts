@@ -1,0 +1,38 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type RunningAgent, startAgent } from "./agents.ts";
+import { personWith } from "./arctic.ts";
+
+/** Real agents on loopback, and people who type command lines. The first host runs `init`, and `members` join it. */
+export async function startCompany(members: readonly string[], spares: readonly string[] = []) {
+  const directory = mkdtempSync(join(tmpdir(), "arctic-company-"));
+  const at = (name: string) => join(directory, name);
+  const agents = new Map<string, RunningAgent>();
+  await Promise.all(
+    [...members, ...spares].map(async (name) => agents.set(name, await startAgent(at(name), undefined))),
+  );
+  const person = (name: string) => {
+    const { arctic, ok, json } = personWith(() => ({ ARCTIC_CONFIG: at(`${name}.yaml`) }));
+    const words = (line: string) => line.split(" ");
+    return {
+      run: (line: string) => arctic(...words(line)),
+      ok: (line: string) => ok(...words(line)),
+      json: (line: string) => json(...words(line)),
+    };
+  };
+  const addressOf = (name: string) => agents.get(name)?.address ?? "";
+  const on = (name: string) =>
+    `--name ${name} --url https://${addressOf(name)} --recovery-token-file ${at(`${name}/state/recovery.token`)}`;
+  const admin = person("admin");
+  const [first = "", ...others] = members;
+  await admin.ok(`init ${on(first)} --license-key ${at("license.key")}`);
+  for (const name of others) await admin.ok(`join ${(await admin.json("peers invite")).ticket} ${on(name)}`);
+  const remove = async () => {
+    await Promise.all([...agents.values()].map((agent) => agent.stop()));
+    rmSync(directory, { recursive: true, force: true });
+  };
+  return { admin, person, at, on, addressOf, remove };
+}
+
+export type Company = Awaited<ReturnType<typeof startCompany>>;

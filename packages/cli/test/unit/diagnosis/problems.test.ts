@@ -1,0 +1,79 @@
+import { readFileSync } from "node:fs";
+import type { Fault, Report } from "@arctic/agent/client";
+import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
+import { expect, test } from "vitest";
+import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
+import { healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
+import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
+
+const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });
+const cluster = (atAlpha: Fault[], atBeta: Fault[], more: Partial<ClusterView> = {}) =>
+  problemsOf({
+    peers: [samplePeer("alpha", { is_local: true, faults: atAlpha }), samplePeer("beta", { faults: atBeta })],
+    ...{ networks: [], rules: [], services: [], ...more },
+  }).map(({ severity, code, subject }) => `${severity} ${code} ${subject.name}`.trim());
+const [toAlpha, toBeta] = [{ peer_id: peerId("a") }, { peer_id: peerId("b") }];
+const broken = { services: [sampleService("lan", { state: "inactive", reason: "whatever the words are" })] };
+
+test("a cause hides its consequences, on the path and in services", () => {
+  const cut = [fault("no_link", toBeta), fault("line_lossy", toBeta)];
+  expect(cluster([], [], broken)).toEqual(["failing service_inactive lan"]);
+  expect(cluster(cut, [fault("no_link", toAlpha)], broken)).toEqual(["failing no_link alpha"]);
+  expect(cluster(cut, [fault("port_closed")], broken)).toEqual(["failing port_closed beta"]);
+  expect(cluster([], [fault("firewall_drops")], broken)).toEqual(["failing firewall_drops beta"]);
+  expect(cluster([fault("license_suspended"), ...cut], [], broken)).toEqual(["failing license_suspended"]);
+});
+
+test("a fault that stops no traffic hides nothing", () => {
+  expect(cluster([], [fault("no_bbr")], broken)).toEqual(["failing service_inactive lan", "warning no_bbr beta"]);
+});
+
+test("a code from a later version is shown, also if it names a property of every object", () => {
+  const peers = [samplePeer("alpha", { faults: ["warp_failed", "constructor"].map((code) => ({ code, facts: {} })) })];
+  const texts = problemsOf({ peers, networks: [], rules: [], services: [] }).map(({ text }) => text);
+  expect(texts).toEqual(["alpha: warp_failed", "alpha: constructor"]);
+});
+
+test("a peer before 0.4 is reported by its texts", () => {
+  const checks = [{ name: "storage", status: "failing", reason: "writes are refused" }];
+  const reports = [{ peer_id: peerId("b"), checks, findings: [{ part: "tcp", text: "a firewall" }] }] as Report[];
+  const problems = problemsOf({ peers: [samplePeer("beta")], networks: [], rules: [], services: [], reports });
+  expect(problems.map(({ text }) => text)).toEqual(["beta: writes are refused", "beta: a firewall"]);
+});
+
+test("peers that do not answer, differ in their versions, or have shadowed routes are reported", () => {
+  const peers = [samplePeer("alpha", { agent_version: "0.3.1" }), samplePeer("beta", { agent_version: "0.4.0" })];
+  const silent = peers.map((peer, at) => ({ peer, reason: "no link", needsOperator: at === 1 }));
+  expect(cluster([], [], { peers, silent, services: [sampleService("web"), sampleService("lan")] })).toEqual([
+    "failing peer_silent alpha",
+    "warning versions_differ",
+    "warning service_shadowed web",
+    "note peer_not_asked beta",
+  ]);
+});
+
+test("a host's resources are reported with a remedy", () => {
+  const found = healthFindings({
+    ...{ trackedConnections: { count: 65_000, most: 65_536 }, neighbours: { count: 1_020, most: 1_024 } },
+    ...{
+      isClockKept: false,
+      freeBytes: 9 * 1024 ** 2,
+      missingCapabilities: [{ name: "CAP_NET_RAW", without: "no DHCP" }],
+    },
+  });
+  expect(found.map(({ code, text }) => `${code} ${text}`)).toEqual(
+    [
+      /^table_nearly_full .*nf_conntrack_max=262144/,
+      /^table_nearly_full .*gc_thresh3=4096/,
+      /^clock_not_kept .*set-ntp true/,
+      /^disk_low .* only 9 MiB/,
+      /^capability_missing .*CAP_NET_RAW/,
+    ].map((pattern) => expect.stringMatching(pattern)),
+  );
+});
+
+test("the catalog has every code of the data plane, and the manual has every code of the catalog", () => {
+  const page = readFileSync(new URL("../../../../../docs/troubleshooting.md", import.meta.url), "utf8");
+  expect(FAULT_CODES.filter((code) => !(code in CATALOG))).toEqual([]);
+  expect(Object.keys(CATALOG).filter((code) => !page.includes(`\`${code}\``))).toEqual([]);
+});

@@ -1,0 +1,58 @@
+import type { HostFault } from "../contract/inspection.ts";
+import type { NetworkPlan, Observation } from "../contract/plan.ts";
+import type { Finding } from "../diagnose/conflict-findings.ts";
+import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
+import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
+import { circleFindings, loopFindings } from "../diagnose/routing-loops.ts";
+import type { HostAccess, KernelReport } from "../reconcile/reconciler.ts";
+import { faultsFrom } from "./faults.ts";
+import { observationFrom } from "./observation.ts";
+import type { Observed, PegasusReport } from "./service-state.ts";
+
+/** Reading the host's resources runs several programs. */
+const HEALTH_EVERY_MS = 30_000;
+
+/** Turns the reports of the kernel and of Pegasus into what the agent reads: the states of services, and the faults behind them. */
+export class Observer {
+  readonly #options: ConflictMonitorOptions & HostAccess;
+  readonly #conflicts: ConflictMonitor;
+  #last: Observed | undefined;
+  #health: { readonly atMs: number; readonly findings: Promise<Finding[]> } | undefined;
+
+  constructor(options: ConflictMonitorOptions & HostAccess) {
+    this.#options = options;
+    this.#conflicts = new ConflictMonitor(options);
+  }
+
+  /** Looks for conflicts with other programs, if the host has changed or the last search is old. */
+  searchConflicts(plan: NetworkPlan, kernel: KernelReport): Promise<void> {
+    return this.#conflicts.update({ plan, ...kernel });
+  }
+
+  observe(plan: NetworkPlan, kernel: KernelReport, pegasus: PegasusReport): Observation {
+    const conflicts = this.#conflicts.standing(pegasus.type === "running" ? pegasus.counters.services : []);
+    this.#last = { plan, kernel, pegasus, conflicts, now: Date.now() };
+    return observationFrom(plan, kernel, pegasus, this.#last.now, conflicts);
+  }
+
+  /** The faults of the last observation, and those of the host's resources. */
+  async faults(): Promise<HostFault[]> {
+    const last = this.#last;
+    if (last === undefined) return [];
+    const loops =
+      last.pegasus.type === "running" ? loopFindings(last.plan, last.pegasus.counters.services, last.now) : [];
+    const others = [...loops, ...(await this.#healthFindings())];
+    return [...faultsFrom(last), ...others.map(({ code, text }) => ({ code, detail: text }))];
+  }
+
+  #healthFindings(): Promise<Finding[]> {
+    const { runner, sysctls, state } = this.#options;
+    const read = async () => [
+      ...(await circleFindings(runner)),
+      ...healthFindings(await readHostHealth(runner, sysctls, state.path)),
+    ];
+    if (this.#health === undefined || performance.now() - this.#health.atMs > HEALTH_EVERY_MS)
+      this.#health = { atMs: performance.now(), findings: read() };
+    return this.#health.findings;
+  }
+}

@@ -1,0 +1,84 @@
+/** Seeds faults into a real cluster. `status` on every peer, `doctor` and the metrics must name each fault, and no other. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../../support/cleanup.ts";
+import { formCluster } from "../networks/cluster.ts";
+import { type Gateway, type Setup, uplinkOf } from "../networks/layout.ts";
+import { AGENT_PORT, placesOf, shell, wireUp } from "../networks/sites.ts";
+import type { SeededFault, Tools } from "./faults.ts";
+
+const GATEWAYS: readonly Gateway[] = ["a", "b", "c"];
+const SETUP: Setup = {
+  hosts: GATEWAYS.map((name) => ({ name, configuration: "blank", allowHost: "none", hasNamespace: true })),
+  ...{ hasSameAddresses: false, isLossy: false },
+};
+const HEALTHY = [
+  "networks add 10.71.1.0/24 --peer a --group branches",
+  "networks add 10.71.3.0/24 --peer b",
+  "networks add 10.71.2.0/24 --peer c --group branches",
+  "access allow --from branches --to b",
+];
+const LIMIT_MS = 90_000;
+/** The data plane's faults count after four seconds, so a quiet cluster is watched for longer. */
+const QUIET_MS = 6_000;
+
+interface Listed {
+  readonly code: string;
+  readonly severity: string;
+  readonly subject: { readonly name: string };
+}
+
+/** Calls `onResult` for each fault with the reports that were wrong. */
+export async function seedFaults(
+  faults: readonly SeededFault[],
+  onResult: (name: string, wrong: readonly string[]) => void,
+): Promise<void> {
+  const sites = await makeHosts(placesOf(SETUP));
+  await withCleanup(sites.destroy, async () => {
+    await wireUp(sites, SETUP);
+    const tools = {
+      ...(await formCluster(sites, SETUP)),
+      shell: (place, script) => shell(sites, place, script),
+    } as Tools;
+    for (const line of HEALTHY) await tools.arctic(line);
+    onResult("a healthy cluster", await wrongReports(tools, { expected: [] }, QUIET_MS));
+    for (const fault of faults) {
+      await fault.seed(tools);
+      const wrong = await wrongReports(tools, fault, fault.expected.length === 0 ? QUIET_MS : 0);
+      await fault.heal(tools);
+      const after = await wrongReports(tools, { expected: [], ...(fault === faults.at(-1) && { silences: "c" }) }, 0);
+      onResult(fault.name, [...wrong, ...after.map((text) => `after the repair, ${text}`)]);
+    }
+  });
+}
+
+/** Waits until all reports have been right for `lastingMs`. Returns those that are still wrong at the limit. */
+async function wrongReports(tools: Tools, fault: Pick<SeededFault, "expected" | "silences">, lastingMs: number) {
+  const isRight = (found: readonly string[]) =>
+    found.length === fault.expected.length &&
+    fault.expected.every((pattern) =>
+      found.some((one) => new RegExp(`^${pattern.replace(/ (.*)/, " ($1)")}$`).test(one)),
+    );
+  const endsAt = performance.now() + LIMIT_MS;
+  for (let wrongAt = performance.now(); ; await sleep(700)) {
+    const reports = await reportsOf(tools, fault.silences);
+    const wrong = reports.flatMap(([source, found]) => (isRight(found) ? [] : `${source} says [${found.join(", ")}]`));
+    if (wrong.length > 0) wrongAt = performance.now();
+    if (wrong.length === 0 ? performance.now() - wrongAt >= lastingMs : performance.now() > endsAt) return wrong;
+  }
+}
+
+async function reportsOf({ run, shell }: Tools, silent: string | undefined): Promise<[string, string[]][]> {
+  const listed = async (line: string, field: string): Promise<[string, string[]]> => {
+    const { stdout, stderr } = await run(`${line} --json`);
+    const problems: Listed[] | undefined = JSON.parse(stdout || "{}")[field];
+    const serious = problems?.filter(({ severity }) => severity !== "note");
+    return [line, serious?.map(({ code, subject }) => `${code} ${subject.name}`.trim()) ?? [stderr.trim()]];
+  };
+  const reports = [await listed("doctor", "diagnoses")];
+  for (const name of GATEWAYS.filter((one) => one !== silent))
+    reports.push(await listed(`status --url https://${uplinkOf(name)}:${AGENT_PORT}`, "problems"));
+  const metrics = await shell("b", `curl -sk https://127.0.0.1:${AGENT_PORT}/metrics`);
+  const series = [...metrics.matchAll(/^arctic_problems\{code="(\w+)".*subject="(.*)"/gm)];
+  return [...reports, ["the metrics of b", series.map(([, code, name]) => `${code} ${name}`.trim())]];
+}

@@ -1,0 +1,184 @@
+/** Faults to seed into a healthy cluster, one at a time. The sites a, b and c each have a network, and a rule leads to b. */
+import type { Cluster } from "../networks/cluster.ts";
+import type { Place } from "../networks/layout.ts";
+
+export interface Tools extends Cluster {
+  shell(place: Place, script: string): Promise<string>;
+}
+
+type Action = (tools: Tools) => Promise<unknown>;
+
+export interface SeededFault {
+  readonly name: string;
+  /** The code and the subject of each problem that all reports must name. */
+  readonly expected: readonly string[];
+  readonly seed: Action;
+  readonly heal: Action;
+  /** A peer that cannot be asked meanwhile. */
+  readonly silences?: string;
+  /** Its reports follow at once, so the test suite runs it. */
+  readonly isQuick?: true;
+}
+
+const arctic =
+  (...lines: string[]): Action =>
+  async (tools) => {
+    for (const line of lines) await tools.arctic(line);
+  };
+const on =
+  (place: Place, script: string): Action =>
+  ({ shell }) =>
+    shell(place, script);
+
+/** A wrong configuration. */
+const mistake = (name: string, expected: string, lines: string[], undo: string[]): SeededFault => ({
+  ...{ name, expected: expected === "" ? [] : [expected], isQuick: true },
+  ...{ seed: arctic(...lines), heal: arctic(...undo) },
+});
+
+const firewall = (name: string, expected: string[], place: Place, hook: string, rule: string): SeededFault => ({
+  ...{ name, expected, heal: on(place, "nft delete table inet fault") },
+  seed: on(
+    place,
+    `nft 'add table inet fault; add chain inet fault ${hook}s { type filter hook ${hook} priority 0; }; add rule inet fault ${hook}s ${rule}'`,
+  ),
+});
+
+const stopped = (
+  name: string,
+  expected: string,
+  ...programs: ("arctic-agent" | "arctic-dataplane")[]
+): SeededFault => ({
+  ...{ name, expected: [expected], ...(programs.includes("arctic-agent") && { silences: "c" }) },
+  seed: ({ stop }) => Promise.all(programs.map((program) => stop("c", program, "SIGKILL"))),
+  heal: ({ start }) => Promise.all(programs.map((program) => start("c", program))),
+});
+
+const RULE = "access allow --name x";
+const NO_RULE = "access delete x --yes";
+const NO_NETWORK = "networks delete x --yes";
+const SERVICE = "services create --source-peer a --target-peer b --dest-cidr";
+
+export const FAULTS: readonly SeededFault[] = [
+  mistake(
+    "an open ticket with a network",
+    "",
+    ["peers invite --network 10.71.8.0/24 --network-name x --group branches"],
+    ["peers delete x --yes"],
+  ),
+  mistake(
+    "a rule whose group is empty",
+    "rule_matches_nothing x",
+    ["networks update c --group branches,g", `${RULE} --from g --to a`, "networks update c --group branches"],
+    [NO_RULE],
+  ),
+  mistake(
+    "a rule for a server that was renumbered",
+    "rule_matches_nothing x",
+    [
+      "networks add 10.71.9.0/24 --peer a --name x",
+      `${RULE} --from b --to 10.71.9.200`,
+      "networks update x --cidr 10.71.9.0/25",
+    ],
+    [NO_RULE, NO_NETWORK],
+  ),
+  mistake(
+    "a rule within one site",
+    "rule_matches_nothing x",
+    ["networks add 10.71.9.0/24 --peer a --name x", `${RULE} --from x --to a`],
+    [NO_RULE, NO_NETWORK],
+  ),
+  mistake(
+    "a rule between two families",
+    "rule_matches_nothing x",
+    ["networks add fd71:3::/64 --peer b --name x", `${RULE} --from a --to x`],
+    [NO_RULE, NO_NETWORK],
+  ),
+  mistake(
+    "a mistyped network",
+    "network_refused x",
+    ["networks add 10.17.3.0/24 --peer b --name x", `${RULE} --from a --to x`],
+    [NO_RULE, NO_NETWORK],
+  ),
+  mistake(
+    "a second gateway that is not in the network",
+    "network_degraded b",
+    ["networks update b --peer b,c"],
+    ["networks update b --peer b"],
+  ),
+  mistake("two peers with one name", "same_name", ["peers update c --name b"], ["rollback --yes"]),
+  mistake(
+    "two services with one route",
+    "service_shadowed y",
+    [`${SERVICE} 10.71.4.0/24 --name x`, `${SERVICE} 10.71.4.0/24 --name y`],
+    ["services delete x --yes", "services delete y --yes"],
+  ),
+  mistake(
+    "a service to the entry's own LAN",
+    "service_degraded x",
+    [`${SERVICE} 10.71.1.0/24 --name x`],
+    ["services delete x --yes"],
+  ),
+  {
+    name: "IPv6 goes round a rule to the internet",
+    expected: ["rule_ipv6_bypass x"],
+    seed: async (tools) => {
+      await tools.shell("c", "ip address add 2001:db8:7::1/64 dev lan0");
+      await arctic("networks add 0.0.0.0/0 --peer b --name x", `${RULE} --from c --to x`)(tools);
+    },
+    heal: async (tools) => {
+      await arctic(NO_RULE, NO_NETWORK)(tools);
+      await tools.shell("c", "ip address delete 2001:db8:7::1/64 dev lan0");
+    },
+  },
+  {
+    ...{ name: "a LAN's cable is pulled", expected: ["network_refused b"], isQuick: true },
+    ...{ seed: on("wire", "ip link set b.lan0 down"), heal: on("wire", "ip link set b.lan0 up") },
+  },
+  {
+    ...{ name: "a gateway loses its address in the LAN", expected: ["network_refused c"] },
+    ...{
+      seed: on("c", "ip address delete 10.71.2.1/24 dev lan0"),
+      heal: on("c", "ip address add 10.71.2.1/24 dev lan0"),
+    },
+  },
+  {
+    ...firewall("the exit's firewall drops what it forwards", ["firewall_drops b"], "b", "forward", "drop"),
+    isQuick: true,
+  },
+  firewall("the entry's firewall drops what it forwards", ["firewall_drops c"], "c", "forward", 'oifname "arx-0" drop'),
+  firewall("a firewall drops UDP, so the links carry it", [], "b", "input", "udp dport 51840 drop"),
+  { ...stopped("a data plane is killed", "dataplane_down c", "arctic-dataplane"), isQuick: true },
+  stopped("an agent is killed", "agent_down c", "arctic-agent"),
+  {
+    ...{ name: "a site's line is cut", expected: ["peer_down c"], silences: "c" },
+    ...{ seed: on("wire", "ip link set c.wan0 down"), heal: on("wire", "ip link set c.wan0 up") },
+  },
+  {
+    name: "a host loses power",
+    expected: ["peer_down c"],
+    silences: "c",
+    seed: async (tools) => {
+      await tools.shell("wire", "ip link set c.wan0 down");
+      await stopped("", "", "arctic-agent", "arctic-dataplane").seed(tools);
+    },
+    heal: async (tools) => {
+      await tools.shell("wire", "ip link set c.wan0 up");
+      await stopped("", "", "arctic-agent", "arctic-dataplane").heal(tools);
+    },
+  },
+  {
+    ...{ name: "a provider drops everything between two sites", expected: ["no_link b|c", "no_tunnel b|c"] },
+    seed: on(
+      "wire",
+      `nft 'add table bridge fault; add chain bridge fault cut { type filter hook forward priority 0; }
+      add rule bridge fault cut iifname . oifname { "b.wan0" . "c.wan0", "c.wan0" . "b.wan0" } drop'`,
+    ),
+    heal: on("wire", "nft delete table bridge fault"),
+  },
+  {
+    // It comes last, because it cannot be healed.
+    ...{ name: "a gateway is revoked", expected: ["network_without_gateway c"], silences: "c", isQuick: true },
+    ...{ seed: arctic("peers delete c --yes"), heal: arctic("networks delete c --yes") },
+  },
+];
