@@ -18,6 +18,15 @@ export {
   type Verdict,
 } from "./access/access.ts";
 export { approvedRoutes } from "./access/approval.ts";
+export {
+  type Device,
+  endOfDevice,
+  freeAddress,
+  lanNameOf,
+  networksOfDevice,
+  usualRange,
+  wireguardPublicKey,
+} from "./access/devices.ts";
 export { type AccessDifference, accessDifference } from "./access/difference.ts";
 export {
   type Followed,
@@ -51,6 +60,8 @@ export { findObstacles, type Obstacle, obstaclesTo } from "./access/obstacles.ts
 export {
   APPROVALS_REQUIRED,
   type Authored,
+  accessFrom,
+  DEVICE_RANGE,
   foundClosedCluster,
   noProxyValue,
   Policy,

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { LEASES_FILE } from "./dhcp/leased-addresses.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import { endWorkers } from "./pegasus/workers/start-pegasus.ts";
-import { REPAIR_TABLE, UPLINKS_TABLE } from "./planning/names.ts";
+import { DEVICE_LINK, REPAIR_TABLE, UPLINKS_TABLE } from "./planning/names.ts";
 import { type HostAccess, Reconciler } from "./reconcile/reconciler.ts";
 import {
   ALLOCATIONS_FILE,
@@ -12,6 +12,7 @@ import {
   PLAN_FILE,
   SYSCTLS_FILE,
 } from "./reconcile/state-files.ts";
+import { DEVICE_KEY_FILE } from "./tempest/device-tunnel.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
 import { removeTable } from "./uplinks/quick-table.ts";
@@ -32,8 +33,17 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     hasWorkersInPlace: async () => false,
   });
   for (const name of [UPLINKS_TABLE, REPAIR_TABLE]) await removeTable(access, name);
+  await new UserspaceWireguard({ name: DEVICE_LINK, runner, inner: undefined, onLost: () => {} }).down();
   await reconciler.apply(EMPTY_PLAN);
   await releaseInnerNamespace(state.path);
-  const derived = [ALLOCATIONS_FILE, SYSCTLS_FILE, EXIT_NETWORKS_FILE, LEASES_FILE, "dhcp-event", "peer-keys.json"];
+  const derived = [
+    ALLOCATIONS_FILE,
+    SYSCTLS_FILE,
+    EXIT_NETWORKS_FILE,
+    LEASES_FILE,
+    DEVICE_KEY_FILE,
+    "dhcp-event",
+    "peer-keys.json",
+  ];
   for (const name of [PLAN_FILE, ...derived]) await state.remove(name);
 }

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { RunSettings } from "./config.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import { hasTraffic } from "./contract/legs.ts";
-import type { DataplaneIdentity, NetworkPlan, Observation } from "./contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
@@ -25,9 +25,11 @@ import { LossRepair } from "./repair/loss-repair.ts";
 import { noObservation } from "./report/observation.ts";
 import { Observer } from "./report/observer.ts";
 import type { PegasusReport } from "./report/service-state.ts";
-import { type FoundWireguard, findWireguard, openWireguard } from "./tempest/find-wireguard.ts";
-import { KeyRotation } from "./tempest/key-rotation.ts";
+import type { DeviceTunnel } from "./tempest/device-tunnel.ts";
+import { type FoundWireguard, findWireguard } from "./tempest/find-wireguard.ts";
+import type { KeyRotation } from "./tempest/key-rotation.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
+import { openDeviceTunnel, openKeyRotation, openTempest } from "./tunnels.ts";
 import type { Uplinks } from "./uplinks/uplinks.ts";
 
 export interface DataplaneOptions extends HostAccess, RunSettings {
@@ -53,6 +55,7 @@ export class Dataplane {
   readonly #options: DataplaneOptions;
   readonly #wireguard: FoundWireguard;
   readonly #tunnel: TunnelController;
+  readonly #devices: DeviceTunnel;
   readonly #reconciler: Reconciler;
   /** `start` sets it before anything else. */
   #rotation!: KeyRotation;
@@ -75,24 +78,19 @@ export class Dataplane {
   #isSilenced = false;
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
-    const { state, runner, inner, host, log } = options;
+    const { state, inner, log } = options;
     this.#stored = new StoredPlan(state, log);
     this.#options = options;
     this.#wireguard = found;
-    const wireguard = openWireguard(found, {
-      name: host.tunnelInterface,
-      runner,
-      inner,
-      onLost: (reason) => {
-        log.error({ reason }, "tunnel_process_lost");
-        if (!this.#queue.isClosed) void this.#tick();
-      },
-    });
+    const repair = (): void => void (this.#queue.isClosed || this.#tick());
+    const wireguard = openTempest(options, found, repair);
+    this.#devices = openDeviceTunnel(options, found, repair);
     const within = inner?.within ?? HERE;
     this.#tunnel = new TunnelController({ wireguard, state, within, tunnelKey: () => this.#rotation.current });
     this.#reconciler = new Reconciler({
       ...options,
       tunnel: this.#tunnel,
+      devices: this.#devices,
       missingWireguard: found.missing,
       leasedCidrs: () => this.#leases.cidrs,
       exitReports: () => this.exits.reports,
@@ -143,7 +141,10 @@ export class Dataplane {
   async start(): Promise<void> {
     const { runner, log } = this.#options;
     const { backend, missing } = this.#wireguard;
-    this.#rotation = await this.#openRotation();
+    this.#rotation = await openKeyRotation(this.#options, () => {
+      log.info({ public_key: this.#rotation.announced }, "tunnel_key_taken");
+      void this.#tick();
+    });
     if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
     await this.#options.uplinks?.start({ tunnel: this.#tunnel, onChange: () => void this.#applyAgain("uplinks") });
     await this.lossRepair?.start();
@@ -212,6 +213,12 @@ export class Dataplane {
     return { ...this.exits.site, exit_policy, probed: this.#twins.probed };
   }
 
+  async devices(privateKey: string | undefined): Promise<DeviceReport> {
+    const isNew = privateKey !== undefined && (await this.#devices.setKey(privateKey));
+    if (isNew && this.#devices.error !== undefined) await this.#tick();
+    return this.#devices.report();
+  }
+
   agentSeen(): void {
     this.#agentSeenAt = performance.now();
   }
@@ -229,6 +236,7 @@ export class Dataplane {
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
+    await this.#devices.leave();
     if (!remove) return this.#tunnel.stop();
     await this.#reconciler.apply(EMPTY_PLAN);
     await releaseInnerNamespace(this.#options.state.path);
@@ -350,22 +358,9 @@ export class Dataplane {
     if (stored === undefined) return;
     const refuse = "the agent of this host has been silent for too long: start arctic-agent";
     const services = stored.services.map((service) => ({ ...service, refuse: service.refuse ?? refuse }));
-    await this.#makeCurrent(isSilent ? { ...stored, services } : stored);
+    const access = stored.access && { ...stored.access, devices: undefined };
+    await this.#makeCurrent(isSilent ? { ...stored, services, access } : stored);
     this.#isSilenced = isSilent;
-  }
-
-  #openRotation(): Promise<KeyRotation> {
-    const { state, log, tunnelKeyOverlapMs, tunnelKeyLifetimeMs } = this.#options;
-    return KeyRotation.open({
-      folder: state.path,
-      overlapMs: tunnelKeyOverlapMs,
-      lifetimeMs: tunnelKeyLifetimeMs,
-      onRotated: () => {
-        log.info({ public_key: this.#rotation.announced }, "tunnel_key_taken");
-        void this.#tick();
-      },
-      onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
-    });
   }
 
   /** Checks which key, which endpoint and which MTU work for each peer. */

@@ -12,6 +12,7 @@ export type { HostFault, Inspection, Trace, TraceRequest } from "./contract/insp
 export type { PathRepair } from "./contract/loss-repair.ts";
 export {
   type DataplaneIdentity,
+  type DeviceReport,
   dataplaneIdentitySchema,
   type NetworkPlan,
   networkPlanSchema,

@@ -135,6 +135,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     agentSeen: () => dataplane.agentSeen(),
     gateway: (twins) => dataplane.gateway(twins),
     repairs: () => dataplane.lossRepair?.report() ?? [],
+    devices: (privateKey) => dataplane.devices(privateKey),
     faults: () => dataplane.observer.faults(),
     trace: (request) => traceHost(request, dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),

@@ -2,9 +2,16 @@
  * The policy records that a request needs. The agent and the client both build them here: the agent from its records, and the client
  * from its own request and a few facts that the agent tells it. So an operator never signs what an agent has made up.
  */
-import { firstNamesFor, type Subject, withNames } from "@arctic/core/access";
+import { firstNamesFor, lanNameOf, networksOfDevice, type Subject, withNames } from "@arctic/core/access";
 import * as z from "zod";
-import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "./schema/access.ts";
+import {
+  type DeviceInput,
+  type NetworkInput,
+  type RuleInput,
+  valueOfDevice,
+  valueOfNetwork,
+  valueOfRule,
+} from "./schema/access.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {
@@ -26,6 +33,9 @@ export const signingFactsSchema = z.object({
   is_unchanged: z.boolean().optional(),
   /** Its only gateway is a host that an open ticket invites. */
   ends_with_ticket: z.boolean().optional(),
+  /** Of a device: its address unless the request names one, and whether it had a LAN behind it. */
+  address: z.ipv4().optional(),
+  had_network: z.boolean().optional(),
 });
 export type SigningFacts = z.infer<typeof signingFactsSchema>;
 
@@ -51,4 +61,17 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
     ...(naming === undefined ? [] : [{ subject: `name:${first}` as const, value: { names } }]),
     ...(ends_with_ticket ? [{ ...network, value: undefined, is_for_later: true as const }] : []),
   ];
+}
+
+/** Without a body, the device is deleted. Peers of 0.3 know no devices, so they get its networks as such. */
+export function deviceStatements(name: string, body: DeviceInput | undefined, facts: SigningFacts): Statement[] {
+  const value = body && valueOfDevice(body, body.address ?? facts.address ?? "");
+  const networks = value === undefined ? [] : networksOfDevice({ ...value, name });
+  const names = new Set([name, ...networks.map((one) => one.name), ...(facts.had_network ? [lanNameOf(name)] : [])]);
+  const forOldPeers = [...names].map((one): Statement => {
+    const network = networks.find((own) => own.name === one);
+    const input = network && { cidr: network.cidr, peer_ids: [...network.peer_ids], groups: [...network.groups] };
+    return { subject: `network:${one}`, value: input && valueOfNetwork(input), notes: { for_device: true } };
+  });
+  return [{ subject: `device:${name}`, value }, ...forOldPeers];
 }

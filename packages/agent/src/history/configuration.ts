@@ -26,6 +26,7 @@ const FIELDS = {
     ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
   ],
   network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
+  device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", "dns", "endpoint"],
   rule: ["name", "from", "to", "ports", "proxy"],
 };
 
@@ -34,7 +35,14 @@ export function isEnded({ state }: Pick<Peer, "state">): boolean {
   return state === "left" || state === "revoked";
 }
 
-export function configurationOf({ peers, services, networks, rules, access }: ClusterView): Configuration {
+export function configurationOf({
+  peers,
+  services,
+  networks,
+  rules,
+  devices = [],
+  access,
+}: ClusterView): Configuration {
   const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
     const settings = Object.fromEntries(FIELDS[type].map((field) => [field, item[field]]));
     return { type, id, settings, etag: item.etag as string | undefined };
@@ -49,19 +57,21 @@ export function configurationOf({ peers, services, networks, rules, access }: Cl
       return { ...subjectOf("service", service.id, { ...service, routes }), isBlocked };
     }),
     ...networks.map((network) => subjectOf("network", network.first_name ?? network.name, network)),
+    ...devices.map((device) => subjectOf("device", device.name, device)),
     ...rules.map((rule) => subjectOf("rule", rule.name, rule)),
   ];
   return { subjects, peers };
 }
 
 /** The peers that a service or a network depends on. */
-export function peersIn({ source_peer_id, target_peer_id, peer_ids = [] }: Settings): string[] {
-  return [source_peer_id, target_peer_id, peer_ids].flat().filter((id) => typeof id === "string");
+export function peersIn({ source_peer_id, target_peer_id, peer_id, peer_ids = [] }: Settings): string[] {
+  return [source_peer_id, target_peer_id, peer_id, peer_ids].flat().filter((id) => typeof id === "string");
 }
 
 /** The settings with other peers in the place of those that they name. */
 export function withPeersMapped(settings: Settings, map: (id: string) => string): Settings {
-  const { source_peer_id, target_peer_id, peer_ids } = settings;
+  const { source_peer_id, target_peer_id, peer_id, peer_ids } = settings;
+  if (typeof peer_id === "string") return { ...settings, peer_id: map(peer_id) };
   if (Array.isArray(peer_ids)) return { ...settings, peer_ids: [...new Set(peer_ids.map(map))] };
   if (source_peer_id === undefined) return settings;
   return { ...settings, source_peer_id: map(String(source_peer_id)), target_peer_id: map(String(target_peer_id)) };

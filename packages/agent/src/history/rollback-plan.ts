@@ -20,7 +20,7 @@ export function rollbackPlan(changes: readonly Change[], { subjects, peers }: Co
     const present = presentByKey.get(key);
     if (type === "peer" && present !== undefined && before !== undefined) {
       steps.push({ type, present, wanted: withChangesUndone(present.settings, own) });
-    } else if (type === "service" || type === "network" || type === "rule") {
+    } else if (["service", "network", "device", "rule"].includes(type)) {
       const wanted = before && withPeersMapped({ ...before, ...(was_unproxied && { proxy: false }) }, successor);
       const isRevoked = own.some(
         ({ revoked, was_blocked }) => was_blocked || (revoked !== undefined && successor(revoked) === revoked),

@@ -18,8 +18,8 @@ export interface Plan {
 
 /** Rules name networks, and a peer that becomes internal takes no further requests. */
 const ORDER = [
-  ...["delete rule", "delete network", "delete service"],
-  ...["change network", "create network", "change rule", "create rule"],
+  ...["delete rule", "delete device", "delete network", "delete service"],
+  ...["change network", "create network", "change device", "create device", "change rule", "create rule"],
   ...["change service", "create service", "change peer"],
 ];
 

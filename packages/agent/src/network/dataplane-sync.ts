@@ -1,4 +1,5 @@
 import type { PeerId } from "@arctic/core";
+import { wireguardPublicKey } from "@arctic/core/access";
 import {
   ControlError,
   type DataplaneClient,
@@ -14,6 +15,7 @@ import {
 } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
+import type { DeviceService } from "./device-files.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { planForOldDataplane } from "./plan-from-access.ts";
 
@@ -22,7 +24,7 @@ type PeerObservation = Observation["peers"][number];
 /** The part of the control socket's client that the rounds use. */
 export type DataplaneLink = Pick<
   DataplaneClient,
-  "identity" | "apply" | "observe" | "gateway" | "repairs" | "faults" | "onClose" | "close"
+  "identity" | "apply" | "observe" | "gateway" | "repairs" | "faults" | "devices" | "onClose" | "close"
 >;
 
 export interface DataplaneSyncOptions {
@@ -32,7 +34,9 @@ export interface DataplaneSyncOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Called with the data plane's public keys after each connect, and when they change. `isOld`: it is of 0.3. */
-  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean) => void;
+  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean, devices: DeviceService | undefined) => void;
+  /** The private key with which this host serves devices. */
+  readonly deviceKey?: Buffer;
   /** Called when the state of services may have changed. */
   readonly onObserved: () => void;
 }
@@ -70,6 +74,7 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
+  #devices: DeviceService | undefined;
   readonly #faults = new LastingFaults();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
@@ -202,6 +207,7 @@ export class DataplaneSync {
     const identity = await identityOf(link);
     this.#gateway = undefined;
     await this.#askGateway(link);
+    this.#devices = await this.#offerDeviceKey(link);
     if (this.#isStopped) return link.close();
     this.#link = link;
     this.#failures = 0;
@@ -210,7 +216,16 @@ export class DataplaneSync {
     const { version, tunnel_backend, relay_engine } = identity;
     this.#options.log.info("dataplane.connected", { version, tunnel_backend, relay_engine });
     link.onClose(() => this.#lost("the control socket was closed"));
-    this.#options.onIdentity(identity, this.#gateway === "unsupported");
+    this.#options.onIdentity(identity, this.#gateway === "unsupported", this.#devices);
+  }
+
+  /** `undefined` if the data plane cannot serve devices. */
+  async #offerDeviceKey(link: DataplaneLink): Promise<DeviceService | undefined> {
+    const { deviceKey: key } = this.#options;
+    const report = key && (await link.devices({ private_key: key.toString("base64url") }).catch(() => undefined));
+    return key && report && report.missing === undefined
+      ? { public_key: wireguardPublicKey(key), port: report.port }
+      : undefined;
   }
 
   /** After a failure the last report stands. It must not keep the plan from the data plane. */
@@ -279,7 +294,7 @@ export class DataplaneSync {
     if (this.#link !== link || status.type !== "connected") return;
     if (JSON.stringify(status.identity) === JSON.stringify(identity)) return;
     this.#status = { ...status, identity };
-    this.#options.onIdentity(identity, this.#gateway === "unsupported");
+    this.#options.onIdentity(identity, this.#gateway === "unsupported", this.#devices);
   }
 
   /** The data plane refused the plan. The connection may still be open. */

@@ -15,11 +15,13 @@ import {
   type Network,
   overlaps,
   type Pair,
+  type Policy,
   pairsOf,
   rulesAsCarried,
   type SelectedMatch,
   type Site,
   twinAddresses,
+  usualRange,
 } from "@arctic/core/access";
 import { formatCidr, parseCidr } from "@arctic/core/cidr";
 import type { NetworkPlan, PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
@@ -36,7 +38,11 @@ const lastByAccess = new WeakMap<Access, { readonly key: string; readonly plan: 
 /** Its time grows with the rules and the networks, not with their pairs. */
 export function planFromAccess(access: Access, self: PeerId, gateways: Gateways = () => UNREPORTED): AccessPlan {
   const facts = access.networks.map((network) =>
-    network.peer_ids.map((peer) => [gateways(peer).needsProxy, hostRoutesInto(network, peer, gateways)]),
+    network.peer_ids.map((peer) => [
+      gateways(peer).needsProxy,
+      gateways(peer).knowsDevices,
+      hostRoutesInto(network, peer, gateways),
+    ]),
   );
   const [key, last] = [JSON.stringify([self, facts]), lastByAccess.get(access)];
   const plan = last?.key === key ? last.plan : derive(access, self, gateways);
@@ -55,6 +61,29 @@ export function planForOldDataplane({ access, ...plan }: NetworkPlan): NetworkPl
   return { ...plan, access: { address_sets, matches, captured, networks } };
 }
 
+/** The plan's part for the devices of this host. `undefined` if it has none. */
+export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
+  const { access, devices = [], deviceRange } = policy;
+  const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(self));
+  const networksByDevice = Map.groupBy(own, ({ device }) => device);
+  const peers = devices.flatMap(({ name, public_key, expires_at }) => {
+    const cidrs = networksByDevice.get(name)?.map(({ cidr }) => cidr);
+    return cidrs === undefined ? [] : { public_key, cidrs, ...(expires_at && { expires_at }) };
+  });
+  if (peers.length === 0) return undefined;
+  const lans = networksByDevice.get(undefined) ?? [];
+  return {
+    // WireGuard tells devices apart by their keys, so the older one keeps a key that two have.
+    peers: [...new Map(peers.toReversed().map((peer) => [peer.public_key, peer])).values()],
+    range: deviceRange ?? usualRange(devices, []),
+    // The answers of a LAN with two gateways may go to the other one.
+    masqueraded: lans
+      .filter((lan) => !lan.isInternet && (lan.masquerade || lan.peer_ids.length > 1))
+      .map(({ cidr }) => cidr),
+    has_internet: lans.some(({ cidr }) => cidr === "0.0.0.0/0"),
+  };
+}
+
 /** The services by which this host enters other sites' networks. */
 export function networkEntries(services: readonly PlanService[]): PlanService[] {
   return services.filter(({ is_filtered, role }) => is_filtered && role === "entry");
@@ -68,7 +97,8 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);
   // This site's own addresses stay here, also if another site has them.
-  const isHere = ({ addresses }: Site) => lans.some((lan) => contains(atItsSite(lan.addresses, lan), addresses));
+  const reals = lans.map((lan) => atItsSite(lan.addresses, lan));
+  const isHere = ({ addresses }: Site) => reals.some((real) => contains(real, addresses));
   const foreign = access.networks.filter(
     (network) => !network.isInternet && !own.includes(network) && !isHere(network),
   );
@@ -105,6 +135,9 @@ export function serviceIdsInto(network: Network, entry: PeerId): string[] {
   return peer_ids.flatMap((exit) => [false, true].map((isMasked) => serviceIdOf({ name, entry, exit, isMasked })));
 }
 
+/** Stands for all devices of a gateway in a derived id. No network can have this name. */
+const ALL_DEVICES = ".devices";
+
 /** What tells one derived service from another. */
 interface Leg {
   /** The network that it leads into. */
@@ -116,12 +149,14 @@ interface Leg {
 
 function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId, gateways: Gateways): PlanService[] {
   const lansByPeer = Map.groupBy(
-    networks.filter(({ isInternet }) => !isInternet).flatMap((lan) => lan.peer_ids.map((peer) => ({ peer, lan }))),
+    networks
+      .filter(({ isInternet }) => !isInternet)
+      .flatMap((lan) => lan.peer_ids.map((peer) => ({ peer, real: atItsSite(lan.addresses, lan) }))),
     ({ peer }) => peer,
   );
   // A client whose address also exists at the exit's site would get no answer.
   const isTakenAt = (exit: PeerId, { addresses }: Site): boolean =>
-    lansByPeer.get(exit)?.some(({ lan }) => overlaps(parseCidr(lan.cidr) ?? lan.addresses, addresses)) === true;
+    lansByPeer.get(exit)?.some(({ real }) => overlaps(real, addresses)) === true;
   const serviceById = new Map<string, PlanService>();
   const hostRoutes: { service: PlanService; route: Omit<PlanRoute, "route_id"> }[] = [];
   for (const [from, to] of pairs)
@@ -129,8 +164,9 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
       for (const [rank, exit] of to.peer_ids.entries()) {
         if (entry !== self && exit !== self) continue;
         const leg = { name: to.name, entry, exit, isMasked: to.masquerade || to.isInternet || isTakenAt(exit, from) };
-        const id = serviceIdOf({ ...leg, name: to.first_name ?? to.name });
-        const service = serviceById.get(id) ?? serviceOf(id, leg, self);
+        const isShared = to.device !== undefined && gateways(entry).knowsDevices && gateways(exit).knowsDevices;
+        const id = serviceIdOf({ ...leg, name: isShared ? ALL_DEVICES : (to.first_name ?? to.name) });
+        const service = serviceById.get(id) ?? { ...serviceOf(id, leg, self), ...(isShared && { name: "devices" }) };
         const route = {
           priority: to.peer_ids.length - rank,
           source_cidr: formatCidr(from.addresses),

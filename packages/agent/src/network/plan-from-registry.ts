@@ -14,14 +14,15 @@ import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type 
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
 import type { LinkEnd } from "./peer-addresses.ts";
-import { planFromAccess } from "./plan-from-access.ts";
+import { planDevices, planFromAccess } from "./plan-from-access.ts";
 
 /** The input of a plan. */
 export interface PlanSource {
   readonly self: PeerId;
   /** The live service records, in any order. */
   readonly services: readonly LiveRecord[];
-  readonly policy: Pick<Policy, "access" | "approvalOf" | "requiresApproval">;
+  readonly policy: Pick<Policy, "access" | "approvalOf" | "requiresApproval"> &
+    Partial<Pick<Policy, "devices" | "deviceRange">>;
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
   /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
@@ -53,6 +54,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
       ...given("refuse", refusalAt(service.role, service.peer_id as PeerId)),
     })),
   ].sort((a, b) => compareText(a.service_id, b.service_id));
+  const mayCarry = source.isMember && source.licenseState !== "suspended";
   const isRelay = peerBody(source, source.self)?.is_relay === true;
   const others = source.members.map(({ peerId }) => peerId);
   const relays = services.length === 0 ? [] : relaysAmong(source, others);
@@ -62,7 +64,10 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     peer_id: source.self,
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
-    ...given("access", access),
+    ...given(
+      "access",
+      access && { ...access, ...given("devices", mayCarry ? planDevices(source.policy, source.self) : undefined) },
+    ),
     cluster_endpoints: clusterEndpoints(source),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),

@@ -10,15 +10,15 @@ interface Cached {
 
 const cachedByNode = new WeakMap<ClusterNode, Cached>();
 
-/** The node's present policy. It is the same object until a decision changes, because each plan and many requests need it. */
-export function policyOf(node: ClusterNode): Policy {
+/** The node's present policy. It is the same object until a decision changes or a device expires, because each plan and many requests need it. */
+export function policyOf(node: ClusterNode, now = 0): Policy {
   const [hash, { clients }] = [node.registry.hashes.others, node.cluster];
   const found = cachedByNode.get(node);
-  const cached = found?.clients === clients ? found : undefined;
+  const cached = found?.clients === clients && now < found.policy.validUntil ? found : undefined;
   if (cached?.hash === hash) return cached.policy;
   const records = node.registry.live("policy");
   const isSame = cached?.records.length === records.length && cached.records.every((one, at) => one === records[at]);
-  const policy = isSame ? cached.policy : new Policy(node);
+  const policy = isSame ? cached.policy : new Policy(node, now);
   cachedByNode.set(node, { hash, clients, records, policy });
   return policy;
 }

@@ -25,6 +25,7 @@ import { Driver, type StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
+import { deviceKeyOf } from "../network/device-files.ts";
 import { PeerAddresses } from "../network/peer-addresses.ts";
 import { type PlanSource, planFromRegistry } from "../network/plan-from-registry.ts";
 import { policyOf } from "../network/policy-cache.ts";
@@ -115,8 +116,9 @@ export class LocalPeer {
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity, isOld) => this.#ownRecord.setDataplane(identity, isOld),
+      onIdentity: (identity, isOld, devices) => this.#ownRecord.setDataplane({ ...identity, isOld, devices }),
       twins: () => probesOfTwins(this),
+      deviceKey: deviceKeyOf(options.identity),
     });
     this.#ownRecord = new OwnRecordUpdater(this, options);
   }
@@ -153,7 +155,7 @@ export class LocalPeer {
 
   /** The networks, rules and approvals in force. */
   get policy(): Policy {
-    return policyOf(this.node);
+    return policyOf(this.node, this.#options.clock.now());
   }
 
   start(): void {

@@ -14,6 +14,7 @@ import type { DataplaneIdentity } from "@arctic/dataplane";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { AGENT_VERSION, FEATURES } from "../host/version.ts";
+import type { DeviceService } from "../network/device-files.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
 import type { LocalMetadata } from "../store/store.ts";
 
@@ -87,8 +88,8 @@ export class OwnRecordUpdater {
     this.#mayWriteAtMs = Math.min(this.#mayWriteAtMs, this.#options.clock.elapsedMs() + 1_000);
   }
 
-  setDataplane(identity: DataplaneIdentity, isOld: boolean): void {
-    this.#dataplane = { ...identity, isOld };
+  setDataplane(dataplane: HostDetails["dataplane"]): void {
+    this.#dataplane = dataplane;
     this.update();
   }
 
@@ -140,7 +141,9 @@ export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
   /** Absent while the data plane is not connected. The record then keeps what it says about it. */
-  readonly dataplane: (DataplaneIdentity & { readonly isOld?: boolean }) | undefined;
+  readonly dataplane:
+    | (DataplaneIdentity & { readonly isOld?: boolean; readonly devices?: DeviceService | undefined })
+    | undefined;
 }
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
@@ -152,7 +155,9 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     tls_fingerprint: details.tlsFingerprint,
     agent_version: AGENT_VERSION,
     features: isOld ? FEATURES : [...FEATURES, "gateway"],
-    ...(details.dataplane === undefined ? {} : dataplaneFields(details.dataplane)),
+    ...(details.dataplane === undefined
+      ? {}
+      : { ...dataplaneFields(details.dataplane), devices: details.dataplane.devices }),
   };
   return isSameBody(current, next) ? undefined : next;
 }

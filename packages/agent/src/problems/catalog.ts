@@ -25,6 +25,7 @@ const [STOPS_HOST, OF_CLUSTER] = [{ stopsHost: true }, { isOfCluster: true }] as
 const found = ({ name, detail, others }: Facts) => `${name}: ${detail}${others ? ` (and ${others} more)` : ""}`;
 const atHost = (text: (facts: Facts) => string) => (facts: Facts) => found({ ...facts, detail: text(facts) });
 const ofNetwork = ({ name, detail }: Facts) => `the network ${name}: ${detail}`;
+const ofDevice = (facts: Facts) => `the device ${found(facts)}`;
 const ofRule = ({ name, detail }: Facts) => `the rule ${name}: ${detail}`;
 const inState = (what: string, state: string) => (facts: Facts) => {
   const { name, others, detail } = facts;
@@ -90,6 +91,8 @@ export const CATALOG = {
   wireguard_failed: failing(found, STOPS_HOST),
   firewall_drops: failing(found),
   port_closed: failing(found, STOPS_HOST),
+  devices_failed: failing(found),
+  device_port_closed: failing(found),
   routing_loop: failing(found),
   table_nearly_full: failing(found),
   uplink_down: warning(atHost(({ uplink, state, detail }) => `the uplink ${uplink} is ${state}: ${detail}`)),
@@ -131,6 +134,8 @@ export const CATALOG = {
   network_without_gateway: failing(ofNetwork),
   network_refused: failing(ofNetwork),
   network_degraded: warning(ofNetwork),
+  device_conflict: failing(ofDevice),
+  device_without_gateway: failing(ofDevice),
   rule_matches_nothing: warning(ofRule),
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),

@@ -1,5 +1,5 @@
 /** Finds what is wrong in a cluster. Its input is gossiped, so every peer arrives at the same list. Pure. */
-import type { AccessStatus, Network, Rule } from "../api/schema/access.ts";
+import type { AccessStatus, Device, Network, Rule } from "../api/schema/access.ts";
 import type { Fault } from "../api/schema/health.ts";
 import type { Peer } from "../api/schema/peer.ts";
 import type { Report } from "../api/schema/report.ts";
@@ -23,6 +23,7 @@ export interface ClusterView {
   readonly peers: readonly Peer[];
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
+  readonly devices?: readonly Device[] | undefined;
   readonly services: readonly Service[];
   readonly access?: AccessStatus | undefined;
   /** Of the peers that were asked themselves. They are newer than gossip, and have the notes too. */
@@ -34,12 +35,22 @@ export interface ClusterView {
 export function problemsOf(given: ClusterView): ClusterProblem[] {
   const members = given.peers.filter(({ state, is_local }) => is_local || (state !== "left" && state !== "revoked"));
   const view = { ...given, peers: members };
-  const finders = [peersDown, hostFaults, silentPeers, versions, networkFaults, ruleFaults, serviceFaults, namesakes];
+  const finders = [
+    peersDown,
+    hostFaults,
+    silentPeers,
+    versions,
+    networkFaults,
+    deviceFaults,
+    ruleFaults,
+    serviceFaults,
+    namesakes,
+  ];
   return rootCauses(finders.flatMap((find) => find(view)));
 }
 
 const ofPeer = ({ id, name }: Peer) => ({ type: "peer", id, name: name || id }) as const;
-const named = (type: "network" | "rule", name: string) => ({ type, id: name, name });
+const named = (type: "network" | "device" | "rule", name: string) => ({ type, id: name, name });
 const ofService = ({ id, name }: Service) => ({ type: "service", id, name }) as const;
 const counted = (count: number, noun: string) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? "" : "s"}`);
 
@@ -134,6 +145,22 @@ function networkFaults({ networks }: ClusterView): Finding[] {
       const gateways = one.facts.peer_id === undefined ? (faults ? [] : peer_ids) : [one.facts.peer_id];
       return finding(named("network", name), one, { explains: [networkKey(name)], explainedBy: gateways.map(hostKey) });
     });
+  });
+}
+
+/** The devices of one gateway share a line if they have the same fault. */
+function deviceFaults({ devices = [] }: ClusterView): Finding[] {
+  const all = devices.flatMap((device) => device.faults?.map((one) => ({ device, one })) ?? []);
+  return [...Map.groupBy(all, ({ one }) => JSON.stringify(one)).values()].flatMap(([first, ...rest]) => {
+    if (first === undefined) return [];
+    const { device, one } = first;
+    const facts = { ...one.facts, ...(rest.length > 0 && { others: String(rest.length) }) };
+    const explains = [first, ...rest].map((each) => networkKey(each.device.name));
+    return finding(
+      named("device", device.name),
+      { ...one, facts },
+      { explains, explainedBy: [hostKey(device.peer_id)] },
+    );
   });
 }
 

@@ -5,7 +5,7 @@ import { entryOf, type Severity } from "./catalog.ts";
 export interface ClusterProblem extends Fault {
   readonly severity: Severity;
   readonly subject: {
-    readonly type: "cluster" | "peer" | "network" | "rule" | "service";
+    readonly type: "cluster" | "peer" | "network" | "device" | "rule" | "service";
     readonly id: string;
     readonly name: string;
   };

@@ -41,6 +41,7 @@ async function started(plan: NetworkPlan) {
     gateway: () => Promise.reject(new Error("it failed")),
     repairs: () => Promise.reject(new Error("it failed")),
     faults: () => Promise.reject(new Error("it failed")),
+    devices: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;
     },

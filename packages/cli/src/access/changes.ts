@@ -15,7 +15,7 @@ import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
 
 /** The network or rule of that name. */
 export function pickNamed<T extends { readonly name: string }>(
-  what: "network" | "rule",
+  what: "network" | "device" | "rule",
   all: readonly T[],
   text: string,
 ): T {

@@ -1,5 +1,4 @@
 /** Says what a change of networks breaks, before it is made. */
-import type { Network, Rule } from "@arctic/agent/client";
 import { previewOf } from "@arctic/agent/client/portable";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
@@ -8,7 +7,7 @@ const SHOWN = 10;
 
 /** @param after `undefined` if the network is deleted */
 export function warnOfEffects(
-  now: { readonly networks: readonly Network[]; readonly rules: readonly Rule[] },
+  now: Parameters<typeof previewOf>[0],
   name: string,
   after: Parameters<typeof previewOf>[1]["network"],
 ): void {

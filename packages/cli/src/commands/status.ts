@@ -9,7 +9,7 @@ import { countText } from "../view/format.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
-/** Of each list, so that all four fit on one screen. */
+/** Of each list, so that all fit on one screen. */
 const MAX_ROWS = 8;
 
 const REPAIR: Column<Site> = {
@@ -43,7 +43,7 @@ export default class Status extends ClusterCommand {
 }
 
 function overviewText(
-  { seen_from, problems, not_checked, sites, networks, services }: Overview,
+  { seen_from, problems, not_checked, sites, networks, devices, services }: Overview,
   maxRows: number,
   paint: Paint,
 ): string {
@@ -86,6 +86,15 @@ function overviewText(
         { head: "gateway", cell: ({ gateways }) => gateways.join(", ") },
       ],
       networks,
+    ),
+    section<Overview["devices"][number]>(
+      [
+        { head: "device", cell: ({ name }) => name },
+        { head: "state", cell: ({ is_expired }) => (is_expired ? "expired" : "") },
+        { head: "address", cell: ({ address }) => address },
+        { head: "gateway", cell: ({ gateway }) => gateway },
+      ],
+      devices,
     ),
     section<Overview["services"][number]>(
       [

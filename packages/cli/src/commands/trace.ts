@@ -1,6 +1,7 @@
 import type { Client, Hop, Peer, TraceRequest } from "@arctic/agent/client";
 import { deadGatewayHop, entryFor, gatewayFor, traceBothEnds } from "@arctic/agent/client/portable";
 import type { PeerId, ServiceId } from "@arctic/core";
+import { networksOfDevice } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";
@@ -69,7 +70,11 @@ async function entryPeer(client: Client, peers: readonly Peer[], { source }: Tar
   const answering = asked === undefined ? peers.find(({ is_local }) => is_local) : pickPeer(peers, asked);
   if (answering === undefined) throw new Error("the answering peer is not in its own list of peers");
   if (source.type === "any" || asked !== undefined) return answering;
-  const gateway = gatewayFor(source.address, (await unlessUnavailable(client.allNetworks())) ?? [], peers);
+  const [named = [], devices = []] = await Promise.all([
+    unlessUnavailable(client.allNetworks()),
+    unlessUnavailable(client.allDevices()),
+  ]);
+  const gateway = gatewayFor(source.address, [...named, ...devices.flatMap(networksOfDevice)], peers);
   if (gateway !== undefined) return gateway;
   const reports = await askMembers(client, peers, (member) => member.getReport());
   const networks = reports.map((answer) => ({

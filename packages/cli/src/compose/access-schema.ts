@@ -1,7 +1,7 @@
-/** The sections `networks` and `access` of a compose file. */
-import { networkInputSchema, readBy, ruleInputSchema } from "@arctic/agent/client";
+/** The sections `networks`, `devices` and `access` of a compose file. */
+import { deviceInputSchema, networkInputSchema, readBy, ruleInputSchema } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
-import { Access, isMappable, MOST, type Network, readName } from "@arctic/core/access";
+import { Access, isMappable, lanNameOf, MOST, type Network, networksOfDevice, readName } from "@arctic/core/access";
 import * as z from "zod";
 import type { Issue } from "../config/yaml-issue.ts";
 
@@ -37,6 +37,32 @@ export const networkSchema = z
   }));
 export type ComposeNetwork = z.infer<typeof networkSchema>;
 
+export const deviceSchema = deviceInputSchema
+  .omit({ peer_id: true })
+  .extend({
+    name,
+    peer: z.string().min(1),
+    group: groups.optional(),
+    groups: groups.optional(),
+    dns: listOr(deviceInputSchema.shape.dns).optional(),
+  })
+  .transform(({ group = [], groups = [], ...device }) => ({ ...device, groups: [...new Set([...group, ...groups])] }));
+export type ComposeDevice = z.infer<typeof deviceSchema>;
+
+/** The networks of devices. One without an address gets a stand-in from a reserved range (RFC 1112), which no network has. */
+export function networksOfDevices(
+  devices: readonly ComposeDevice[],
+  idOf: (peer: string) => string | undefined,
+): Network[] {
+  return devices.flatMap(({ peer, address, ...device }, at) =>
+    networksOfDevice({
+      ...device,
+      peer_id: (idOf(peer) ?? peer) as PeerId,
+      address: address ?? `240.0.${at >> 8}.${at & 255}`,
+    }),
+  );
+}
+
 const isEveryPort = (given: unknown): boolean => /^(all|any)$/i.test(String(given));
 
 export const ruleSchema = z.strictObject({
@@ -57,17 +83,23 @@ export function networkOf({ peers, ...network }: ComposeNetwork, idOf: (peer: st
 }
 
 /** Networks that overlap, and rules that name what the file does not have. */
-export function accessIssues(networks: readonly ComposeNetwork[] = [], rules: readonly ComposeRule[] = []): Issue[] {
+export function accessIssues(
+  networks: readonly ComposeNetwork[] = [],
+  rules: readonly ComposeRule[] = [],
+  devices: readonly ComposeDevice[] = [],
+): Issue[] {
   const access = new Access(
-    networks.map((network) => networkOf(network, () => undefined)),
+    [...networks.map((network) => networkOf(network, () => undefined)), ...networksOfDevices(devices, () => undefined)],
     [],
   );
   const issue = (path: PropertyKey[], message: string | undefined): Issue[] =>
     message === undefined ? [] : [{ path, message }];
-  const conflicts = networks.flatMap((network, at) => {
-    const conflict = access.conflictOf(network.name);
-    return issue(["networks", at], conflict && `${network.name} ${conflict}`);
-  });
+  const conflicts = Object.entries({ networks, devices }).flatMap(([section, items]) =>
+    items.flatMap(({ name }, at) => {
+      const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
+      return issue([section, at], conflict && `${name} ${conflict}`);
+    }),
+  );
   if (conflicts.length > 0) return conflicts;
   return rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
 }

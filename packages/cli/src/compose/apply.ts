@@ -274,7 +274,7 @@ class PlanRunner {
       }),
     );
     const left = composePlan(
-      { ...compose, networks: undefined, access: undefined },
+      { ...compose, networks: undefined, access: undefined, devices: undefined, device_range: undefined },
       { peerByName, services },
       { isPruning: this.#options.isPruning },
     ).steps;

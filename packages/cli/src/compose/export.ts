@@ -1,5 +1,6 @@
 import type { Peer, Service } from "@arctic/agent/client";
-import { accessOf } from "@arctic/agent/client/portable";
+import { accessOf, wireguardKeyText } from "@arctic/agent/client/portable";
+import { lanNameOf } from "@arctic/core/access";
 import { EXIT, Failure } from "../host/failure.ts";
 import { isEnded } from "../session/pick.ts";
 import type { ObservedAccess } from "./access-plan.ts";
@@ -16,7 +17,7 @@ export function composeFrom(
   peers: readonly Peer[],
   services: readonly Service[],
   license: string | undefined,
-  access?: Pick<ObservedAccess, "networks" | "rules">,
+  access?: Omit<ObservedAccess, "requiresApproval">,
   leaveOut: (what: string) => void = () => {},
 ): ComposeValue {
   const members = peers.filter((peer) => !isEnded(peer)).sort(byName);
@@ -65,14 +66,38 @@ export function composeFrom(
 
 /** Leaves out gateways that are no members, and networks and parts of rules that are not in force. */
 function accessValue(
-  observed: Pick<ObservedAccess, "networks" | "rules"> | undefined,
+  observed: Omit<ObservedAccess, "requiresApproval"> | undefined,
   names: ReadonlyMap<string, string>,
   leaveOut: (what: string) => void,
 ): ComposeValue {
   const all = observed?.networks ?? [];
+  const usable = (observed?.devices ?? []).filter(({ name, peer_id, is_expired }) => {
+    const isUsable = names.has(peer_id) && !is_expired;
+    if (!isUsable)
+      leaveOut(`the device ${name}, because ${is_expired ? "it has expired" : "its gateway is no member"}`);
+    return isUsable;
+  });
   const access = accessOf(
     all.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
     [],
+    usable,
+  );
+  const devices = usable.flatMap(
+    ({ name, peer_id, address, network, groups, public_key, expires_at, dns, endpoint }) => {
+      const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
+      if (conflict !== undefined) leaveOut(`the device ${name}, because it ${conflict}`);
+      const device = {
+        name,
+        peer: names.get(peer_id),
+        address,
+        network,
+        public_key: wireguardKeyText(public_key),
+        expires_at,
+        dns,
+        endpoint,
+      };
+      return conflict === undefined ? { ...device, groups: groups.length === 0 ? undefined : groups } : [];
+    },
   );
   for (const { name, peer_ids } of all) {
     const [absent, conflict] = [peer_ids.filter((id) => !names.has(id)), access.conflictOf(name)];
@@ -80,18 +105,21 @@ function accessValue(
     else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is no member`);
     else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is no member`);
   }
-  const networks = access.networks.toSorted(byName).map(({ name, cidr, as, peer_ids, groups, masquerade }) => {
-    const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
-    const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
-    return {
-      name,
-      cidr,
-      as,
-      ...gateways,
-      groups: groups.length === 0 ? undefined : groups,
-      masquerade: masquerade || undefined,
-    };
-  });
+  const networks = access.networks
+    .filter(({ device }) => device === undefined)
+    .sort(byName)
+    .map(({ name, cidr, as, peer_ids, groups, masquerade }) => {
+      const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
+      const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
+      return {
+        name,
+        cidr,
+        as,
+        ...gateways,
+        groups: groups.length === 0 ? undefined : groups,
+        masquerade: masquerade || undefined,
+      };
+    });
   const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
   const rules = (observed?.rules ?? []).flatMap(({ name, from, to, ports, proxy }) => {
     const rule = { name, from: known(from), to: known(to), ports, proxy };
@@ -101,7 +129,8 @@ function accessValue(
       leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
     return isKept ? rule : [];
   });
-  return networks.length === 0 ? {} : { networks, access: rules };
+  const ofDevices = { device_range: observed?.deviceRange, ...(devices.length > 0 && { devices }) };
+  return networks.length + devices.length === 0 ? ofDevices : { networks, ...ofDevices, access: rules };
 }
 
 function serviceValue(service: Service, source: string, target: string): ComposeValue {

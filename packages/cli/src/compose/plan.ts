@@ -87,7 +87,9 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
     isPruning,
   );
   const isPossible = (step: AccessStep) =>
-    step.type !== "put_network" || !step.network.peers.some((peer) => skipped.has(peer));
+    step.type === "put_device"
+      ? !skipped.has(step.device.peer)
+      : step.type !== "put_network" || !step.network.peers.some((peer) => skipped.has(peer));
 
   const bootstraps = compose.peers
     .filter(({ name }) => stateOf(name).type === "not_bootstrapped")

@@ -1,5 +1,6 @@
 import {
   createServiceSchema,
+  networkInputSchema,
   readBy,
   routeInputSchema,
   sizeProblemOfNew,
@@ -10,7 +11,7 @@ import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers"
 import * as z from "zod";
 import type { Issue } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
-import { accessIssues, networkSchema, ruleSchema } from "./access-schema.ts";
+import { accessIssues, deviceSchema, networkSchema, ruleSchema } from "./access-schema.ts";
 
 // Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
 const api = createServiceSchema.shape;
@@ -85,6 +86,8 @@ const fileSchema = z.strictObject({
     .optional(),
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
   networks: z.array(networkSchema).optional(),
+  device_range: networkInputSchema.shape.cidr.optional(),
+  devices: z.array(deviceSchema).optional(),
   access: z.array(ruleSchema).optional(),
   services: z.array(serviceSchema).default([]),
 });
@@ -104,7 +107,7 @@ export function checkCompose(value: unknown): { compose: Compose } | { issues: r
   const issues = [
     ...referenceIssues(compose),
     ...limitIssues(compose),
-    ...accessIssues(compose.networks, compose.access),
+    ...accessIssues(compose.networks, compose.access, compose.devices),
   ];
   return issues.length === 0 ? { compose } : { issues };
 }
@@ -144,6 +147,7 @@ function withPeersAsListed(compose: Compose): Compose {
       },
     }),
     ...(compose.networks && { networks: compose.networks.map((one) => ({ ...one, peers: one.peers.map(listed) })) }),
+    ...(compose.devices && { devices: compose.devices.map((one) => ({ ...one, peer: listed(one.peer) })) }),
     services: compose.services.map((service) => ({
       ...service,
       source_peer: listed(service.source_peer),
@@ -166,7 +170,7 @@ function referenceIssues(compose: Compose): Issue[] {
       path: ["peers", index, "address"],
       message: "is used twice",
     })),
-    ...(["networks", "access", "services"] as const).flatMap((section) =>
+    ...(["networks", "devices", "access", "services"] as const).flatMap((section) =>
       repeated(compose[section]?.map(({ name }) => name) ?? []).map((index) => ({
         path: [section, index, "name"],
         message: "is used twice",
@@ -175,6 +179,7 @@ function referenceIssues(compose: Compose): Issue[] {
     ...(compose.networks ?? []).flatMap(({ peers }, index) =>
       peers.flatMap((peer) => unknown(["networks", index, "peer"], peer)),
     ),
+    ...(compose.devices ?? []).flatMap(({ peer }, index) => unknown(["devices", index, "peer"], peer)),
     ...unknown(["server", "peer"], server?.peer),
     ...unknown(["server", "fallback_peer"], server?.fallback_peer),
     ...(server?.peer !== undefined && server.peer === server.fallback_peer

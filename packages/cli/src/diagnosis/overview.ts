@@ -1,6 +1,6 @@
 /** What `arctic status` shows, from the answers of one peer. Pure. */
 
-import type { Network, Peer, Report, Service } from "@arctic/agent/client";
+import type { Device, Network, Peer, Report, Service } from "@arctic/agent/client";
 import { type ClusterProblem, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
 import { networkState } from "../access/view.ts";
 import { isEnded } from "../session/pick.ts";
@@ -33,6 +33,7 @@ export interface Overview {
   /** Those that are down come first. So it is with networks and services. */
   readonly sites: readonly Site[];
   readonly networks: readonly (Pick<Network, "name" | "cidr" | "state"> & { readonly gateways: readonly string[] })[];
+  readonly devices: readonly (Pick<Device, "name" | "address" | "is_expired"> & { readonly gateway: string })[];
   readonly services: readonly (Pick<Service, "id" | "name" | "state"> & {
     readonly from: string;
     readonly to: string;
@@ -55,6 +56,12 @@ export function overviewOf(answers: Answers): Overview {
         state: network.overall_state === undefined && isCutOff(network, peers) ? "inactive" : networkState(network),
       })),
     ),
+    devices: (answers.devices ?? []).map(({ name, address, is_expired, peer_id }) => ({
+      name,
+      address,
+      is_expired,
+      gateway: nameOf(peer_id),
+    })),
     services: worstFirst(
       services.map(({ id, name, state, source_peer_id, target_peer_id }) => ({
         id,

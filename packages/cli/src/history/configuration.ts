@@ -13,14 +13,15 @@ export async function readCluster(client: Client): Promise<ClusterView & { reado
       if (error.code === "FORBIDDEN") missing.push(what);
       return [];
     });
-  const [peers, services, networks, rules, access] = await Promise.all([
+  const [peers, services, networks, rules, devices, access] = await Promise.all([
     client.allPeers(),
     list("services", client.allServices()),
     list("networks", client.allNetworks()),
     list("rules", client.allRules()),
+    list("devices", client.allDevices()),
     unlessUnavailable(client.getAccess()),
   ]);
-  return { peers, services, networks, rules, access, missing: missing.sort() };
+  return { peers, services, networks, rules, devices, access, missing: missing.sort() };
 }
 
 /** As {@link readCluster}, for a command whose result would be wrong without some of it. */
@@ -34,7 +35,7 @@ export async function readWholeCluster(client: Client): Promise<ClusterView> {
 
 export function missingText(missing: readonly string[]): string {
   const scopes = [...new Set(missing.map((what) => (what === "services" ? "services.read" : "access.read")))];
-  return `this login cannot read ${missing.join(" and ")}, because it lacks ${scopes.join(" and ")}`;
+  return `this login cannot read ${missing.join(", ")}, because it lacks ${scopes.join(" and ")}`;
 }
 
 export async function readConfiguration(client: Client): Promise<Configuration> {

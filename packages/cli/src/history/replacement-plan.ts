@@ -71,6 +71,12 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
       ...wantedSteps
         .filter(leadsNowhere)
         .map(({ wanted }) => `the service ${wanted?.name} is not moved: its other end is gone, or is the new host`),
+      ...wantedSteps
+        .filter(({ type }) => type === "device")
+        .map(
+          ({ wanted }) =>
+            `the device ${wanted?.name} needs a new file: arctic devices update ${wanted?.name} --new-key`,
+        ),
       ...blocked.map(({ settings }) => `the service ${settings.name} is not moved: no operator has approved it`),
     ],
   };

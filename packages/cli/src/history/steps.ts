@@ -4,6 +4,7 @@ import {
   ApiError,
   type Client,
   type CreateService,
+  type DeviceInput,
   type NetworkInput,
   type Peer,
   type RuleInput,
@@ -67,6 +68,7 @@ function send(client: Client, step: Step): Promise<unknown> {
   const writer = present === undefined ? client.ifNew() : client;
   if (type === "peer") return client.updatePeer(id as Peer["id"], body as UpdatePeer);
   if (type === "network") return body ? writer.putNetwork(id, body as NetworkInput) : client.deleteNetwork(id);
+  if (type === "device") return body ? writer.putDevice(id, body as DeviceInput) : client.deleteDevice(id);
   if (type === "rule") return body ? putRule(writer, id, body as RuleInput) : client.deleteRule(id);
   if (body === undefined) return client.deleteService(id as Service["id"]);
   return present === undefined

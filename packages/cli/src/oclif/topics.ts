@@ -1,5 +1,5 @@
 /** Tillered Arctic names these topics in the singular. */
-const SINGULAR = ["peer", "service", "route", "credential", "network"];
+const SINGULAR = ["peer", "service", "route", "credential", "network", "device"];
 
 /** The command line with its topic in the plural, also after `help`. */
 export function withPluralTopic(argv: readonly string[]): string[] {

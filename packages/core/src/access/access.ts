@@ -110,11 +110,11 @@ export class Access {
     return { from, to, rules: this.rules.filter(isAllowing).map(({ name }) => name) };
   }
 
-  /** Each pair of networks that some rule connects. */
-  connections(): Connection[] {
+  /** Each pair of networks that some rule connects, or those whose clients' network passes the test. */
+  connections(isWanted: (from: Site) => boolean = () => true): Connection[] {
     const byPair = new Map<string, { from: string; to: string; rules: Set<ResolvedRule> }>();
     for (const rule of this.rules)
-      for (const from of rule.from.flatMap(({ networks }) => networks))
+      for (const from of rule.from.flatMap(({ networks }) => networks).filter(isWanted))
         for (const to of rule.to.flatMap(({ networks }) => networks)) {
           if (!isCarried(from, to)) continue;
           const key = `${from.name} ${to.name}`;
@@ -174,8 +174,8 @@ export class Access {
   }
 
   #named(selector: string): Site[] {
-    return this.networks.filter(({ name, groups, isInternet }) =>
-      selector === ALL ? !isInternet : name === selector || groups.includes(selector),
+    return this.networks.filter(({ name, groups, isInternet, device }) =>
+      selector === ALL ? !isInternet && device === undefined : [name, device, ...groups].includes(selector),
     );
   }
 
@@ -198,9 +198,10 @@ export class Access {
   }
 }
 
-/** True if traffic between two networks crosses the cluster. A gateway of both routes it by itself. */
+/** True if rules apply between two networks. A gateway of both routes their traffic by itself, unless one is a device. */
 export function isCarried(from: Site, to: Site): boolean {
-  return from.addresses.family === to.addresses.family && from.peer_ids.some((peer) => !to.peer_ids.includes(peer));
+  const isApart = from.device !== to.device || from.peer_ids.some((peer) => !to.peer_ids.includes(peer));
+  return from.addresses.family === to.addresses.family && isApart;
 }
 
 function siteOf(network: Network): Site | undefined {
@@ -214,6 +215,8 @@ function conflictOf(site: Site, others: readonly Site[]): string | undefined {
   if (site.groups.some((group) => group === site.name || group === site.first_name))
     return "is in a group of its own name: rename one of them";
   for (const other of others) {
+    if (other.name === site.name)
+      return `has the name of a ${other.device ? "device" : "network"}: choose another name`;
     if (other.groups.includes(site.name)) return `has the name of a group of ${other.name}: choose another name`;
     if (site.groups.includes(other.name)) return `is in the group ${other.name}, but that is the name of a network`;
     if (site.groups.includes(other.first_name ?? ""))
@@ -221,7 +224,7 @@ function conflictOf(site: Site, others: readonly Site[]): string | undefined {
     if (site.isInternet !== other.isInternet || !overlaps(site.addresses, other.addresses)) continue;
     const remedy = site.isInternet
       ? `add its peer to ${other.name} as a second gateway`
-      : "give it other addresses with --as, or with the field as";
+      : `give it other addresses${site.device ? "" : " with --as, or with the field as"}`;
     return `(${site.as ?? site.cidr}) overlaps the network ${other.name} (${other.as ?? other.cidr}): ${remedy}`;
   }
   return undefined;

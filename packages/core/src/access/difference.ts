@@ -1,7 +1,7 @@
 /** Which access a change of networks and rules opens and closes. */
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, formatCidr } from "../encoding/cidr.ts";
-import { type Access, isCarried, type Selection } from "./access.ts";
+import { type Access, isCarried, type Selection, type Site } from "./access.ts";
 import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
 
 /** The access that a change opens and closes, one line for each pair of networks. */
@@ -20,6 +20,8 @@ export function accessDifference(before: Access, after: Access): AccessDifferenc
 /** What one rule allows between two networks, or parts of them. */
 interface Grant {
   readonly pair: string;
+  /** The two ends in words. */
+  readonly ends: string;
   readonly source: Cidr;
   readonly destination: Cidr;
   readonly ports: Match["ports"];
@@ -40,6 +42,7 @@ function grantsOf({ rules }: Access): Grant[] {
         .filter(({ network }) => isCarried(client.network, network))
         .map(({ network, cidr }) => ({
           pair: `${client.network.name} ${network.name}`,
+          ends: `${endText(client.network, client.cidr)} → ${endText(network, cidr)}`,
           source: client.cidr,
           destination: cidr,
           ports,
@@ -48,13 +51,13 @@ function grantsOf({ rules }: Access): Grant[] {
   });
 }
 
+const endText = ({ name, device }: Site, cidr: Cidr): string =>
+  name === device ? name : `${name} (${formatCidr(cidr)})`;
+
 /** The lines for what `grants` allow and `others` do not. */
 function beyond(grants: readonly Grant[], others: readonly Grant[]): string[] {
   const othersByPair = groupBy(others, ({ pair }) => pair);
-  const byEnds = groupBy(grants, ({ pair, source, destination }) => {
-    const [from, to] = pair.split(" ");
-    return `${from} (${formatCidr(source)}) → ${to} (${formatCidr(destination)})`;
-  });
+  const byEnds = groupBy(grants, ({ ends }) => ends);
   return [...byEnds].flatMap(([ends, same]) => {
     const { pair, source, destination } = same[0] as Grant;
     const around = (othersByPair.get(pair) ?? []).filter(

@@ -17,7 +17,13 @@ export interface HopLeg {
 
 /** What one host does with a connection. `ignored`: the host's own routes take it. */
 export type HopVerdict =
-  | { readonly type: "refused" | "ignored"; readonly reason: string; readonly leg?: HopLeg | undefined }
+  | {
+      readonly type: "refused" | "ignored";
+      readonly reason: string;
+      readonly leg?: HopLeg | undefined;
+      /** True if a rule allows it between a device and that device's own site. */
+      readonly isAllowed?: true;
+    }
   | {
       readonly type: "carried";
       /** The alternatives, in the order of their priority. */
@@ -135,7 +141,7 @@ function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topol
   while (visited.length <= MAX_HOPS) {
     const near = hopAt(entry).decide(flow);
     const isByService = near.type === "carried" && near.legs[0].byRules !== true;
-    if (near.type === "ignored" && services.length > 0) return ended("carried");
+    if (near.type === "ignored" && (services.length > 0 || near.isAllowed)) return ended("carried");
     // Rules do not apply to a client outside the networks.
     const isByRules = near.type === "refused" ? near.leg?.byRules !== false : !isByService;
     if (isByRules && services.length === 0 && lan === undefined) return ended("ignored");

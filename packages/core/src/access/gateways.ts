@@ -15,6 +15,8 @@ export interface Gateway {
   readonly isAwaited?: boolean;
   /** True if it drops TCP that comes through the tunnel, as 0.3 does. */
   readonly needsProxy: boolean;
+  /** True if all devices of a gateway share one service from it or to it. Peers of 0.3 derive one for each device. */
+  readonly knowsDevices?: boolean;
   /** The addresses of each of its links, with their prefix length. */
   readonly links: readonly { readonly addresses: readonly string[] }[];
   /** The networks that it refuses, by their addresses at their own site. */
@@ -45,9 +47,9 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
 
 /**
  * Whether a peer's record lists a feature. `access`: it knows networks, rules and approvals. `gateway`: it reports on its site, and
- * takes TCP from the tunnel. `names`: it knows renamed networks.
+ * takes TCP from the tunnel. `names`: it knows renamed networks. `devices`: it knows devices.
  */
-export function hasFeature(body: PeerBody | undefined, feature: "access" | "gateway" | "names"): boolean {
+export function hasFeature(body: PeerBody | undefined, feature: "access" | "gateway" | "names" | "devices"): boolean {
   const { features } = (body ?? {}) as { readonly features?: unknown };
   return Array.isArray(features) && features.includes(feature);
 }
@@ -67,7 +69,7 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
     : `the gateway ${name} does not know networks: upgrade Arctic there`;
   // A peer cannot announce the feature before it has a data plane.
   const needsProxy = body.pegasus !== undefined && !hasFeature(body, "gateway");
-  return { name, problem, needsProxy, links, faults };
+  return { name, problem, needsProxy, knowsDevices: hasFeature(body, "devices"), links, faults };
 }
 
 function announcedBy({ addresses }: PeerBody): string[] {

@@ -9,14 +9,21 @@ import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versio
 import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
+import { type Device, deviceRangeShape, deviceShape, endOfDevice, networksOfDevice } from "./devices.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
 import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
 
 /** What a policy record is about. An approval is named by its service's id. */
-export type Subject = `${"network" | "name" | "rule" | "proxy" | "approval"}:${string}` | typeof APPROVALS_REQUIRED;
+export type Subject =
+  | `${"network" | "name" | "device" | "rule" | "proxy" | "approval"}:${string}`
+  | typeof DEVICE_RANGE
+  | typeof APPROVALS_REQUIRED;
 
 /** Once a record of this subject counts, every service needs an approval. */
 export const APPROVALS_REQUIRED = "setting:approvals";
+
+/** The range that new devices get their addresses from. */
+export const DEVICE_RANGE = "setting:device-range";
 
 /** Who last changed something, and when. */
 export interface Authored {
@@ -39,19 +46,29 @@ interface Statement {
 export class Policy {
   /** The oldest first. */
   readonly networks: readonly (Network & Authored)[];
+  /** The oldest first. Those that have expired are among them, but not in `access`. */
+  readonly devices: readonly (Device & Authored)[];
+  /** `undefined` if no operator has set one. */
+  readonly deviceRange: string | undefined;
+  /** When the next device expires. This object is outdated from then on. */
+  readonly validUntil: Millis;
   /** By name. */
   readonly rules: readonly (Rule & Authored)[];
   /** Whether services need an approval. In a cluster from before 0.3 they do not, until an operator says so. */
   readonly requiresApproval: boolean;
   readonly #latestBySubject = new Map<string, Statement>();
+  readonly #now: Millis;
   #access: Access | undefined;
 
-  constructor({ registry, cluster }: PolicySource) {
+  /** @param now without it, no device counts as expired */
+  constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
+    this.#now = now;
     const records = registry.live("policy").toSorted(byPrecedence);
     const isAboutName = ({ id }: LiveRecord) => policySubjectOf(id).startsWith("name:");
     for (const record of [...records.filter(isAboutName), ...records.filter((one) => !isAboutName(one))]) {
       const author = authorOf(record, cluster.clients);
-      if (author === undefined || !this.#hasTrueNames(record)) continue;
+      // A device also has records as a network, for the peers of 0.3.
+      if (author === undefined || record.body.for_device === true || !this.#hasTrueNames(record)) continue;
       this.#latestBySubject.delete(policySubjectOf(record.id));
       this.#latestBySubject.set(policySubjectOf(record.id), { record, author });
     }
@@ -64,13 +81,21 @@ export class Policy {
     this.rules = this.#valuesOf("rule:", ruleShape)
       .map((rule) => withNames(this.#isUnproxied(rule.name) ? { ...rule, proxy: false } : rule, names))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
+    this.devices = this.#valuesOf("device:", deviceShape);
+    this.validUntil = Math.min(...this.devices.map(endOfDevice).filter((end) => end > now));
+    const range: unknown = this.#latestBySubject.get(DEVICE_RANGE)?.record.body.value;
+    this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
     const founder = founderOf(cluster.id);
     const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
     this.requiresApproval = founding?.body.requires_approval === true || this.#latestBySubject.has(APPROVALS_REQUIRED);
   }
 
   get access(): Access {
-    this.#access ??= new Access(this.networks, this.rules);
+    this.#access ??= accessFrom(
+      this.networks,
+      this.rules,
+      this.devices.filter((one) => endOfDevice(one) > this.#now),
+    );
     return this.#access;
   }
 
@@ -115,6 +140,19 @@ export class Policy {
       return [{ ...value, name, changed_at: rfc3339FromMs(versionAt(record.version)), changed_by: author.clientId }];
     });
   }
+}
+
+/** Networks, rules and devices, resolved. Of two that overlap, the one that was changed earlier is in force. */
+export function accessFrom(
+  networks: readonly (Network & Pick<Authored, "changed_at">)[],
+  rules: readonly Rule[],
+  devices: readonly (Device & Pick<Authored, "changed_at">)[] = [],
+): Access {
+  const ofDevices = devices.flatMap((one) =>
+    networksOfDevice(one).map((network) => ({ ...network, changed_at: one.changed_at })),
+  );
+  const byAge = [...networks, ...ofDevices].sort((a, b) => Date.parse(a.changed_at) - Date.parse(b.changed_at));
+  return new Access(byAge, rules);
 }
 
 /** The client that signed a policy record, if the record counts. */

@@ -21,6 +21,8 @@ export interface Network {
   readonly name: string;
   /** Present if it was renamed. Records and derived ids use this name. */
   readonly first_name?: string | undefined;
+  /** Present if it stands for a device, or for the LAN behind one: the name of that device. */
+  readonly device?: string | undefined;
   /** Its addresses at its own site. */
   readonly cidr: string;
   /** Its addresses for all other sites, if they differ. Both have the same size. */
@@ -43,11 +45,11 @@ export interface Rule {
   readonly proxy?: boolean | undefined;
 }
 
-/** As a side of a rule: every network except the internet. */
+/** As a side of a rule: every network except the internet and devices. */
 export const ALL = "all";
 
 /** The longest lists in networks and rules. */
-export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64, names: 64 } as const;
+export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64, names: 64, resolvers: 4 } as const;
 
 /** True for the name of a network, a group or a rule. It cannot be mistaken for an address. */
 export function isName(text: string): boolean {
@@ -62,12 +64,14 @@ const selectors = listOf(
 );
 const ports = matching((text) => parsePorts(text) !== undefined, "not a protocol with its ports");
 
+export const groupsShape = listOf(name, MOST.groups);
+
 export const networkShape = and(
   exactly({
     cidr,
     as: optional(cidr),
     peer_ids: listOf(idOf("peer"), MOST.gateways, 1),
-    groups: listOf(name, MOST.groups),
+    groups: groupsShape,
     masquerade: boolean,
   }),
   (network) => network.as === undefined || isMappable(network.cidr, network.as),
@@ -95,7 +99,9 @@ export function isMappable(real: string, seen: string): boolean {
   return one?.family === other?.family && one?.prefix === other?.prefix && one?.prefix !== 0;
 }
 
-function exactly<F extends Parameters<typeof object>[0]>(fields: F): Shape<Shaped<ReturnType<typeof object<F>>>> {
+export function exactly<F extends Parameters<typeof object>[0]>(
+  fields: F,
+): Shape<Shaped<ReturnType<typeof object<F>>>> {
   const isKnown = (value: object) => Object.keys(value).every((key) => Object.hasOwn(fields, key));
   return and(object(fields), isKnown, "an unknown field") as never;
 }

@@ -26,7 +26,13 @@ export interface Flow extends Traffic {
 export type Verdict =
   | Carried
   /** `refused`: Arctic stops it. `ignored`: the host's own routes take it. The reason says what to do, for a person. */
-  | { readonly type: "refused" | "ignored"; readonly reason: string; readonly leg?: Leg | undefined };
+  | {
+      readonly type: "refused" | "ignored";
+      readonly reason: string;
+      readonly leg?: Leg | undefined;
+      /** True if a rule allows it between a device and that device's own site. */
+      readonly isAllowed?: true;
+    };
 
 export interface Carried {
   readonly type: "carried";
@@ -59,12 +65,53 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
     flow,
     ({ byRules, destinationLength = 0 }) => (!byRules || rules.length > 0) && (own?.prefix ?? -1) < destinationLength,
   );
-  if (first === undefined) return missAtEntry(table, flow, own, host);
+  if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
   const reason = leg.refuse ?? (leg.byRules ? faultAt(source, host) : undefined);
   if (reason !== undefined) return refused(reason, leg);
   return carried([leg, ...others.map(legOf)], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
 }
+
+/** The verdict for a flow between a device and its own site. `undefined` for any other flow. */
+function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | undefined {
+  const { source, destination } = flow;
+  if (!isDevice(table, source) && !isDevice(table, destination)) return undefined;
+  const seen = { ...flow, source: atOtherSites(table, source), destination: atOtherSites(table, destination) };
+  // A mapped network is asked for by its mapped addresses, although the device uses the real ones.
+  const real = { ...flow, destination: atThisSite(table, destination) };
+  const isOwn = (address: IpAddress) => table.networks.some((network) => isInCidr(network.real, address));
+  const isHere = isOwn(real.destination) || host.isHostAddress(destination);
+  if (!isHere && isCaptured(table, flow)) return undefined;
+  if (!isOwn(source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
+  const { sources } = host.policy;
+  const reason =
+    (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)) ? notAmongSources(source) : undefined) ??
+    checkDestination(table, real, real, false, host) ??
+    checkNetwork(table, real.destination, host) ??
+    (isHere || table.access?.devices?.has_internet ? undefined : `this host is no gateway for ${text(destination)}`);
+  return reason === undefined
+    ? { type: "ignored", reason: "a rule allows it within this site", isAllowed: true }
+    : refused(reason);
+}
+
+export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
+  devices.some((one) => isInCidr(one, address));
+
+/** Whether a server that a device reaches within its site, or by that site's own uplink, sees the host's address. */
+export function isMasqueradedForDevices({ networks, access }: RouteTable, server: IpAddress): boolean {
+  const isNamed = access?.devices?.masqueraded.some((cidr) => isIn(cidr, server)) === true;
+  return isNamed || !networks.some(({ real }) => isInCidr(real, server));
+}
+
+const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): boolean =>
+  access?.captured.some((one) => isIn(one.dest_cidr, destination) && isIn(one.source_cidr, source)) === true;
+
+function denialOf(flow: Flow): string {
+  const [from, to, ports] = [text(flow.source), text(flow.destination), portsOf(flow)];
+  return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow --from ${from} --to ${to} --ports ${ports}`;
+}
+
+const notAmongSources = (source: IpAddress): string => `this host's exit_sources does not name ${text(source)}`;
 
 function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host: HostFacts): Verdict {
   const [from, to] = [text(atOtherSites(table, flow.source)), text(flow.destination)];
@@ -75,12 +122,9 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
     return ignored(
       `this host is in the network ${formatCidr(own)} itself, so it sends packets for ${to} there directly: no service is needed, or the route must be more specific`,
     );
-  const { captured = [], unmapped = [] } = table.access ?? {};
-  if (captured.some((one) => isIn(one.dest_cidr, flow.destination) && isIn(one.source_cidr, flow.source))) {
-    const advice = `arctic access allow --from ${from} --to ${to} --ports ${portsOf(flow)}`;
-    const denial = `no access rule lets ${from} reach ${portsOf(flow)} of ${to} from this host: ${advice}`;
-    return refused(faultAt(flow.source, host) ?? denial);
-  }
+  const { unmapped = [] } = table.access ?? {};
+  if (isCaptured(table, flow))
+    return refused(faultAt(flow.source, host) ?? denialOf({ ...flow, source: atOtherSites(table, flow.source) }));
   const isFromNetwork = table.networks.some(({ real }) => isInCidr(real, flow.source));
   if (isFromNetwork && unmapped.some((cidr) => isIn(cidr, flow.destination)))
     return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
@@ -110,7 +154,7 @@ function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, 
   const reason =
     leg.refuse ??
     checkSource(table, flow, leg, host) ??
-    checkDestination(table, flow, real, leg, host) ??
+    checkDestination(table, flow, real, leg.byRules === true, host) ??
     (leg.byRules ? checkNetwork(table, real.destination, host) : undefined);
   return reason === undefined ? carried([leg, ...others], routed[0]?.route, real, rules) : refused(reason, leg);
 }
@@ -131,8 +175,7 @@ function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): 
   const { sources } = host.policy;
   const kind = forbiddenKindOf(source) ?? (host.isHostAddress(source) ? "this host itself" : undefined);
   if (kind !== undefined) return `the source ${text(source)} is ${kind}`;
-  if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)))
-    return `this host's exit_sources does not name ${text(source)}`;
+  if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source))) return notAmongSources(source);
   const isOwn = table.networks.some(({ real }) => isInCidr(real, source));
   if (sources.length === 0 && leg.fullyTransparent && (isOwn || host.isNeighbour(source)))
     return `${text(source)} lies in a network of this host, and exit_sources does not name it`;
@@ -141,7 +184,13 @@ function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): 
   return undefined;
 }
 
-function checkDestination(table: RouteTable, flow: Flow, real: Flow, leg: Leg, host: HostFacts): string | undefined {
+function checkDestination(
+  table: RouteTable,
+  flow: Flow,
+  real: Flow,
+  byRules: boolean,
+  host: HostFacts,
+): string | undefined {
   const { destination } = flow;
   const { allow, allowHost } = host.policy;
   const kind = forbiddenKindOf(destination) ?? forbiddenKindOf(real.destination);
@@ -156,9 +205,9 @@ function checkDestination(table: RouteTable, flow: Flow, real: Flow, leg: Leg, h
     );
     if (isOpen) return undefined;
     const cluster = host.clusterPorts?.includes(flow.port ?? 0) ? `, port ${flow.port} the cluster's own` : "";
-    if (!leg.byRules || !host.portForwards.includes(text(destination)))
+    if (!byRules || !host.portForwards.includes(text(destination)))
       return `the destination ${text(destination)} is this host itself${cluster}: exit_allow_host there opens it`;
-  } else if (leg.byRules && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
+  } else if (byRules && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
     return `${text(destination)} is another gateway of this network, which decides about its own addresses`;
   const isAllowed = allow.length === 0 || allow.some((cidr) => isIn(cidr, destination));
   return isAllowed ? undefined : `this host's exit_allow does not name ${text(destination)}`;

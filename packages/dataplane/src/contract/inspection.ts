@@ -60,6 +60,7 @@ export type Inspection = z.infer<typeof inspectionSchema>;
 export const FAULT_CODES = [
   ...["kernel_incomplete", "pegasus_failed", "wireguard_failed", "traffic_not_carried", "no_link", "no_tunnel"],
   ...["firewall_drops", "port_closed", "uplink_open", "no_bbr", "peer_behind_vpn", "routing_loop"],
+  ...["devices_failed", "device_port_closed"],
   ...["table_nearly_full", "clock_not_kept", "disk_low", "capability_missing"],
 ] as const;
 

@@ -67,7 +67,7 @@ export function rulesOf({ access }: Pick<NetworkPlan, "access">) {
 
 /** Whether the host has to carry or to refuse any traffic. */
 export function hasTraffic({ services, access }: NetworkPlan): boolean {
-  return services.length > 0 || (access?.captured.length ?? 0) > 0;
+  return services.length > 0 || (access?.captured.length ?? 0) > 0 || access?.devices !== undefined;
 }
 
 function networksOf({ ipv4_cidr, ipv6_cidr }: NonNullable<PlanService["interface"]>): string[] {

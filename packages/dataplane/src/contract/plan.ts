@@ -75,6 +75,20 @@ const planService = z.strictObject({
 
 const index = z.int().min(0);
 
+/** The devices that join this host with stock WireGuard. Their addresses are among the host's networks. */
+const planDevices = z.strictObject({
+  peers: z.array(
+    z.strictObject({ public_key: tunnelKey, cidrs: z.array(z.cidrv4()), expires_at: z.iso.datetime().optional() }),
+  ),
+  /** Contains most of their addresses, and no network. */
+  range: z.cidrv4().optional(),
+  /** The host's networks whose servers see the host's address instead of a device's. */
+  masqueraded: z.array(cidr),
+  /** Whether this host is a gateway of the internet. */
+  has_internet: z.boolean(),
+});
+export type PlanDevices = z.infer<typeof planDevices>;
+
 /** The networks and access rules that concern this host. */
 const planAccess = z.strictObject({
   /** The networks of a set do not overlap. */
@@ -104,6 +118,7 @@ const planAccess = z.strictObject({
   ),
   /** The addresses that other sites' mapped networks have at their own sites. */
   unmapped: z.array(cidr).optional(),
+  devices: planDevices.optional(),
 });
 
 export const networkPlanSchema = z.strictObject({
@@ -152,6 +167,25 @@ export const dataplaneIdentitySchema = z.strictObject({
 export type DataplaneIdentity = z.infer<typeof dataplaneIdentitySchema>;
 
 const count = z.int().min(0);
+
+/** The agent sends the key for devices after each connect. It is no part of the plan, which appears in bug reports. */
+export const deviceRequestSchema = z.strictObject({ private_key: tunnelKey.optional() });
+
+export const deviceReportSchema = z.object({
+  port,
+  /** Present if this host cannot serve devices: what to do, for a person. */
+  missing: z.string().optional(),
+  peers: z.array(
+    z.object({
+      public_key: tunnelKey,
+      handshake_at: z.string().optional(),
+      endpoint: z.string().optional(),
+      bytes_in: count,
+      bytes_out: count,
+    }),
+  ),
+});
+export type DeviceReport = z.infer<typeof deviceReportSchema>;
 
 export const observationSchema = z.strictObject({
   observed_at: z.string(),

@@ -41,6 +41,8 @@ export class RouteTable {
   readonly access: PlanAccess | undefined;
   readonly networks: readonly OwnNetwork[];
   readonly mapped: readonly OwnNetwork[];
+  /** The addresses of this host's devices, and of the LANs behind them. */
+  readonly devices: readonly Cidr[];
   readonly rules: readonly Rule[];
   /** The routes of entries name the clients' real addresses. */
   readonly legs: readonly Leg[];
@@ -58,6 +60,7 @@ export class RouteTable {
       const real = parseCidr(cidr);
       return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };
     });
+    this.devices = access?.devices?.peers.flatMap(({ cidrs }) => cidrs.flatMap((text) => parseCidr(text) ?? [])) ?? [];
     this.mapped = this.networks.filter(({ real, seen }) => real !== seen);
     this.legs = this.mapped.length === 0 ? services : services.map((leg) => this.#withMapping(leg, cannotMap));
   }

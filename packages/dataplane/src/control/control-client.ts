@@ -3,7 +3,7 @@ import type * as z from "zod";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
-import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
 /** The agent's end of the control socket. Calls reject with `ControlError` if refused, and with `Error` if the connection is lost. */
@@ -24,6 +24,8 @@ export interface DataplaneClient {
   repairs(): Promise<PathRepair[]>;
   /** What is wrong on this host, by code. A data plane of 0.3 refuses it. */
   faults(): Promise<HostFault[]>;
+  /** The state of this host's devices. The request may bring the host's key for them. A data plane of 0.3 refuses it. */
+  devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -48,6 +50,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     gateway: (request) => connection.call("gateway", request),
     repairs: () => connection.call("repairs"),
     faults: () => connection.call("faults") as Promise<HostFault[]>,
+    devices: (request) => connection.call("devices", request),
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

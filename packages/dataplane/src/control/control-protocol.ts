@@ -9,7 +9,12 @@ import {
   traceSchema,
 } from "../contract/inspection.ts";
 import { pathRepairSchema } from "../contract/loss-repair.ts";
-import { dataplaneIdentitySchema, observationSchema } from "../contract/plan.ts";
+import {
+  dataplaneIdentitySchema,
+  deviceReportSchema,
+  deviceRequestSchema,
+  observationSchema,
+} from "../contract/plan.ts";
 import { createLineReader } from "./line-reader.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
@@ -25,6 +30,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("trace"), params: traceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("gateway"), params: gatewayRequestSchema }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("devices"), params: deviceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("apply"), params: z.strictObject({ plan: z.unknown() }) }),
 ]);
 
@@ -48,6 +54,7 @@ export const resultSchemas = {
   rotate_tunnel_key: dataplaneIdentitySchema,
   repairs: z.array(pathRepairSchema),
   faults: z.array(hostFaultSchema),
+  devices: deviceReportSchema,
   trace: traceSchema,
   inspect: inspectionSchema,
   gateway: gatewayReportSchema,

@@ -6,7 +6,7 @@ import { checkPlan } from "../contract/check-plan.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
-import type { DataplaneIdentity, NetworkPlan, Observation } from "../contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
@@ -29,6 +29,7 @@ export interface ControlHandler {
   /** Reports the problems that block services on this host. With texts: also its rules and its log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   repairs(): PathRepair[];
+  devices(privateKey: string | undefined): Promise<DeviceReport>;
   faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
 }
@@ -126,6 +127,8 @@ async function perform(
       return { id, result: dataplane.repairs() };
     case "faults":
       return { id, result: await dataplane.faults() };
+    case "devices":
+      return { id, result: await dataplane.devices(request.params.private_key) };
     case "apply": {
       const checked = checkPlan(request.params.plan);
       if (checked.ok) return { id, result: await dataplane.apply(checked.plan) };

@@ -6,6 +6,7 @@ import type { PlanService } from "../contract/plan.ts";
 import type { ServiceInterface } from "../planning/desired.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { mayLeadOutward } from "../planning/host-links.ts";
+import { DEVICE_LINK } from "../planning/names.ts";
 import { VETH } from "../planning/veth.ts";
 import { chainText, dropText, forwardOpenings } from "./firewall-advice.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
@@ -32,6 +33,8 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   readonly pegasusPort: number;
   /** Undefined without a tunnel. */
   readonly tunnelPort: number | undefined;
+  /** Undefined without devices. */
+  readonly devicePort?: number | undefined;
   /** Whether Pegasus' links can use BBR. */
   readonly hasBbr: boolean;
   /** Peers whose route leads through another program's tunnel. */
@@ -48,6 +51,7 @@ export function findingsFrom(input: ConflictInput): Finding[] {
       : []),
     ...(services.some(({ role }) => role === "exit") ? portFindings(input, "tcp", pegasusPort) : []),
     ...(tunnelPort === undefined ? [] : portFindings(input, "udp", tunnelPort)),
+    ...devicePortFindings(input),
     ...(input.hasBbr ? [] : [NO_BBR]),
     ...vpnFindings(input),
   ];
@@ -65,7 +69,7 @@ function linksTo(
   { routes, links }: Pick<ConflictInput, "routes" | "links">,
   isClient: boolean,
 ): string[] {
-  const foreign = new Set(links.filter(({ isOurs }) => !isOurs).map(({ name }) => name));
+  const foreign = new Set([DEVICE_LINK, ...links.filter(({ isOurs }) => !isOurs).map(({ name }) => name)]);
   const ways = routes.filter(
     (route) => route.network.family === network.family && route.links.some((link) => foreign.has(link)),
   );
@@ -102,7 +106,12 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
     const network = networkOf(cidr);
     return network === undefined || own === undefined ? [] : [way(network, everything(network.family), [own.link])];
   });
-  return [...byRoutes, ...byInterface].filter((probes) => probes.length > 0);
+  const ways = [...byRoutes, ...byInterface].filter((probes) => probes.length > 0);
+  // One device stands for all.
+  const isOfDevice = (probes: Probe[]) =>
+    probes.every(({ inLink, outLink }) => [inLink, outLink].includes(DEVICE_LINK));
+  const first = ways.find(isOfDevice);
+  return ways.filter((probes) => probes === first || !isOfDevice(probes));
 }
 
 /** Reports routes of which the firewall drops all TCP. A firewall that lets some of it pass does what its owner wants. */
@@ -161,9 +170,14 @@ function uplinkFindings(input: ConflictInput): Finding[] {
  * Reports a chain that drops the packets to one of the data plane's ports on every link of the host, in either family. Traffic may
  * pass all the same, because this host dials, too.
  */
-function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp", port: number): Finding[] {
-  const what =
-    protocol === "tcp" ? `the links of other hosts on TCP port ${port}` : `the tunnel's packets on UDP port ${port}`;
+function portFindings(
+  { chains, links }: ConflictInput,
+  protocol: "tcp" | "udp",
+  port: number,
+  what = protocol === "tcp"
+    ? `the links of other hosts on TCP port ${port}`
+    : `the tunnel's packets on UDP port ${port}`,
+): Finding[] {
   const texts = ([4, 6] as const).flatMap((family) => {
     const anywhere = { source: everything(family), destination: everything(family) };
     const passages = links
@@ -182,6 +196,14 @@ function portFindings({ chains, links }: ConflictInput, protocol: "tcp" | "udp",
     part: protocol === "tcp" ? "tcp" : "tunnel",
     text,
   }));
+}
+
+/** It stops no service. */
+function devicePortFindings(input: ConflictInput): Finding[] {
+  const { devicePort: port } = input;
+  const found =
+    port === undefined ? [] : portFindings(input, "udp", port, `the packets of devices on UDP port ${port}`);
+  return found.map(({ text }) => ({ code: "device_port_closed", part: "nothing", text }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {

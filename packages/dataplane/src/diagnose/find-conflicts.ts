@@ -1,5 +1,6 @@
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";
+import { withDeviceRoutes } from "../gateway/devices.ts";
 import { hasBbr } from "../linux/bbr.ts";
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
@@ -72,14 +73,16 @@ export class ConflictMonitor {
 /** Searches this host for other programs' conflicting rules and settings. Never throws. */
 export async function findConflicts(
   options: ConflictSearchOptions,
-  { plan, desired, hostInfo: { links, routes } }: HostState,
+  { plan, desired, hostInfo }: HostState,
 ): Promise<Finding[]> {
   const { runner, host } = options;
   const services = plan.services.filter((service) => service.refuse === undefined);
-  if (services.length === 0) return [];
+  const devicePort = plan.access?.devices && host.devicePort;
+  if (services.length === 0 && devicePort === undefined) return [];
+  const { links, routes } = withDeviceRoutes(plan, hostInfo, host);
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));
   return findingsFrom({
-    ...{ services, links, routes, interfaces: desired.interfaces },
+    ...{ services, links, routes, devicePort, interfaces: desired.interfaces },
     chains: await readForeignChains(runner),
     hasVeth: !host.isInPlace,
     pegasusPort: host.pegasusPort,

@@ -60,6 +60,19 @@ export async function exitHop(connection: Connection, context: HostContext): Pro
   );
 }
 
+/** The way between a device and its own site, which does not cross the veth. */
+export async function siteHop(connection: Connection, context: HostContext): Promise<Hop> {
+  const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
+  const [back, route] = await Promise.all([routeOf(context.runner, [from]), routeOf(context.runner, [to])]);
+  if (back.link === undefined || route.link === undefined)
+    return failing(
+      "entry",
+      `this host has no route to ${back.link === undefined ? from : to}: ${back.error || route.error}`,
+    );
+  const linkOf = ({ isLocal, link }: Route) => (isLocal ? undefined : link);
+  return firewallHop("entry", { inLink: linkOf(back), outLink: linkOf(route) }, connection, context);
+}
+
 function firewallHop(
   name: "entry" | "exit",
   links: Pick<Probe, "inLink" | "outLink">,

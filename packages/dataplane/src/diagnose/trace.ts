@@ -1,6 +1,13 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
-import { type Carried, decide, routeText, type Verdict } from "../contract/decide.ts";
+import {
+  type Carried,
+  decide,
+  isDevice,
+  isMasqueradedForDevices,
+  routeText,
+  type Verdict,
+} from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
@@ -12,7 +19,7 @@ import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
 import { isEchoAnswered } from "./echo.ts";
-import { type Client, type Connection, entryHop, exitHop, failing, type HostContext } from "./host-hops.ts";
+import { type Client, type Connection, entryHop, exitHop, failing, type HostContext, siteHop } from "./host-hops.ts";
 
 /** The host's state and the probes that a trace uses. */
 export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "routes"> {
@@ -63,6 +70,10 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   const from = { source: formatAddress(verdict.type === "carried" ? verdict.source : source) };
   if (named?.role === "exit")
     return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, verdict, context) };
+  if (verdict.type === "ignored" && verdict.isAllowed) {
+    const within = { ...connection, destination: atThisSite(table, destination) };
+    return { ...from, hops: [ok("service", verdict.reason), ...(await hopsWithinSite(within, table, context))] };
+  }
   const leg = verdict.type === "carried" ? verdict.legs[0] : verdict.leg;
   const service = plan.services.find(({ service_id }) => service_id === leg?.serviceId);
   if (service !== undefined && (named === undefined || named === service)) {
@@ -107,6 +118,15 @@ function clientsFor(
         return source?.family === destination.family ? [{ source, link, network: networkOf(cidr) }] : [];
       }),
     );
+}
+
+async function hopsWithinSite(connection: Connection, table: RouteTable, context: TraceContext): Promise<Hop[]> {
+  const { source, destination, protocol } = connection;
+  const entry = await siteHop(connection, context);
+  if (entry.status === "failing") return [entry];
+  if (protocol !== "icmp") return [entry, unknown("destination", "not tested: within one site, only a ping is tried")];
+  const isMasqueraded = isDevice(table, source) && isMasqueradedForDevices(table, destination);
+  return [entry, await echoHop(isMasqueraded ? undefined : source, destination, context)];
 }
 
 const IN_PLACE = "this host's routing and firewall were not tested, because the data plane has no namespace of its own";

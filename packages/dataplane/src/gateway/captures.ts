@@ -75,6 +75,11 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
   const routes = [...new Map(all.map((route) => [routeKey(route), route])).values()];
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   const connected = new Set(connectedNetworksOf(hostInfo.links).map(({ network }) => formatCidr(network)));
+  const ownPorts = [
+    config.pegasusPort,
+    config.tunnelPort,
+    (table.devices.length > 0 && config.devicePort) || [],
+  ].flat();
   return {
     routes,
     foreign,
@@ -82,7 +87,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
       .filter(({ network }) => network.prefix > 0 && destinations.longestAround(network) !== undefined)
       .map((route) => ({ ...route, isConnected: connected.has(formatCidr(route.network)) })),
     exempt: exemptEndpoints(plan, destinations),
-    ownPorts: [...new Set([...plan.agent_ports, config.pegasusPort, config.tunnelPort, STUN_PORT, LINE_PROBE_PORT])],
+    ownPorts: [...new Set([...plan.agent_ports, ...ownPorts, STUN_PORT, LINE_PROBE_PORT])],
   };
 }
 

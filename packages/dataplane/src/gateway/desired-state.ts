@@ -16,6 +16,7 @@ import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../pl
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
 import { sparingBystanders } from "./bystanders.ts";
 import { capturesFrom } from "./captures.ts";
+import { deviceObjects, deviceParts, withDeviceRoutes } from "./devices.ts";
 import { forwardingFrom } from "./forwarding.ts";
 import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
@@ -50,7 +51,8 @@ export interface DesiredNamespace extends DesiredObjects {
 const UNUSED_CIDR = "169.254.77.2/32";
 
 /** Pure. An impossible requirement becomes a fault of the service. */
-export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredState {
+export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostConfig): DesiredState {
+  const hostInfo = withDeviceRoutes(plan, found, config);
   const kernel = desiredFromPlan(plan, hostInfo, config);
   const routes = kernel.table;
   const networks = exitNetworksFrom(routes, hostInfo);
@@ -79,9 +81,11 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
   const hasExits = shared.needsWayBack;
+  const hasDevices = routes.devices.length > 0 && !config.isInPlace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
-    hostRouting({ captures, interfaces, openedLinks, hasExits, hostInfo, config, families }),
+    hostRouting({ captures, interfaces, openedLinks, hasExits, hasDevices, hostInfo, config, families }),
+    hasDevices ? deviceObjects(routes) : {},
     uplinks,
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
@@ -92,6 +96,7 @@ export function desiredState(plan: NetworkPlan, hostInfo: HostInfo, config: Host
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(routes.legs, uplinksOf(hostInfo)) : [])] },
     ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
+    ...(hasDevices ? [deviceParts(routes, site, config)] : []),
   );
   const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
@@ -115,7 +120,7 @@ const DRAINING: TableParts = {
 };
 
 const joined = (...parts: readonly TableParts[]): TableParts => ({
-  sets: parts.flatMap(({ sets }) => sets),
+  sets: [...new Map(parts.flatMap(({ sets }) => sets).map((set) => [set.name, set])).values()],
   chains: parts.flatMap(({ chains }) => chains),
 });
 
@@ -138,6 +143,7 @@ function usedFamilies({ services, access }: NetworkPlan, hostInfo: HostInfo): (4
     ]),
   );
   for (const { dest_cidr } of access?.captured ?? []) used.add(familyOf(dest_cidr));
+  if (access?.devices !== undefined) used.add(4);
   return familiesOf(hostInfo).filter((family) => used.has(family));
 }
 

@@ -9,7 +9,7 @@ import type {
 } from "../planning/desired.ts";
 import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
 import { vrfsOf } from "../planning/host-links.ts";
-import { LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
+import { DEVICE_TABLES, LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
 import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
@@ -26,6 +26,7 @@ export interface RoutingInput {
   readonly interfaces: readonly ServiceInterface[];
   readonly openedLinks: OpenedLinks;
   readonly hasExits: boolean;
+  readonly hasDevices: boolean;
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
   /** The families that services use. */
@@ -33,7 +34,19 @@ export interface RoutingInput {
 }
 
 /** The order of the rules. Each step has its own priority. */
-const STEPS = ["hairpin", "marked", "exempt", "interfaces", "networks", "own", "everything", "end", "closed"] as const;
+const STEPS = [
+  "hairpin",
+  "marked",
+  "exempt",
+  "interfaces",
+  "networks",
+  "own",
+  "everything",
+  "end",
+  "devices",
+  "no_devices",
+  "closed",
+] as const;
 type Step = (typeof STEPS)[number];
 
 const USUAL_PRIORITY = 900;
@@ -111,6 +124,14 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       // A route to all addresses would take the host's own traffic to its peers, its name server and its operator.
       ...(hasNetworks ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
+      ...(input.hasDevices && family === 4
+        ? [
+            ...[marked(HOST_MARK.device), { inLink: VETH.host.name }, own].map((match) =>
+              rule("devices", match, DEVICE_TABLES.open),
+            ),
+            rule("no_devices", {}, DEVICE_TABLES.closed),
+          ]
+        : []),
       ...openedLinks[family].map((inLink) => afterLocal(rule("closed", { inLink }, "blackhole"), hostInfo)),
       // The kernel sends an ICMP error only if it has a route to the client, which an exit without a default route lacks.
       ...(hasExits ? [{ ...rule("end", { ...own, isIcmp: true }, VETH_TABLE), priority: LAST_PRIORITY }] : []),

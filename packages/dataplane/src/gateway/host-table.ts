@@ -15,7 +15,7 @@ import {
 import { ANSWER_KEY, REQUEST_EXPIRY, REQUEST_KEY, REQUEST_TYPE, requestMap } from "../nftables/udp-answers.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
 import type { HostConfig, HostRoute } from "../planning/host-info.ts";
-import { SERVICE_LINK_PREFIX, VXLAN_PREFIX } from "../planning/names.ts";
+import { DEVICE_LINK, SERVICE_LINK_PREFIX, VXLAN_PREFIX } from "../planning/names.ts";
 import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, LABEL } from "./host-marks.ts";
@@ -283,6 +283,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
         ...(serviceLinks.length === 0 ? [] : [`iifname ${names(serviceLinks)} drop`]),
         // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
         ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),
+        ...(closed.length === 0 ? [] : [`oifname "${DEVICE_LINK}" return`]),
         ...closed,
       ],
     },

@@ -1,6 +1,6 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
-import { decide } from "../contract/decide.ts";
+import { decide, isDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
@@ -99,6 +99,8 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
       return isTreatedOtherwise(legs, entry.hasLabel(MASQUERADE_LABEL));
     }
     if (wasCaptured) return decide(table, { ...routed, source: reply.destination }, host).type !== "carried";
+    if (isDevice(table, original.source) && !isLocal(reply.source))
+      return entry.hasLabel(MASQUERADE_LABEL) !== isMasqueradedForDevices(table, reply.source);
     const isBetweenSites =
       foreign.longestAround(single(original.source)) !== undefined &&
       table.networks.some(({ real }) => isInCidr(real, reply.source));

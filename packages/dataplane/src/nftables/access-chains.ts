@@ -25,7 +25,7 @@ const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)
 
 /** Where a packet has its client's address, its server's address and its server's port. */
 export const TO_SERVER = { client: "saddr", server: "daddr", port: "dport" } as const;
-const TO_CLIENT = { client: "daddr", server: "saddr", port: "sport" } as const;
+export const TO_CLIENT = { client: "daddr", server: "saddr", port: "sport" } as const;
 type Direction = typeof TO_SERVER | typeof TO_CLIENT;
 
 /** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */

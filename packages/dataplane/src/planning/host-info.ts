@@ -8,6 +8,8 @@ import type { HostLink } from "./host-links.ts";
 export interface HostConfig {
   readonly tunnelInterface: string;
   readonly tunnelPort: number;
+  /** The UDP port that devices connect to. */
+  readonly devicePort?: number | undefined;
   readonly pegasusPort: number;
   readonly capturePort: number;
   /** Whether the inner part runs in the host's namespace, because the data plane may not have one of its own. */

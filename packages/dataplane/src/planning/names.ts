@@ -37,6 +37,11 @@ export const VETH_TABLE = 60_998;
 /** In the inner namespace: leads to the host, for connections that it masquerades. */
 export const MASQUERADE_TABLE = 60_999;
 
+/** The WireGuard interface that devices join, in the host's namespace. */
+export const DEVICE_LINK = "arctic-dev";
+/** On the host: the routes to devices, and their refusal for packets that no rule has seen. */
+export const DEVICE_TABLES = { open: 60_996, closed: 60_997 } as const;
+
 const SERVICE_TABLES_FROM = 66_000;
 
 /** Delivers packets for Pegasus to the host itself. */

@@ -4,6 +4,7 @@ import type { Site } from "../contract/gateway-report.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./host-info.ts";
 import { addressesOn, connectedNetworksOf, isContainerLink, isForeignLink, isTunnelLink } from "./host-links.ts";
+import { DEVICE_LINK } from "./names.ts";
 
 /** Which of the host's links lead into its site, and which lead out of it. */
 
@@ -42,10 +43,11 @@ export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
 export function siteOf(table: Networks, host: Host, { isInPlace }: HostConfig): Omit<Site, "faults"> {
   const outward = outwardLinks(table, host);
   const links = host.links.filter((link) => addressesOn(link).length > 0 && !link.isLoopback);
+  const isLan = (link: string): boolean => !outward.has(link) && link !== DEVICE_LINK;
   const lans = [
     ...connectedNetworksOf(host.links).filter(({ link }) => !outward.has(link.name)),
     // Two halves of all addresses are a VPN's way to replace the default route.
-    ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some((link) => !outward.has(link))),
+    ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some(isLan)),
   ].map(({ network }) => network);
   return {
     links: links.map(({ name, addresses }) => ({

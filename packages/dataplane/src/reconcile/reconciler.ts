@@ -13,6 +13,7 @@ import type { DesiredLimit } from "../planning/desired.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
+import type { DeviceTunnel } from "../tempest/device-tunnel.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { announceAddresses, findAddressOwners } from "./address-owners.ts";
 import { classChanges } from "./changes.ts";
@@ -41,6 +42,7 @@ export interface HostAccess extends KernelAccess {
 
 export interface ReconcilerOptions extends HostAccess {
   readonly tunnel: TunnelController;
+  readonly devices?: DeviceTunnel;
   /** Installation advice if the host has no WireGuard. */
   readonly missingWireguard: string | undefined;
   /** The addresses that services' interfaces got by DHCP, by service id. */
@@ -68,6 +70,7 @@ export interface KernelReport {
   readonly pending: readonly Pending[];
   readonly sysctlFailures: readonly SysctlFailure[];
   readonly tunnelError: string | undefined;
+  readonly deviceError?: string | undefined;
   /** By the public key in the plan. */
   readonly tunnelPeers: ReadonlyMap<string, TunnelPeerStatus>;
 }
@@ -123,6 +126,7 @@ export class Reconciler {
     if (desired.needsWayBack) await wayBack.set(true);
     await this.#removeStrayVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
+    await this.#options.devices?.follow(plan.access?.devices);
     const applied = [await this.#host.apply(this.#withClassRates(desired.host))];
     if (before === undefined)
       for (const priority of FORMER_POLICIES)
@@ -255,6 +259,7 @@ export class Reconciler {
       pending: pending.flat(),
       sysctlFailures: parts.flatMap(({ writer }) => writer.sysctlFailures),
       tunnelError: tunnel.error,
+      deviceError: this.#options.devices?.error,
       tunnelPeers: await tunnel.status(),
     };
   }

@@ -3,11 +3,11 @@ import * as z from "zod";
 import { formatAddress } from "../addresses/cidr.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
 import { listFrom } from "../contract/tool-json.ts";
-import { SharedAddresses } from "../gateway/shared-addresses.ts";
-import { PROBE_EVERY_MS, TwinProbes } from "../gateway/twin-probes.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { addressesOn } from "../planning/host-links.ts";
+import { SharedAddresses } from "../twins/shared-addresses.ts";
+import { PROBE_EVERY_MS, TwinProbes } from "../twins/twin-probes.ts";
 
 const neighbourSchema = z.object({ dst: z.string(), dev: z.string(), state: z.array(z.string()).catch([]) });
 

@@ -28,6 +28,7 @@ export function faultsFrom(observed: Observed): HostFault[] {
     ...whole("kernel_incomplete", paths.host.slice(0, 1)),
     ...whole("pegasus_failed", [pegasus.type === "failed" ? pegasus.reason : undefined]),
     ...whole("wireguard_failed", [missingWireguard ?? kernel.tunnelError]),
+    ...(kernel.deviceError === undefined ? [] : [{ code: "devices_failed" as const, detail: kernel.deviceError }]),
     ...conflicts.map(({ code, text }) => ({ code, detail: text })),
     ...ofLegs,
     ...ofPeers,

@@ -54,8 +54,8 @@ export function wireguardConfigText(
       "",
       "[Peer]",
       `PublicKey = ${base64FromKey(peer.publicKey)}`,
-      ...(peer.type === "standby"
-        ? ["PersistentKeepalive = off"]
+      ...(peer.type !== "carrying"
+        ? [peer.type === "roaming" ? `AllowedIPs = ${peer.allowedIps.join(", ")}` : "PersistentKeepalive = off"]
         : [
             `AllowedIPs = ${peer.overlayAddress}/128`,
             ...(planned.get(peer.publicKey) === endpointText(peer.endpoint)

@@ -107,6 +107,14 @@ export function uapiChange(
 
 function peerLines(peer: WireguardPeer, found: UapiPeer | undefined, planned: string | undefined): string[] {
   if (peer.type === "standby") return standbyLines(peer.publicKey, found);
+  if (peer.type === "roaming") {
+    if (found?.allowedIps.toSorted().join() === peer.allowedIps.toSorted().join()) return [];
+    return [
+      `public_key=${hexKey(peer.publicKey)}`,
+      "replace_allowed_ips=true",
+      ...peer.allowedIps.map((one) => `allowed_ip=${one}`),
+    ];
+  }
   const allowedIp = `${peer.overlayAddress}/128`;
   const endpoint = endpointText(peer.endpoint);
   const lines = [

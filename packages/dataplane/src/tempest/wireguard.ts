@@ -42,6 +42,8 @@ export type WireguardPeer =
       readonly endpoint: WireguardEndpoint;
       readonly overlayAddress: string;
     }
+  /** A device. It dials in from wherever it is. */
+  | { readonly type: "roaming"; readonly publicKey: string; readonly allowedIps: readonly string[] }
   /** A peer's other key. WireGuard accepts its handshakes but sends nothing to it. */
   | { readonly type: "standby"; readonly publicKey: string };
 

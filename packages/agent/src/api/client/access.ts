@@ -1,11 +1,12 @@
 /** The client's methods for networks, rules and approvals. */
 import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord, versionAt } from "@arctic/core";
-import { APPROVALS_REQUIRED, policySubjectOf, signNoProxy, signPolicy } from "@arctic/core/access";
-import type { Grant, Network, NetworkInput, Rule, RuleInput } from "../schema/access.ts";
+import { APPROVALS_REQUIRED, DEVICE_RANGE, policySubjectOf, signNoProxy, signPolicy } from "@arctic/core/access";
+import type { Device, DeviceInput, Grant, Network, NetworkInput, Rule, RuleInput } from "../schema/access.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
 import type { Service } from "../schema/service.ts";
 import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
 import {
+  deviceStatements,
   networkStatements,
   ruleStatement,
   type SigningFacts,
@@ -111,6 +112,26 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     deleteNetwork: (name: string) =>
       signed("deleteNetwork", { params: { name } }, ({ typed }) =>
         networkStatements(nameOf(name), undefined, { typed }),
+      ),
+
+    listDevices: (query: QueryOf<"listDevices"> = {}) => call("listDevices", { query }),
+    /** All pages of `listDevices`. */
+    allDevices: (): Promise<Device[]> =>
+      allPages(
+        (query) => call("listDevices", { query }),
+        (page) => page.devices,
+      ),
+    getDevice: (name: string) => call("getDevice", { params: { name } }),
+    /** Adds a device, or replaces the one of that name. */
+    putDevice: (name: string, body: DeviceInput) =>
+      signed("putDevice", { params: { name }, body }, (facts) =>
+        deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
+      ),
+    deleteDevice: (name: string) =>
+      signed("deleteDevice", { params: { name } }, (facts) => deviceStatements(nameOf(name), undefined, facts)),
+    putDeviceRange: (cidr: string) =>
+      signed("putDeviceRange", { body: { cidr } }, () =>
+        just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),
       ),
 
     listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),

@@ -39,6 +39,10 @@ export { createSecret } from "../access/secret.ts";
 export {
   type AccessStatus,
   type AccessVerdict,
+  type Device,
+  type DeviceInput,
+  type DeviceWithTunnel,
+  deviceInputSchema,
   type Network,
   type NetworkInput,
   networkInputSchema,

@@ -25,7 +25,7 @@ export function causeOf(difference: Difference, peer: LocalPeer, arrived: readon
   const record = recordBehind(difference, peer, arrived);
   if (record !== undefined) return { record, revoked: record.kind === "revocation" ? subjectOf(record.id) : undefined };
   // Apart from a revocation, only a license can void what an operator has signed.
-  const isVoided = arrived !== undefined && (difference.type === "network" || difference.type === "rule");
+  const isVoided = arrived !== undefined && ["network", "device", "rule"].includes(difference.type);
   return { record, revoked: isVoided ? "license" : undefined };
 }
 
@@ -44,7 +44,8 @@ function recordBehind(
   if (type === "rule")
     return statement(`rule:${id}`, arrived) ?? statement(`proxy:${id}`, arrived) ?? rename ?? revocation;
   if (type === "network") return statement(`network:${id}`, arrived) ?? statement(`name:${id}`, arrived) ?? revocation;
-  if (type === "setting") return statement(`setting:${id}`, arrived) ?? revocation;
+  if (type === "device") return statement(`device:${id}`, arrived) ?? revocation;
+  if (type === "setting" || type === "range") return statement(`setting:${id}`, arrived) ?? revocation;
   if (type === "peer" && action === "created") return decision("admission", id) ?? record;
   if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");
   if (action !== "deleted") return record;

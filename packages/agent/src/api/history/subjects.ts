@@ -26,6 +26,8 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   approval: "services.read",
   setting: "services.read",
   network: "access.read",
+  device: "access.read",
+  range: "access.read",
   rule: "access.read",
   client: "credentials.read",
 };
@@ -66,6 +68,15 @@ function policySubjects(policy: Policy): Subject[] {
   };
   const subjects = subjectsByPolicy.get(policy) ?? [
     ...policy.networks.map((network) => subjectOf("network", network)),
+    ...policy.devices.map((device) => subjectOf("device", device)),
+    ...[policy.deviceRange ?? []].flat().map((cidr) => {
+      return {
+        type: "range",
+        id: "device-range",
+        settings: JSON.stringify({ name: "of devices", cidr }),
+        record: undefined,
+      };
+    }),
     ...policy.rules.map((rule) => subjectOf("rule", rule)),
     ...(policy.changedAt(APPROVALS_REQUIRED) > 0
       ? [{ type: "setting", id: "approvals", settings: "{}", record: undefined }]

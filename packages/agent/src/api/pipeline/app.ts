@@ -95,6 +95,8 @@ const WITH_ETAG: ReadonlySet<string> = new Set([
   "updateService",
   "putNetwork",
   "putRule",
+  "getDevice",
+  "putDevice",
 ]);
 
 /** Operations with a body that need no token. */

@@ -7,6 +7,7 @@ import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { problemsOf } from "../../problems/cluster-problems.ts";
 import { accessStatusOf } from "../policy/approvals.ts";
+import { deviceFrom } from "../policy/devices.ts";
 import { networkFrom, ruleFrom, sceneOf } from "../policy/networks.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { allPeers } from "../resources/peers.ts";
@@ -150,6 +151,7 @@ function measureProblems(context: ApiContext, peer: LocalPeer, { gauge }: Readin
     networks: peer.policy.networks.map((network) => networkFrom(scene, network)),
     rules: peer.policy.rules.map((rule) => ruleFrom(scene, rule)),
     services: liveServices(peer).map((record) => serviceFrom(peer, record, stateOf)),
+    devices: peer.policy.devices.map((device) => deviceFrom(peer, device, context.clock.now())),
     access: accessStatusOf(peer),
   });
   const counts = gauge("problems");

@@ -8,10 +8,13 @@ import {
   type Gateways,
   hasFeature,
   isMappable,
+  lanNameOf,
   MOST,
   type Network as NetworkValue,
   obstaclesTo,
+  overlaps,
   type Rule as RuleValue,
+  usualRange,
   withNames,
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
@@ -104,7 +107,7 @@ export const networkHandlers: Pick<
 type Named = Authored & { readonly name: string; readonly first_name?: string | undefined };
 
 /** The network or rule that a write is about. Throws Problem if the write's conditions do not hold. */
-function current<T extends Named>(
+export function current<T extends Named>(
   { params: { name }, conditions, peer }: Pick<Call<"deleteRule">, "params" | "conditions" | "peer">,
   what: string,
   all: readonly T[],
@@ -114,7 +117,7 @@ function current<T extends Named>(
   return found;
 }
 
-function existing<T extends Named>(what: string, name: string, all: readonly T[]): T {
+export function existing<T extends Named>(what: string, name: string, all: readonly T[]): T {
   const found = all.find((one) => one.name === name);
   if (found !== undefined) return found;
   const names = all.slice(0, 10).map((one) => one.name);
@@ -149,6 +152,14 @@ function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefin
   throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
 }
 
+/** Throws Problem if no exit would carry traffic there. */
+export function checkAddresses(text: string | undefined): void {
+  const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
+  const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
+  if (kind !== undefined)
+    throw new Problem("INVALID_CIDR", `no exit carries traffic to ${text}, because its first address is ${kind}`);
+}
+
 function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: NetworkValue | undefined): void {
   const { name, cidr, as } = network;
   const peer = call.peer();
@@ -157,12 +168,16 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
       "INVALID_CIDR",
       `${cidr} cannot be mapped one to one to ${as}: both need one family and one size`,
     );
-  for (const text of [cidr, as]) {
-    const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
-    const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
-    if (kind !== undefined)
-      throw new Problem("INVALID_CIDR", `no exit carries traffic to ${text}, because its first address is ${kind}`);
-  }
+  for (const text of [cidr, as]) checkAddresses(text);
+  const { devices, deviceRange = devices.length > 0 ? usualRange(devices, []) : undefined } = peer.policy;
+  const [range, addresses] = [parseCidr(deviceRange ?? ""), parseCidr(as ?? cidr)];
+  if (range && addresses?.prefix && overlaps(range, addresses) && (before?.as ?? before?.cidr) !== (as ?? cidr))
+    throw new Problem(
+      "CONFLICT",
+      `${as ?? cidr} overlaps ${deviceRange}, the range of devices: see arctic devices range`,
+    );
+  if (devices.some((device) => device.name === name || lanNameOf(device.name) === name))
+    throw new Problem("CONFLICT", `the network ${name} has the name of a device: choose another name`);
   const { invited } = sceneOf(peer, call.context);
   const stranger = network.peer_ids.find(
     (id) => !peer.node.peers.isMember(id) && !invited.has(id) && !before?.peer_ids.includes(id),
@@ -249,12 +264,12 @@ export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & A
 /** A list of rules has to fit into a relayed answer. */
 const MAX_FAULTS = 8;
 
-function signedPartOf({ name: _, first_name: __, changed_at: ___, changed_by: ____, ...value }: Named): object {
+export function signedPartOf({ name: _, first_name: __, changed_at: ___, changed_by: ____, ...value }: Named): object {
   return value;
 }
 
 /** A rule keeps its tag if one of its networks is renamed. */
-function etagFor({ policy }: LocalPeer, named: Named): string {
+export function etagFor({ policy }: LocalPeer, named: Named): string {
   const value = signedPartOf(named);
   const signed = "from" in value ? withNames(value as RuleValue, firstNames(policy.networks)) : value;
   return etagOf(canonicalJson(jsonFromBody(signed)));

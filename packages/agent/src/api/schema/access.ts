@@ -1,5 +1,5 @@
 import { MOST, readName, readPorts, readSelector } from "@arctic/core/access";
-import { interfaceAddressReader, readHost } from "@arctic/core/readers";
+import { hostPortReader, interfaceAddressReader, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./fields.ts";
 import { faults } from "./health.ts";
@@ -116,6 +116,75 @@ const verdictSchema = z.object({
 });
 export type AccessVerdict = z.infer<typeof verdictSchema>;
 
+/** WireGuard's own programs write base64. */
+const wireguardKey = z
+  .string()
+  .regex(/^[\w+/-]{42}[AEIMQUYcgkosw048]=?$/, "is not a WireGuard public key: use the output of wg pubkey")
+  .overwrite((text) => text.replace("=", "").replaceAll("+", "-").replaceAll("/", "_"));
+
+const ipv4Network = cidr.refine((text) => !text.includes(":") && !text.endsWith("/0"), "is not an IPv4 network");
+
+export const deviceInputSchema = z.strictObject({
+  /** Its gateway. */
+  peer_id: peerId,
+  public_key: wireguardKey,
+  /** Default: the one that it has, or else a free one of the range. */
+  address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
+  /** The LAN behind it. */
+  network: ipv4Network.optional(),
+  groups: networkInputSchema.shape.groups,
+  expires_at: z.iso.datetime().optional(),
+  /** Its resolvers. */
+  dns: z.array(ipAddress).min(1).max(MOST.resolvers).optional(),
+  /** The `host:port` at which it reaches its gateway. Default: the announced name or address. */
+  endpoint: readBy(hostPortReader(), z.string().max(260)).optional(),
+});
+export type DeviceInput = z.infer<typeof deviceInputSchema>;
+
+/** What an operator signs for a device. */
+export function valueOfDevice({ groups = [], expires_at, ...rest }: DeviceInput, address: string) {
+  return { ...rest, address, groups: unique(groups), expires_at: expires_at && new Date(expires_at).toISOString() };
+}
+
+const deviceSchema = z.object({
+  name: z.string(),
+  peer_id: peerId,
+  /** base64url. */
+  public_key: z.string(),
+  address: z.string(),
+  network: z.string().optional(),
+  groups: z.array(z.string()),
+  expires_at: instant.optional(),
+  is_expired: z.boolean(),
+  dns: z.array(z.string()).optional(),
+  endpoint: z.string().optional(),
+  ...changed,
+  /** Only in the list of its own gateway, since the start of that data plane. `bytes_in` came from the device. */
+  status: z
+    .object({
+      handshake_at: instant.optional(),
+      endpoint: z.string().optional(),
+      bytes_in: z.int(),
+      bytes_out: z.int(),
+    })
+    .optional(),
+});
+export type Device = z.infer<typeof deviceSchema>;
+
+const deviceTunnelSchema = z.object({
+  gateway_key: z.string(),
+  endpoint: z.string(),
+  /** For `AllowedIPs`. */
+  routes: z.array(z.string()),
+  /** What the rules let it reach. Without `ports`, every protocol. */
+  reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
+});
+export type DeviceTunnel = z.infer<typeof deviceTunnelSchema>;
+
+/** `tunnel` has the rest of its file. It is absent if its gateway serves no devices. */
+const deviceWithTunnelSchema = deviceSchema.extend({ tunnel: deviceTunnelSchema.optional() });
+export type DeviceWithTunnel = z.infer<typeof deviceWithTunnelSchema>;
+
 const routes = z
   .array(z.strictObject({ route_id: z.int().min(1), source_cidr: cidr.optional(), dest_cidr: cidr.optional() }))
   .max(256);
@@ -147,7 +216,7 @@ const approval = {
   params: z.strictObject({ service_id: serviceId }),
 } as const;
 
-/** Operations on networks, rules and approvals. An operator signs each write. */
+/** Operations on networks, devices, rules and approvals. An operator signs each write. */
 export const accessOperations = {
   listNetworks: {
     ...read,
@@ -172,6 +241,50 @@ export const accessOperations = {
     method: "DELETE",
     path: "/v1/networks/{name}",
     summary: "Deletes a network that no rule names",
+  },
+  listDevices: {
+    ...read,
+    path: "/v1/devices",
+    summary: "All devices of the cluster, and the range for new ones",
+    query: z.strictObject(pageQuery),
+    reply: z.object({
+      devices: z.array(deviceSchema),
+      range: z.string().optional(),
+      is_range_set: z.boolean(),
+      next_cursor: nextCursor,
+    }),
+  },
+  getDevice: {
+    ...read,
+    path: "/v1/devices/{name}",
+    params: named.params,
+    summary: "One device, with what its file needs",
+    reply: deviceWithTunnelSchema,
+  },
+  putDevice: {
+    ...write,
+    ...named,
+    method: "PUT",
+    path: "/v1/devices/{name}",
+    summary: "Adds a device, or replaces the one of that name",
+    body: deviceInputSchema,
+    reply: deviceWithTunnelSchema,
+  },
+  deleteDevice: {
+    ...write,
+    ...named,
+    ...withoutReply,
+    method: "DELETE",
+    path: "/v1/devices/{name}",
+    summary: "Deletes a device, and stops its connections",
+  },
+  putDeviceRange: {
+    ...write,
+    ...withoutReply,
+    method: "PUT",
+    path: "/v1/access/device-range",
+    summary: "Sets the range that new devices get their addresses from",
+    body: z.strictObject({ cidr: ipv4Network }),
   },
   getAccess: {
     ...read,

@@ -85,8 +85,10 @@ export default class ComposeApply extends ClusterCommand {
     if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
-    const removed = plan.steps.filter(({ type }) => type === "delete_network" || type === "delete_rule").length;
-    if (removed > 0) await confirm(`Delete ${removed} of the networks and rules?`, flags);
+    const removed = plan.steps.filter(({ type }) =>
+      ["delete_network", "delete_device", "delete_rule"].includes(type),
+    ).length;
+    if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     const applied = await applyPlan(prepared, { access, license, ...options });
     if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {

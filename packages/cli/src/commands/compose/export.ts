@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { observeDevices } from "../../compose/access-plan.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
 import { readWholeCluster, unlessUnavailable } from "../../history/configuration.ts";
@@ -34,7 +35,13 @@ export default class ComposeExport extends ClusterCommand {
       unlessUnavailable(client.allCredentials()),
     ]);
     const leaveOut = (what: string) => say(oneLine(`Not in the file: ${what}.`));
-    const value = composeFrom(cluster.peers, cluster.services, flags["license-file"], cluster, leaveOut);
+    const value = composeFrom(
+      cluster.peers,
+      cluster.services,
+      flags["license-file"],
+      { ...cluster, ...(await observeDevices(client)) },
+      leaveOut,
+    );
     for (const { name, approval } of cluster.access?.requires_approval ? cluster.services : [])
       if (approval === "missing") leaveOut(`that the service ${name} is not approved. Applying the file approves it`);
     const others = clients?.filter(({ is_shared }) => !is_shared).map(({ name, client_id }) => name ?? client_id);

@@ -1,6 +1,7 @@
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { warnOfEffects } from "../../access/preview.ts";
+import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
@@ -16,9 +17,13 @@ export default class NetworksDelete extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NetworksDelete);
     const { client } = await this.connect(flags);
-    const [networks, rules] = await Promise.all([client.allNetworks(), client.allRules()]);
+    const [networks, rules, devices] = await Promise.all([
+      client.allNetworks(),
+      client.allRules(),
+      unlessUnavailable(client.allDevices()),
+    ]);
     const { name, cidr, etag } = pickNamed("network", networks, args.network);
-    warnOfEffects({ networks, rules }, name, undefined);
+    warnOfEffects({ networks, rules, devices }, name, undefined);
     await confirm(`Delete the network ${name} (${cidr})?`, flags);
     await client.ifMatch(etag).deleteNetwork(name);
     this.print(flags, { deleted: name }, () => `Deleted the network ${name}.`);

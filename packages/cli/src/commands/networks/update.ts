@@ -4,6 +4,7 @@ import { inputOf, pickNamed } from "../../access/changes.ts";
 import { cidrFlag, gatewayFlag, nameFlag, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
 import { warnOfEffects } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
+import { unlessUnavailable } from "../../history/configuration.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
@@ -30,7 +31,12 @@ export default class NetworksUpdate extends ClusterCommand {
     const { args, flags: given } = await this.parse(NetworksUpdate);
     const flags = { ...given, peer: undefined };
     const { client } = await this.connect(flags);
-    const [peers, networks, rules] = await Promise.all([client.allPeers(), client.allNetworks(), client.allRules()]);
+    const [peers, networks, rules, devices] = await Promise.all([
+      client.allPeers(),
+      client.allNetworks(),
+      client.allRules(),
+      unlessUnavailable(client.allDevices()),
+    ]);
     const before = pickNamed("network", networks, args.network);
     const fields = {
       ...networkFieldsFrom(given, peers),
@@ -39,7 +45,7 @@ export default class NetworksUpdate extends ClusterCommand {
     };
     if (Object.keys(fields).length === 0)
       throw usageFailure("there is nothing to change.", "Add --name, --cidr, --peer, --group, --as or --masquerade.");
-    warnOfEffects({ networks, rules }, before.name, { ...before, ...fields } as Network);
+    warnOfEffects({ networks, rules, devices }, before.name, { ...before, ...fields } as Network);
     const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOf(before), ...fields });
     await warnOfOutdated(client);
     this.print(flags, network, () => {

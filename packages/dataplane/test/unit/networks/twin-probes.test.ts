@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PROBE_EVERY_MS, TwinProbes } from "../../../src/gateway/twin-probes.ts";
+import { PROBE_EVERY_MS, TwinProbes } from "../../../src/twins/twin-probes.ts";
 import { cidr, link, routesOf } from "../support/example.ts";
 
 const [FIRST, SECOND, SERVER, PRINTER] = ["10.1.0.2", "10.1.0.3", "10.1.0.10", "10.1.0.11"];

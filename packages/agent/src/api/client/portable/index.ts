@@ -17,6 +17,7 @@ export { inOrder, type Plan, requestOf, type Step, stepText } from "../../../his
 export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
 export type { ClusterProblem } from "../../../problems/problem.ts";
+export { createDeviceKeys, deviceFile, reachText, wireguardKeyText } from "./device-file.ts";
 export { accessOf, type Preview, previewOf } from "./preview.ts";
 export { isUnknownField } from "./refusals.ts";
 export {

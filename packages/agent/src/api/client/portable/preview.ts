@@ -2,11 +2,12 @@ import {
   Access,
   type AccessDifference,
   accessDifference,
+  accessFrom,
   type Network as NetworkValue,
   type Rule as RuleValue,
   withNames,
 } from "@arctic/core/access";
-import type { Network, Rule } from "../../schema/access.ts";
+import type { Device, Network, Rule } from "../../schema/access.ts";
 
 /** A change of one network or rule. What is replaced without a successor is deleted. */
 interface Edit {
@@ -21,25 +22,33 @@ export interface Preview extends AccessDifference {
   readonly broken: readonly string[];
 }
 
-/** The networks and rules in force. Of two networks that overlap, that is the older one. */
-export function accessOf(networks: readonly Network[], rules: readonly RuleValue[]): Access {
-  return new Access(
-    networks.toSorted((a, b) => a.changed_at.localeCompare(b.changed_at)),
+/** What is in force, from the API's lists. */
+export function accessOf(
+  networks: readonly Network[],
+  rules: readonly RuleValue[],
+  devices: readonly Device[] = [],
+): Access {
+  return accessFrom(
+    networks,
     rules,
+    devices.filter(({ is_expired }) => !is_expired),
   );
 }
 
+export interface AccessLists {
+  readonly networks: readonly Network[];
+  readonly rules: readonly Rule[];
+  readonly devices?: readonly Device[] | undefined;
+}
+
 /** What a change would open, close and break. A new name changes nothing. Pure. */
-export function previewOf(
-  now: { readonly networks: readonly Network[]; readonly rules: readonly Rule[] },
-  edit: Edit,
-): Preview {
+export function previewOf(now: AccessLists, edit: Edit): Preview {
   const { replacedNetwork, network, replacedRule, rule } = edit;
   const names = new Map(replacedNetwork && network ? [[replacedNetwork, network.name]] : []);
   const renamed = now.networks.map((one) => ({ ...one, name: names.get(one.name) ?? one.name }));
   const rules = now.rules.map((one) => withNames(one, names));
   const kept = rules.filter(({ name }) => name !== replacedRule);
-  const before = accessOf(renamed, rules);
+  const before = accessOf(renamed, rules, now.devices);
   const others = before.networks.filter(({ name }) => name !== (network?.name ?? replacedNetwork));
   const after = new Access([...others, ...(network ? [network] : [])], [...kept, ...(rule ? [rule] : [])]);
   const broken = kept.flatMap((one) => {

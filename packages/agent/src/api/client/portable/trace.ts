@@ -1,4 +1,5 @@
 import type { PeerId, ServiceId } from "@arctic/core";
+import type { Network as NetworkValue } from "@arctic/core/access";
 import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
 import type { Network } from "../../schema/access.ts";
 import type { Peer } from "../../schema/peer.ts";
@@ -28,7 +29,11 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
 }
 
 /** The gateway that a client uses: the first of its network that is up, or else a dead one. `undefined` if it is in no network. */
-export function gatewayFor(source: string, networks: readonly Network[], peers: readonly Peer[]): Peer | undefined {
+export function gatewayFor(
+  source: string,
+  networks: readonly (NetworkValue & Pick<Network, "refused_by">)[],
+  peers: readonly Peer[],
+): Peer | undefined {
   const lans = networks.filter(({ cidr }) => !cidr.endsWith("/0"));
   const gateways = lans.flatMap(({ peer_ids, refused_by = [], cidr, as }) => {
     const own = peer_ids.flatMap((id) => peers.find((peer) => peer.id === id) ?? []);

@@ -1,0 +1,50 @@
+import { bytesFromBase64url, nobleCrypto } from "@arctic/core";
+import { wireguardPublicKey } from "@arctic/core/access";
+import type { DeviceWithTunnel } from "../../schema/access.ts";
+
+/** A NAT forgets a silent device, and servers could then no longer reach it. */
+const KEEPALIVE_S = 25;
+
+const base64 = (bytes: Uint8Array = new Uint8Array()): string => btoa(String.fromCharCode(...bytes));
+
+/** Draws a device's keys. The private one is in WireGuard's own form, and belongs only into {@link deviceFile}. */
+export function createDeviceKeys(): { readonly privateKey: string; readonly public_key: string } {
+  const secret = nobleCrypto.randomBytes(32);
+  return { privateKey: base64(secret), public_key: wireguardPublicKey(secret) };
+}
+
+/** A key as WireGuard's own programs write it. */
+export const wireguardKeyText = (key: string): string => base64(bytesFromBase64url(key));
+
+/** The device's file for wg-quick(8). `undefined` if its gateway serves no devices. */
+export function deviceFile(
+  { address, dns, tunnel }: DeviceWithTunnel,
+  privateKey: string | undefined,
+): string | undefined {
+  if (tunnel === undefined) return undefined;
+  const values = [address, tunnel.endpoint, ...tunnel.routes, ...(dns ?? [])];
+  // wg-quick runs the commands of a file as root, and these values come from another host.
+  if (values.some((value) => !/^[\w.:/[\]-]+$/.test(value)))
+    throw new TypeError("the agent's answer is not fit for a WireGuard file");
+  return [
+    "[Interface]",
+    privateKey === undefined ? "# PrivateKey = the device's own" : `PrivateKey = ${privateKey}`,
+    `Address = ${address}/32`,
+    ...(dns === undefined ? [] : [`DNS = ${dns.join(", ")}`]),
+    "",
+    "[Peer]",
+    `PublicKey = ${wireguardKeyText(tunnel.gateway_key)}`,
+    `Endpoint = ${tunnel.endpoint}`,
+    `AllowedIPs = ${tunnel.routes.join(", ")}`,
+    `PersistentKeepalive = ${KEEPALIVE_S}`,
+    "",
+  ].join("\n");
+}
+
+/** What the rules let a device reach, in a sentence. */
+export function reachText({ name, tunnel }: DeviceWithTunnel): string {
+  const ways = tunnel?.reaches.map(({ to, ports }) => `${to} on ${ports?.join(",") ?? "all ports"}`) ?? [];
+  if (ways.length === 0)
+    return `No rule lets ${name} reach anything yet: arctic access allow --from ${name} --to NETWORK`;
+  return `${name} may reach ${ways.slice(0, 10).join("; ")}${ways.length > 10 ? `, and ${ways.length - 10} more` : ""}.`;
+}

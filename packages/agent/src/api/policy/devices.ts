@@ -1,0 +1,166 @@
+import { bytesFromBase64url, type PeerId } from "@arctic/core";
+import {
+  type Authored,
+  contains,
+  DEVICE_RANGE,
+  type Device as DeviceValue,
+  endOfDevice,
+  freeAddress,
+  networksOfDevice,
+  overlaps,
+  usualRange,
+} from "@arctic/core/access";
+import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import type { DeviceReport } from "@arctic/dataplane";
+import { deviceServiceOf, tunnelOfDevice } from "../../network/device-files.ts";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { fault } from "../../problems/catalog.ts";
+import { enact, enactAll, isSameValue } from "../access/enact.ts";
+import { pageOf } from "../http/page.ts";
+import { Problem } from "../http/problem.ts";
+import { type Call, type Handlers, reply } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
+import { type Device, valueOfDevice } from "../schema/access.ts";
+import { deviceStatements } from "../statements.ts";
+import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
+
+export const deviceHandlers: Pick<
+  Handlers,
+  "listDevices" | "getDevice" | "putDevice" | "deleteDevice" | "putDeviceRange"
+> = {
+  listDevices: async (call) => {
+    const peer = call.peer();
+    const sorted = peer.policy.devices.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    const { items, ...next } = pageOf(sorted, ({ name }) => name, call.query);
+    const [seen, now] = [await statusOf(call, items), call.context.clock.now()];
+    const devices = items.map((device) => ({ ...deviceFrom(peer, device, now), status: seen(device) }));
+    return reply({ devices, range: rangeOf(peer), is_range_set: peer.policy.deviceRange !== undefined, ...next });
+  },
+  getDevice: (call) => reply(withTunnel(call)),
+  putDevice: (call) => {
+    const [peer, { name }] = [call.peer(), call.params];
+    const before = current(call, "device", peer.policy.devices);
+    const address = call.body.address ?? before?.address ?? newAddress(peer, call.body.public_key);
+    const value = valueOfDevice(call.body, address);
+    checkDevice(call, { name, ...value }, before);
+    const facts = { address, had_network: before?.network !== undefined };
+    if (!isSameValue(before && signedPartOf(before), value))
+      enactAll(call, deviceStatements(name, call.body, facts), facts);
+    return reply(withTunnel(call));
+  },
+  // Rules may still name it: a lost device must be locked out at once.
+  deleteDevice: (call) => {
+    const { devices } = call.peer().policy;
+    current(call, "device", devices);
+    const { name, network } = existing("device", call.params.name, devices);
+    const facts = { had_network: network !== undefined };
+    enactAll(call, deviceStatements(name, undefined, facts), facts);
+    return reply(undefined);
+  },
+  putDeviceRange: (call) => {
+    const [{ policy }, { cidr }] = [call.peer(), call.body];
+    const range = parseCidr(cidr) as Cidr;
+    checkAddresses(cidr);
+    if (range.prefix < 8 || range.prefix > 30)
+      throw new Problem("INVALID_CIDR", `${cidr} needs a prefix length from 8 to 30`);
+    const other = lansOf(call.peer()).find(({ addresses }) => overlaps(addresses, range));
+    if (other !== undefined)
+      throw new Problem("CONFLICT", `${cidr} overlaps the network ${other.name}: choose another range`);
+    if (policy.deviceRange !== cidr) enact(call, DEVICE_RANGE, { cidr });
+    return reply(undefined);
+  },
+};
+
+export function deviceFrom(peer: LocalPeer, device: DeviceValue & Authored, now: number): Device {
+  const { access } = peer.policy;
+  const is_expired = endOfDevice(device) <= now;
+  const [conflict] = networksOfDevice(device).flatMap(({ name }) => access.conflictOf(name) ?? []);
+  const gateway = is_expired ? undefined : gatewayProblem(peer, device.peer_id);
+  const faults = [
+    ...(conflict === undefined ? [] : [fault("device_conflict", { detail: `it ${conflict}` })]),
+    ...(gateway === undefined ? [] : [fault("device_without_gateway", { detail: gateway })]),
+  ];
+  const problem = faults[0]?.facts.detail;
+  return { ...(device as unknown as Device), is_expired, etag: etagFor(peer, device), faults, problem };
+}
+
+function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">) {
+  const peer = call.peer();
+  const device = existing("device", call.params.name, peer.policy.devices);
+  const tunnel = tunnelOfDevice(device, peer.bodyOf(device.peer_id), peer.policy.access, rangeOf(peer));
+  return { ...deviceFrom(peer, device, call.context.clock.now()), tunnel };
+}
+
+/** Only its gateway knows a device's handshakes and traffic. */
+async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue[]) {
+  const isOwn = ({ peer_id }: DeviceValue) => peer_id === call.peer().identity.peerId;
+  const ask = () => askDataplane(call, (dataplane) => dataplane.devices({})).catch(() => undefined);
+  const report: DeviceReport | undefined = devices.some(isOwn) ? await ask() : undefined;
+  const byKey = new Map(report?.peers.map(({ public_key, ...status }) => [public_key, status]));
+  return (device: DeviceValue): Device["status"] =>
+    report && isOwn(device) ? (byKey.get(device.public_key) ?? { bytes_in: 0, bytes_out: 0 }) : undefined;
+}
+
+function gatewayProblem(peer: LocalPeer, id: PeerId): string | undefined {
+  const body = peer.bodyOf(id);
+  if (body === undefined || (id !== peer.identity.peerId && !peer.node.peers.isMember(id)))
+    return `the gateway ${id} is not a member: name another one with arctic devices update --peer`;
+  if (deviceServiceOf(body) !== undefined) return undefined;
+  return `the gateway ${body.name} serves no devices: it needs Arctic 0.4, and a running data plane with WireGuard and CAP_SYS_ADMIN`;
+}
+
+/** The networks that a range must stay clear of, by both their addresses. */
+function lansOf({ policy }: LocalPeer): { name: string; addresses: Cidr }[] {
+  const lans = policy.access.networks.filter(({ isInternet, device, name }) => !isInternet && device !== name);
+  return lans.flatMap(({ name, cidr, addresses }) =>
+    [addresses, parseCidr(cidr) as Cidr].map((one) => ({ name, addresses: one })),
+  );
+}
+
+function rangeOf(peer: LocalPeer): string | undefined {
+  const { deviceRange, devices } = peer.policy;
+  const members = [peer.identity.peerId, ...peer.otherMembers().map(({ peerId }) => peerId)];
+  const unnamed = members
+    .flatMap((id) => gatewayReportOf(peer, id)?.lans ?? [])
+    .flatMap((text) => parseCidr(text) ?? []);
+  return deviceRange ?? usualRange(devices, [...lansOf(peer).map(({ addresses }) => addresses), ...unnamed]);
+}
+
+function newAddress(peer: LocalPeer, publicKey: string): string {
+  const text = rangeOf(peer);
+  const range = parseCidr(text ?? "");
+  const members = [peer.identity.peerId, ...peer.otherMembers().map(({ peerId }) => peerId)].sort();
+  const member = { rank: members.indexOf(peer.identity.peerId), of: members.length };
+  const seed = Buffer.from(bytesFromBase64url(publicKey) ?? []).readUInt32BE();
+  const address = range && freeAddress(range, new Set(peer.policy.devices.map((one) => one.address)), member, seed);
+  if (address !== undefined) return address;
+  const why =
+    text === undefined ? "networks overlap all usual ranges for devices" : `the range ${text} has no free address`;
+  throw new Problem("CONFLICT", `${why}: set another one with arctic devices range CIDR`);
+}
+
+function checkDevice(call: Call<"putDevice">, device: DeviceValue, before: DeviceValue | undefined): void {
+  const [peer, { name, address, network, public_key, expires_at }] = [call.peer(), device];
+  const { devices, networks, access } = peer.policy;
+  const conflict = (text: string) => new Problem("CONFLICT", `the device ${name} ${text}`);
+  const gateway = device.peer_id === before?.peer_id ? undefined : gatewayProblem(peer, device.peer_id);
+  if (gateway !== undefined) throw new Problem("CONFLICT", gateway);
+  if (expires_at !== before?.expires_at && endOfDevice(device) <= call.context.clock.now())
+    throw new Problem("INVALID_REQUEST", `body.expires_at: ${expires_at} has passed`);
+  const twin = devices.find((one) => one.name !== name && (one.public_key === public_key || one.address === address));
+  if (twin !== undefined)
+    throw conflict(`has the ${twin.address === address ? "address" : "key"} of ${twin.name}: each needs its own`);
+  const range = parseCidr(rangeOf(peer) ?? "");
+  if (network !== undefined && range !== undefined && overlaps(range, parseCidr(network) as Cidr))
+    throw conflict(`has a network that overlaps ${rangeOf(peer)}, the range of devices`);
+  if (network !== undefined && contains(parseCidr(network) as Cidr, parseCidr(`${address}/32`) as Cidr))
+    throw conflict("has an address inside its own network: leave the address out");
+  for (const own of networksOfDevice(device)) {
+    checkAddresses(own.cidr);
+    if (networks.some((one) => one.name === own.name || one.first_name === own.name))
+      throw conflict("has the name of a network: choose another one");
+    const problem = access.problemOfNetwork(own);
+    if (problem !== undefined) throw conflict(problem);
+  }
+}

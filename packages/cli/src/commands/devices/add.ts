@@ -1,0 +1,48 @@
+import type { DeviceInput } from "@arctic/agent/client";
+import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { readName } from "@arctic/core/access";
+import * as Args from "@oclif/core/args";
+import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
+import { handOver, requireNewFile } from "../../devices/view.ts";
+import { EXIT, Failure, valueFrom } from "../../host/failure.ts";
+import { outputFormat } from "../../oclif/base-command.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class DevicesAdd extends ClusterCommand {
+  static override summary = "Let a laptop, a phone or a router join with stock WireGuard.";
+  static override description =
+    "It prints a file for wg-quick, and its QR code for WireGuard's apps. The private key is made here and stored nowhere. The " +
+    "device reaches only what rules allow to its name or its groups: `all` leaves devices out.";
+  static override examples = [
+    "arctic devices add phone-1 --peer hq --group staff",
+    "arctic devices add kiosk --peer hq --network 10.9.0.0/24 --out kiosk.conf",
+  ];
+  static override args = {
+    name: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
+  };
+  static override flags = deviceFlags(true);
+
+  async run(): Promise<void> {
+    const { args, flags: given } = await this.parse(DevicesAdd);
+    const flags = { ...given, peer: undefined };
+    const name = valueFrom("the device", args.name, readName);
+    requireNewFile(flags.out);
+    const { client } = await this.connect(flags);
+    const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
+    if (devices.some((one) => one.name === name))
+      throw new Failure(EXIT.general, "ALREADY_EXISTS", `the device ${name} exists already.`, {
+        next: `Choose another name, or give it a new file with arctic devices update ${name} --new-key.`,
+      });
+    const keys = flags["public-key"] === undefined ? createDeviceKeys() : undefined;
+    const input = { public_key: keys?.public_key, ...deviceFieldsFrom(given, peers) } as DeviceInput;
+    const device = await client.ifNew().putDevice(name, input);
+    try {
+      const { value, text } = handOver(device, keys?.privateKey, flags.out, outputFormat(flags) === "table");
+      this.print(flags, value, () => text);
+    } catch (error) {
+      // Nobody has its key.
+      await client.deleteDevice(name);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import { deviceFile, reachText, wireguardKeyText } from "@arctic/agent/client/portable";
+import * as Args from "@oclif/core/args";
+import { pickNamed } from "../../access/changes.ts";
+import { devicesTable, withStatus } from "../../devices/view.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { oneLine } from "../../view/table.ts";
+
+export default class DevicesGet extends ClusterCommand {
+  static override summary = "Show a device, and its file with the present routes.";
+  static override description =
+    "The file lacks the private key. After networks were added, copy its line AllowedIPs to the device.";
+  static override examples = ["arctic devices get phone-1"];
+  static override args = {
+    device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(DevicesGet);
+    const { client } = await this.connect(flags);
+    const [peers, all] = await Promise.all([client.allPeers(), client.allDevices()]);
+    const listed = pickNamed("device", all, args.device);
+    const [got, [seen]] = await Promise.all([client.getDevice(listed.name), withStatus(client, [listed], peers)]);
+    const device = { ...got, status: seen?.status };
+    const file = deviceFile(device, undefined);
+    this.print(flags, { ...device, file }, () => {
+      const about = oneLine(`${reachText(device)} Its public key is ${wireguardKeyText(device.public_key)}`);
+      return [devicesTable([device], peers, Date.now()), about, file?.trimEnd() ?? []].flat().join("\n\n");
+    });
+  }
+}

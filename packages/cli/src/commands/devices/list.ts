@@ -1,0 +1,19 @@
+import { devicesTable, withStatus } from "../../devices/view.ts";
+import { watch, watchFlags } from "../../flags/watch-flags.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+
+export default class DevicesList extends ClusterCommand {
+  static override summary = "List the devices, with their last handshakes and their traffic.";
+  static override examples = ["arctic devices list"];
+  static override flags = watchFlags;
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(DevicesList);
+    const { client } = await this.connect(flags);
+    await watch(flags, async () => {
+      const [peers, all] = await Promise.all([client.allPeers(), client.allDevices()]);
+      const devices = await withStatus(client, all, peers);
+      this.print(flags, { devices }, () => devicesTable(devices, peers, Date.now()));
+    });
+  }
+}

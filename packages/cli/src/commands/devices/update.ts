@@ -1,0 +1,53 @@
+import { createDeviceKeys } from "@arctic/agent/client/portable";
+import * as Args from "@oclif/core/args";
+import * as Flags from "@oclif/core/flags";
+import { pickNamed } from "../../access/changes.ts";
+import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
+import { handOver, requireNewFile } from "../../devices/view.ts";
+import { usageFailure } from "../../host/failure.ts";
+import { outputFormat } from "../../oclif/base-command.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { say } from "../../view/output.ts";
+
+export default class DevicesUpdate extends ClusterCommand {
+  static override summary = "Change a device.";
+  static override description =
+    'It prints the present file. An empty value, such as --dns "", removes a setting, and so does --expires never.';
+  static override examples = [
+    "arctic devices update phone-1 --group staff,admins",
+    "arctic devices update phone-1 --new-key",
+  ];
+  static override args = {
+    device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
+  };
+  static override flags = {
+    ...deviceFlags(false),
+    "new-key": Flags.boolean({
+      summary: "Make a new key and a whole file. The old file stops working.",
+      exclusive: ["public-key"],
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags: given } = await this.parse(DevicesUpdate);
+    const flags = { ...given, peer: undefined };
+    requireNewFile(flags.out);
+    const { client } = await this.connect(flags);
+    const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
+    const { name, etag, peer_id, public_key, address, network, groups, dns, endpoint, expires_at } = pickNamed(
+      "device",
+      devices,
+      args.device,
+    );
+    const keys = flags["new-key"] ? createDeviceKeys() : undefined;
+    const fields = { ...deviceFieldsFrom(given, peers), ...(keys && { public_key: keys.public_key }) };
+    if (Object.keys(fields).length === 0)
+      throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
+    const kept = { peer_id, public_key, address, network, groups, dns, endpoint, expires_at };
+    const device = await client.ifMatch(etag).putDevice(name, { ...kept, ...fields });
+    const { value, text } = handOver(device, keys?.privateKey, flags.out, outputFormat(flags) === "table");
+    this.print(flags, value, () => text);
+    if (keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
+      say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");
+  }
+}

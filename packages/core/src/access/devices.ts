@@ -1,0 +1,99 @@
+/** A device joins a gateway with stock WireGuard. For rules it is a network of one address, and perhaps a LAN behind it. */
+import { msFromRfc3339 } from "../base/time.ts";
+import { x25519PublicKey } from "../crypto/x25519.ts";
+import { base64urlFromBytes } from "../encoding/base64url.ts";
+import { type Cidr, formatAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
+import { listOf, matching, optional, text } from "../encoding/shape.ts";
+import { idOf, instant, key32 } from "../identity/fields.ts";
+import type { PeerId } from "../identity/id.ts";
+import { overlaps } from "./match.ts";
+import { exactly, groupsShape, MOST, type Network } from "./values.ts";
+
+/** A laptop, a phone or a router that an operator has signed. */
+export interface Device {
+  readonly name: string;
+  /** Its gateway. */
+  readonly peer_id: PeerId;
+  /** X25519, base64url. */
+  readonly public_key: string;
+  /** IPv4. */
+  readonly address: string;
+  /** The IPv4 LAN behind it. */
+  readonly network?: string | undefined;
+  readonly groups: readonly string[];
+  readonly expires_at?: string | undefined;
+  /** For its file: its resolvers, and its gateway's `host:port` if that is not the announced one. */
+  readonly dns?: readonly string[] | undefined;
+  readonly endpoint?: string | undefined;
+}
+
+const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsWith("/0"), "not an IPv4 network");
+
+export const deviceShape = exactly({
+  peer_id: idOf("peer"),
+  public_key: key32,
+  address: matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address"),
+  network: optional(ipv4Network),
+  groups: groupsShape,
+  expires_at: optional(instant),
+  dns: optional(listOf(text(1, 45), MOST.resolvers, 1)),
+  endpoint: optional(text(1, 260)),
+});
+
+export const deviceRangeShape = exactly({ cidr: ipv4Network });
+
+/** The name of the network for the LAN behind a device. */
+export const lanNameOf = (device: string): string => `${device.slice(0, 59)}.lan`;
+
+/** The networks that a device stands for. */
+export function networksOfDevice({
+  name: device,
+  peer_id,
+  address,
+  network,
+  groups,
+}: Omit<Device, "public_key">): Network[] {
+  const shared = { device, peer_ids: [peer_id], groups, masquerade: false };
+  const lan = network === undefined ? [] : [{ ...shared, name: lanNameOf(device), cidr: network }];
+  return [{ ...shared, name: device, cidr: `${address}/32` }, ...lan];
+}
+
+/** The instant from which a device carries nothing. `Infinity` if there is none. */
+export const endOfDevice = ({ expires_at = "" }: Pick<Device, "expires_at">): number =>
+  msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
+
+/** The WireGuard public key of 32 secret bytes, base64url. */
+export const wireguardPublicKey = (secret: Uint8Array): string => base64urlFromBytes(x25519PublicKey(secret));
+
+/** Few sites use these. Tailscale claims all of 100.64.0.0/10 on its hosts. */
+const USUAL_RANGES = ["10.213.0.0/16", "10.187.0.0/16", "172.29.0.0/16", "198.18.0.0/16"];
+
+/** The range of a cluster that has set none: the one that its devices are in, or else the first that no LAN overlaps. */
+export function usualRange(devices: readonly Pick<Device, "address">[], lans: readonly Cidr[]): string | undefined {
+  const hasDevice = (range: Cidr) =>
+    devices.flatMap(({ address }) => parseAddress(address) ?? []).some((one) => isInCidr(range, one));
+  const isFree = (range: Cidr) => !lans.some((lan) => lan.prefix > 0 && overlaps(lan, range));
+  const first = (isRight: (range: Cidr) => boolean) => USUAL_RANGES.find((one) => isRight(parseCidr(one) as Cidr));
+  return first(hasDevice) ?? first(isFree);
+}
+
+/**
+ * An unused address of the range. Each member draws from its own share first, so two peers that have not heard of each other's
+ * devices choose different addresses. `seed` spreads the choice, so that a deleted device's address is seldom used again.
+ */
+export function freeAddress(
+  range: Cidr,
+  taken: ReadonlySet<string>,
+  member: { readonly rank: number; readonly of: number },
+  seed: number,
+): string | undefined {
+  const size = 2 ** (32 - range.prefix) - 2;
+  for (const isOwnShare of [true, false])
+    for (let step = 0; step < size; step += 1) {
+      const at = (seed + step) % size;
+      if (isOwnShare && at % member.of !== member.rank) continue;
+      const address = formatAddress({ family: 4, value: range.network + BigInt(at + 1) });
+      if (!taken.has(address)) return address;
+    }
+  return undefined;
+}
