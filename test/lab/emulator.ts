@@ -24,10 +24,12 @@ export function emulatorOf(kind: Machine): Backend {
 
 export const emulator: Backend = emulatorOf(DEBIAN);
 
+/** The newest processor's pointer authentication is slow to emulate. */
+const ARM_PROCESSOR = "cortex-a72";
+
 const BOARDS = {
   amd64: { qemu: ["qemu-system-x86_64", "-M", "q35", "-cpu", "max"], console: "ttyS0" },
-  // The newest processor's pointer authentication is slow to emulate.
-  arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72"], console: "ttyAMA0" },
+  arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", ARM_PROCESSOR], console: "ttyAMA0" },
 } as const;
 
 const FOLDER = join(LAB_FOLDER, "emulators");
@@ -84,8 +86,10 @@ function ensureDisk(kind: Machine): Promise<string> {
 
 async function makeDisk(kind: Machine): Promise<string> {
   // The packages' scripts run on this machine.
-  if (kind.architecture === "arm64" && process.arch !== "arm64")
+  if (kind.architecture === "arm64" && process.arch !== "arm64") {
     await must("update-binfmts", ["--enable", "qemu-aarch64"]);
+    process.env.QEMU_CPU = ARM_PROCESSOR;
+  }
   const image = await ensureImage(kind.name, {
     ...kind,
     packages: [...(kind.packages ?? []), "openssh-server", "kmod"],
