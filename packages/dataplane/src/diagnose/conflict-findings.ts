@@ -114,6 +114,11 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
   return ways.filter((probes) => probes === first || !isOfDevice(probes));
 }
 
+const replyTo = (probe: Probe): Probe => ({
+  ...{ ...probe, inLink: probe.outLink, outLink: probe.inLink, state: "established" },
+  ...{ source: probe.destination, destination: probe.source },
+});
+
 /** Reports routes of which the firewall drops all TCP. A firewall that lets some of it pass does what its owner wants. */
 function forwardFindings(service: PlanService, input: ConflictInput): Finding[] {
   const { chains } = input;
@@ -123,15 +128,16 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
     const [first] = passages;
     return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
   };
+  // A route for all sources also serves clients on an uplink, such as those of a gateway with one link.
+  const passesFromUplink = (way: Probe): boolean =>
+    service.role === "entry" &&
+    way.source.prefix === 0 &&
+    [...uplinksOf(input)]
+      .map((inLink) => ({ ...way, inLink }))
+      .some((probe) => passageOf(chains, probe).type === "passes" && dropperOf([replyTo(probe)]) === undefined);
   const blocked = ways.flatMap((probes) => {
-    const replies = probes.map(
-      (probe): Probe => ({
-        ...{ ...probe, inLink: probe.outLink, outLink: probe.inLink, state: "established" },
-        ...{ source: probe.destination, destination: probe.source },
-      }),
-    );
-    const chain = dropperOf(probes) ?? dropperOf(replies);
-    return chain === undefined ? [] : [{ probes, chain }];
+    const chain = dropperOf(probes) ?? dropperOf(probes.map(replyTo));
+    return chain === undefined || probes.some(passesFromUplink) ? [] : [{ probes, chain }];
   });
   const dropsUdp = blocked.every(({ probes }) => dropperOf(probes.map((probe) => ({ ...probe, protocol: "udp" }))));
   const part = blocked.length < ways.length ? "route" : dropsUdp ? "all" : "tcp";

@@ -113,6 +113,16 @@ describe("a rule set that rejects at its end", () => {
     expect(find(rejecting(OUR_INPUT, [rule]))).toEqual([expect.stringMatching(new RegExp(`^${part}: .* office`))]);
   });
 
+  test("that accepts clients on the uplink does not stop the service", () => {
+    const found = find(
+      docker([
+        [established, accept],
+        [link("iifname", "wan0"), link("oifname", "arx-0"), accept],
+      ]),
+    );
+    expect(found.filter((text) => !text.startsWith("nothing"))).toEqual([]);
+  });
+
   test("that accepts the veth without an incoming link lets the uplink in", () => {
     expect(find(rejecting(OUR_INPUT, [[link("oifname", "arx-*"), accept]]))).toEqual([
       expect.stringMatching(
