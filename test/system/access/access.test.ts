@@ -10,7 +10,7 @@ import {
   type World,
 } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
-import { type Gateways, hold, network, PEERS, probe, rule, serve, startGateways } from "./gateways.ts";
+import { type Gateways, hold, network, PEERS, probe, rule, serve, startGateways, talk } from "./gateways.ts";
 
 const CLIENTS = ["10.71.1.2", "10.71.1.200", "fd71:1::2"];
 const SERVERS = ["10.71.3.2", "10.71.3.200", "fd71:3::2"];
@@ -101,6 +101,18 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
       await staying.end("SIGKILL");
     },
   );
+
+  test("a flow between fixed ports that has lost its rule goes on under a rule for the other direction", async () => {
+    const kept = [rule("all", "all", "tcp")];
+    await gateways.apply(NETWORKS, [...kept, rule("office", "hq", "udp/5060")]);
+    const caller = talk(world, "client", "10.71.3.2", 5060);
+    const callee = talk(world, "server", "10.71.1.2", 5060);
+    await Promise.all([caller.waitFor(/hears/), callee.waitFor(/hears/)]);
+    await gateways.apply(NETWORKS, kept, { only: ["b"] });
+    await caller.waitFor(/silence\n$/);
+    await gateways.apply(NETWORKS, [...kept, rule("hq", "office", "udp/5060")]);
+    await Promise.all([caller, callee].map((one) => one.waitFor(/hears\n$/, 20_000).finally(() => one.end("SIGKILL"))));
+  });
 
   test("without a rule, the entry refuses, counts and logs what it would have routed in the clear", async () => {
     await world.inside("a", "ip", "route", "add", "default", "via", "10.71.2.2");

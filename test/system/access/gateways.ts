@@ -117,3 +117,8 @@ export async function probe(
 export function hold(world: World<string>, host: string, address: string, port: number): Child {
   return world.start(host, "python3", PROBES, "hold", address, String(port));
 }
+
+/** Sends datagrams without a pause, from and to the port. Prints `hears` when the other side's arrive, and `silence` when they stop. */
+export function talk(world: World<string>, host: string, address: string, port: number): Child {
+  return world.start(host, "python3", PROBES, "talk", address, String(port));
+}

@@ -94,4 +94,26 @@ def hold(address, port):
         thread.join()
 
 
-{"serve": serve, "probe": probe, "hold": hold}[sys.argv[1]](*sys.argv[2:])
+def talk(address, port):
+    phone = opened(address, "udp")
+    phone.bind(("", int(port)))
+
+    def send():
+        while True:
+            phone.sendto(b"word", (address, int(port)))
+            time.sleep(0.001)
+
+    start(send)
+    while True:
+        phone.settimeout(None)
+        phone.recv(99)
+        print("hears", flush=True)
+        phone.settimeout(2)
+        try:
+            while phone.recv(99):
+                pass
+        except OSError:
+            print("silence", flush=True)
+
+
+{"serve": serve, "probe": probe, "hold": hold, "talk": talk}[sys.argv[1]](*sys.argv[2:])

@@ -6,7 +6,7 @@ import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.t
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { addressIn, type Chain, FAMILIES, FAMILY, ICMPV6, type NftSet, setOf } from "./nft-objects.ts";
+import { addressIn, type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST, type NftSet, setOf } from "./nft-objects.ts";
 
 /**
  * Applies the rules to the packets of their routes. `to_server` and `to_client` set the mark's refuse bit unless a rule allows the
@@ -99,7 +99,8 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       rules: [
         `jump ${mapped === real ? "to_server" : "to_mapped_server"}`,
         `${IS_ALLOWED} goto rule_exit_allowed`,
-        `${FORGET_REFUSAL} ct mark set ${markText(0)}`,
+        // An open flow keeps its mark, by which outdated-flows.ts finds its entry.
+        `${FORGET_REFUSAL} ${IS_FIRST} ct mark set ${markText(0)}`,
       ],
     },
     {
