@@ -7,7 +7,9 @@ import { FIRST } from "./way-back.ts";
  * and the packets of a VRF. They may have any address, also one of another site. No safeguard may drop them.
  */
 
-/** Makes the chains of the hooks `forward` and `postrouting` skip such packets. The first chain of each only clears marks. */
+const SPARING_HOOK = /^type (?:filter(?! hook output)|route) hook (forward|postrouting|output) priority (\S+);/;
+
+/** Makes the chains that drop or reroute packets skip these. The first chain of a hook only clears marks. */
 export function sparingBystanders(chains: readonly Chain[], links: readonly HostLink[]): Chain[] {
   const bridges = links.filter(({ kind, name }) => kind === "bridge" && isPlainName(name));
   const vrfs = vrfsOf(links).map(({ name }) => name);
@@ -21,7 +23,7 @@ export function sparingBystanders(chains: readonly Chain[], links: readonly Host
   };
   return chains.map((chain) => {
     const [first = "", ...rules] = chain.rules;
-    const [, hook = "", priority] = /^type filter hook (forward|postrouting) priority (\S+);/.exec(first) ?? [];
+    const [, hook = "", priority] = SPARING_HOOK.exec(first) ?? [];
     if (priority === undefined || Number(priority) === FIRST) return chain;
     return { ...chain, rules: [first, ...(spared[hook] ?? []), ...toVrf, ...rules] };
   });

@@ -1,4 +1,4 @@
-import { contains, overlaps } from "@arctic/core/match";
+import { contains, overlaps, PROTOCOLS } from "@arctic/core/match";
 import {
   type Cidr,
   everything,
@@ -32,8 +32,13 @@ export interface Captures {
   readonly hostRoutes: readonly RivalRoute[];
   /** Endpoints of the cluster that a captured destination contains. They keep their ordinary routes. */
   readonly exempt: readonly ExemptEndpoint[];
-  /** The ports from which this host's agent and data plane send to peers. */
-  readonly ownPorts: readonly number[];
+  /** The ports from which this host's agent and data plane send to peers. In the other protocol, any program may get such a port. */
+  readonly ownPorts: readonly OwnPort[];
+}
+
+export interface OwnPort {
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
 }
 
 export interface CapturedRoute {
@@ -75,11 +80,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
   const routes = [...new Map(all.map((route) => [routeKey(route), route])).values()];
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   const connected = new Set(connectedNetworksOf(hostInfo.links).map(({ network }) => formatCidr(network)));
-  const ownPorts = [
-    config.pegasusPort,
-    config.tunnelPort,
-    (table.devices.length > 0 && config.devicePort) || [],
-  ].flat();
+  const devicePorts = table.devices.length > 0 && config.devicePort ? [config.devicePort] : [];
   return {
     routes,
     foreign,
@@ -87,9 +88,15 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
       .filter(({ network }) => network.prefix > 0 && destinations.longestAround(network) !== undefined)
       .map((route) => ({ ...route, isConnected: connected.has(formatCidr(route.network)) })),
     exempt: exemptEndpoints(plan, destinations),
-    ownPorts: [...new Set([...plan.agent_ports, ...ownPorts, STUN_PORT, LINE_PROBE_PORT])],
+    ownPorts: [
+      ...portsOf("tcp", [...plan.agent_ports, config.pegasusPort]),
+      ...portsOf("udp", [config.tunnelPort, ...devicePorts, STUN_PORT, LINE_PROBE_PORT]),
+    ],
   };
 }
+
+const portsOf = (protocol: OwnPort["protocol"], ports: readonly number[]): OwnPort[] =>
+  [...new Set(ports)].map((port) => ({ protocol, port }));
 
 /**
  * No packet from one of the host's networks to another network leaves by an uplink, whichever addresses it has. This captures
@@ -133,7 +140,7 @@ export function captureTest(
   const rivals = hostRoutes.filter(({ selectors }) => selectors === undefined);
   const longer = new Prefixes(rivals.map(({ network }) => network));
   const connected = new Prefixes(rivals.filter(({ isConnected }) => isConnected).map(({ network }) => network));
-  return ({ source, destination, port, sourcePort = 0 }) => {
+  return ({ source, destination, protocol, port, sourcePort }) => {
     const takes = (one: CapturedRoute): boolean => one.source === undefined || isInCidr(one.source, source);
     const length = destinations
       .around(destination)
@@ -142,7 +149,8 @@ export function captureTest(
     const lengthIn = (networks: Prefixes): number => networks.longestAround(single(destination))?.prefix ?? -1;
     if (lengthIn(longer) > length || lengthIn(connected) === length) return false;
     const isOwn = isLocal(source);
-    if (isOwn && (length === 0 || !capturesOwnTraffic || ownPorts.includes(sourcePort))) return false;
+    const isOwnPort = (one: OwnPort): boolean => one.port === sourcePort && PROTOCOLS[one.protocol] === protocol;
+    if (isOwn && (length === 0 || !capturesOwnTraffic || ownPorts.some(isOwnPort))) return false;
     const address = formatAddress(destination);
     return !exempt.some((one) => one.address === address && one.port === port && (isOwn || !one.isOwnOnly));
   };

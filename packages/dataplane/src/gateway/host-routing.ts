@@ -100,7 +100,8 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
   const exempt = captures.exempt
     .filter((endpoint) => endpoint.family === family)
     .map(({ address, port, isOwnOnly }) => ({ ...(isOwnOnly ? own : {}), destination: address, dport: port }));
-  const ownExempt = config.capturesOwnTraffic ? captures.ownPorts.map((sport) => ({ ...own, sport })) : [own];
+  const ownPorts = captures.ownPorts.map(({ protocol, port }) => ({ ...own, protocol, sport: port }));
+  const ownExempt = config.capturesOwnTraffic ? ownPorts : [own];
   const inner = innerCidr(family);
   return {
     neighbours: [{ link: VETH.host.name, address: VETH_GATEWAY[family], mac: VETH.inner.mac, owner }],
@@ -115,9 +116,7 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       // A flowtable looks up the way of a connection's replies by its link alone.
       ...(hasExits ? [rule("marked", { outLink: VETH.host.name }, VETH_TABLE)] : []),
       rule("exempt", marked(HOST_MARK.ordinary), "end"),
-      ...vrfsOf(hostInfo.links).flatMap(({ name }) =>
-        [{ inLink: name }, { outLink: name }].map((match) => rule("exempt", match, "end")),
-      ),
+      ...(vrfsOf(hostInfo.links).length === 0 ? [] : [rule("exempt", { isInVrf: true }, "end")]),
       ...(hasNetworks
         ? [...ownExempt, ...exempt, ...policyExemptions(family, captures)].map((match) => rule("exempt", match, "end"))
         : []),
@@ -134,7 +133,7 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
         : []),
       ...openedLinks[family].map((inLink) => afterLocal(rule("closed", { inLink }, "blackhole"), hostInfo)),
       // The kernel sends an ICMP error only if it has a route to the client, which an exit without a default route lacks.
-      ...(hasExits ? [{ ...rule("end", { ...own, isIcmp: true }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
+      ...(hasExits ? [{ ...rule("end", { ...own, protocol: "icmp" }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
     ],
   };
 }

@@ -168,8 +168,9 @@ function leakChains(lookups: readonly Lookup[], { captures, config }: HostRulese
     `ct direction reply ct label ${LABEL.outside} accept`,
     "fib daddr type { broadcast, multicast } accept",
   ];
+  const ownPorts = captures.ownPorts.map(({ protocol, port }) => `${protocol} . ${port}`);
   const ownExempt = config.capturesOwnTraffic
-    ? [...notCaptured, `meta l4proto { tcp, udp } th sport { ${captures.ownPorts.join(", ")} } accept`, ...exempt(true)]
+    ? [...notCaptured, `meta l4proto . th sport { ${ownPorts.join(", ")} } accept`, ...exempt(true)]
     : ["accept"];
   const bySource = lookups.filter(({ hasSource, length }) => hasSource && length > 0);
   return [

@@ -151,7 +151,9 @@ export interface DesiredRule {
   readonly mask?: number | undefined;
   readonly sport?: number | undefined;
   readonly dport?: number | undefined;
-  readonly isIcmp?: boolean | undefined;
+  readonly protocol?: "tcp" | "udp" | "icmp" | undefined;
+  /** Matches the packets of all VRFs (`l3mdev`). On some kernels, `oif` does not match a VRF's name. */
+  readonly isInVrf?: boolean | undefined;
   readonly owner: string;
 }
 

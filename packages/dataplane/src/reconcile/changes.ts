@@ -272,7 +272,10 @@ function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
   };
   const match = [
     ...Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [`${name} ${value}`])),
-    ...(rule.isIcmp === true ? [`ipproto ${family === 4 ? 1 : 58}`] : []),
+    ...(rule.protocol === undefined
+      ? []
+      : [`ipproto ${{ tcp: 6, udp: 17, icmp: family === 4 ? 1 : 58 }[rule.protocol]}`]),
+    ...(rule.isInVrf === true ? ["l3mdev"] : []),
     ...(mark === undefined || mask === undefined ? [] : [markMatch(mark, mask)]),
   ];
   return [`-${family} rule ${verb}`, ...match, `${action} priority ${priority} protocol ${ROUTE_PROTOCOL}`].join(" ");

@@ -250,7 +250,7 @@ const ruleSchema = z.object({
   ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
   ...{ sport: number, dport: number, ipproto: text, goto: number, protocol: text },
   ...{ table: lenient(tableName), action: lenient(typeName) },
-  ...{ not: z.null().optional(), oif: text, uid_start: number },
+  ...{ not: z.null().optional(), l3mdev: z.null().optional(), oif: text, uid_start: number },
 });
 
 interface Routing {
@@ -325,6 +325,10 @@ function selectorsOf(family: 4 | 6, rules: readonly z.infer<typeof ruleSchema>[]
 const isAnyPacket = ({ source, inLink, mark = 0 }: RuleSelector): boolean =>
   (source ?? inLink) === undefined && mark === 0;
 
+/** `ip` names the protocol as /etc/protocols does, or by its number. Our rules match only these three. */
+const protocolFrom = (name: string): ObservedRule["protocol"] =>
+  /^(tcp|(ipproto-)?6)$/.test(name) ? "tcp" : /^(udp|(ipproto-)?17)$/.test(name) ? "udp" : "icmp";
+
 function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule {
   const { priority, sport, dport, fwmark } = rule;
   const network = (address: string | undefined, length: number | undefined): string | undefined =>
@@ -332,8 +336,8 @@ function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule
   const jump = rule.goto === undefined ? undefined : `goto ${rule.goto}`;
   return {
     ...{ family, priority, sport, dport, inLink: rule.iif, outLink: rule.oif },
-    // `ip` names the protocol as /etc/protocols does, and our rules match no other.
-    ...(rule.ipproto === undefined ? {} : { isIcmp: true }),
+    ...(rule.ipproto === undefined ? {} : { protocol: protocolFrom(rule.ipproto) }),
+    ...(rule.l3mdev === undefined ? {} : { isInVrf: true }),
     action: rule.table === undefined ? (jump ?? rule.action ?? "nop") : `lookup ${rule.table}`,
     source: network(rule.src, rule.srclen),
     destination: network(rule.dst, rule.dstlen),
