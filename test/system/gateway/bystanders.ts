@@ -87,13 +87,18 @@ export async function bystandersIn(sites: Sites): Promise<Outcomes> {
   ]);
 }
 
-const SETTINGS = `nft list tables; ip rule; ip -6 rule; ip -br address | sed 's/@[^ ]*//'; ip route show table all; ip -6 route show table all
+const SETTINGS = `nft list tables; ip -br address | sed 's/@[^ ]*//'; ip route show table all; ip -6 route show table all
   cd /proc/sys/net; grep -r . ipv[46]/conf ipv4/tcp_mtu_probing netfilter/nf_conntrack_udp_timeout 2>/dev/null || true`;
 
-/** The links, addresses, routes, rules, tables and sysctls of both hosts. Each line is a key. */
-export async function settingsIn(sites: Sites): Promise<Outcomes> {
+/**
+ * The links, addresses, routes, rules, tables and sysctls of both hosts. Each line is a key.
+ * @param rulesBy the kernel numbers a rule without a priority by the first existing one, which may be Arctic's. If such rules came
+ * later, only their order can be compared.
+ */
+export async function settingsIn(sites: Sites, rulesBy: "priority" | "order"): Promise<Outcomes> {
+  const rules = `for f in -4 -6; do ip $f rule ${rulesBy === "order" ? "| cut -d : -f 2- | cat -n" : ""} | sed "s/^/$f /"; done`;
   const lines = HOSTS.map(async ({ host }) =>
-    (await shell(sites, host, SETTINGS))
+    (await shell(sites, host, `${rules}; ${SETTINGS}`))
       .split("\n")
       .filter((line) => !/^(local|anycast) fe80:|stable_secret/.test(line))
       .map((line) => [

@@ -47,6 +47,8 @@ const SERVER = { 4: "10.71.3.10", 6: "fd71:3::10" } as const;
 const SOURCES = { client: ["10.71.1.10", "fd71:1::10"], guest: ["10.71.9.10", "fd71:9::10"], stranger: [STRANGER] };
 /** These keep their port or id, and begin before the sites are joined. Gateways then remember their old way. */
 const STEADY_PROBES = Object.values(SERVER).flatMap((address) => [`steady-udp ${address}`, `steady-icmp ${address}`]);
+/** The numbers of the tunnel's port and of Pegasus', each in the other protocol. The kernel may give them to any program. */
+const FROM_OWN_PORTS = [`tcp-from ${SERVER[4]} 51840`, `udp-from ${SERVER[4]} 61000`];
 const AWAY_MS = 1_000;
 const SETTLE_LIMIT_MS = 40_000;
 
@@ -132,6 +134,7 @@ export async function compare(scenario: Scenario): Promise<string[]> {
     const before = await settledOutcomes(builds);
     const traced = await wrongTraces(join, before.arctic, scenario);
     const after = scenario.event === "none" || before.differences.length > 0 ? [] : await differencesAfterEvent(builds);
+    const logs = after.length === 0 ? [] : join.logs();
     const harmed = await harm("under the plan");
     await join.kill();
     harmed.push(...(await harm("after a kill")));
@@ -140,14 +143,8 @@ export async function compare(scenario: Scenario): Promise<string[]> {
     harmed.push(...(await harm("after the clean-up")));
     // An address that comes back is listed last.
     if (scenario.event !== "exit-address-gone")
-      harmed.push(...(await harmTo(() => settingsIn(sites), untouched.settings, "after the clean-up")));
-    return [
-      ...harmed,
-      ...before.differences,
-      ...traced,
-      ...after,
-      ...(clear === 0 ? [] : [`${clear} packets crossed the wire in the clear`]),
-    ];
+      harmed.push(...(await harmTo(() => settingsOf(builds[1]), untouched.settings, "after the clean-up")));
+    return [...harmed, ...before.differences, ...traced, ...after, ...logs, ...clear];
   });
 }
 
@@ -165,13 +162,16 @@ async function setUp(build: Build): Promise<void> {
   if (build.scenario.configured === "before") await connect(build);
 }
 
+const settingsOf = ({ sites, scenario }: Build) =>
+  settingsIn(sites, scenario.configured === "before" ? "priority" : "order");
+
 /** Returns what the hosts are like before they are joined. */
 async function setUpPlain(build: Build): Promise<{ bystanders: Outcomes; settings: Outcomes }> {
   await configureBoth(build);
   const bystanders = await bystandersIn(build.sites);
   // A busy machine may lose a probe, and a new link its first packets.
   const again = Object.entries(await bystandersIn(build.sites)).filter(([, outcome]) => outcome !== "no answer");
-  const settings = await settingsIn(build.sites);
+  const settings = await settingsOf(build);
   await connect(build);
   return { bystanders: { ...bystanders, ...Object.fromEntries(again) }, settings };
 }
@@ -247,7 +247,7 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
     // Docker gives the guests the gateway's address on the wire, unless a route names their source.
     guest: (entry === "docker" && routes === "destination" && !takesAnySource ? [SERVER[6]] : servers).flatMap(basic),
     stranger: [`tcp ${UPLINK.entry} 9000`, ...(takesAnySource ? basic(SERVER[4]) : [])],
-    ...(takesAnySource ? { entry: servers.flatMap(basic) } : {}),
+    ...(takesAnySource ? { entry: [...servers.flatMap(basic), ...FROM_OWN_PORTS] } : {}),
   };
 }
 

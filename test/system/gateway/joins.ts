@@ -96,6 +96,9 @@ export function plainJoin(
         await shell(sites, near, `${cable(sites, link, far, "arx-0")}\n${end(link, at + 1, 1, FAR_NETWORKS)}`);
         await shell(sites, far, end("arx-0", at + 1, 2, back));
       }
+      // A reverse path filter at the entry needs the way to the exit's end of the second cable, which sends ICMP errors.
+      if (path.includes("hub"))
+        await shell(sites, "entry", "ip route add 10.72.2.0/24 via 10.72.1.2; ip route add fd72:2::/64 via fd72:1::2");
       await translate();
     },
     afterFlush: translate,
@@ -106,6 +109,8 @@ export function plainJoin(
 export interface ArcticJoin extends Join {
   /** The hops as `arctic trace` shows them. */
   trace(request: TraceRequest): Promise<Trace["hops"]>;
+  /** The last lines of each data plane's log. */
+  logs(): string[];
   /** Kills the data planes of the entry and the exit. */
   kill(): Promise<void>;
   /** Runs `--cleanup` there. */
@@ -116,6 +121,7 @@ export interface ArcticJoin extends Join {
 const PEER_IDS = { entry: PEER_A, hub: PEER_C, exit: PEER_B } as const;
 /** Gives a data plane its own /etc/iproute2, in which a configuration may name tables. */
 const NAMES = 'mkdir -p "$0/iproute2"; cp -rn /etc/iproute2/. "$0/iproute2"; mount --bind "$0/iproute2" /etc/iproute2';
+const LOG_LINES = 8;
 const ENDS = ["entry", "exit"] as const;
 const serviceId = (leg: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${leg}`;
 
@@ -182,6 +188,15 @@ export async function arcticJoin(
       const far = await clientOf("exit").trace({ ...request, service_id: serviceId(path.length - 2) });
       return joinHops(near.hops, far.hops);
     },
+    logs: () =>
+      [...running].flatMap(([gateway, { child }]) =>
+        child
+          .output()
+          .trim()
+          .split("\n")
+          .slice(-LOG_LINES)
+          .map((line) => `${gateway}: ${line}`),
+      ),
     kill: async () => {
       for (const gateway of ENDS) clientOf(gateway).close();
       await Promise.all(ENDS.map((gateway) => running.get(gateway)?.child.end("SIGKILL")));

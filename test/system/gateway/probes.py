@@ -45,6 +45,13 @@ def connect(address, port):
         return "unreachable" if error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EACCES) else "no answer"
 
 
+def from_port(address, port):
+    """Ends with a reset, so that the port is free again at once."""
+    with socket.create_connection((address, 9000), WAIT_S, ("", int(port))) as connection:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        return f"answered, seen as {first_line(connection.recv(99))}"
+
+
 def order(address, line, *options):
     connection = socket.socket(family_of(address))
     connection.settimeout(WAIT_S)
@@ -177,6 +184,8 @@ KINDS = {
     "advertise": advertise,
     "tcp": tcp,
     "connect": connect,
+    "tcp-from": from_port,
+    "udp-from": lambda address, port: datagram(address, 9000, 64, own_port=int(port)),
     "header": header,
     "cut-download": lambda address: download(address, "reset -"),
     "paused-download": lambda address: download(address, "send 2000", 1),

@@ -24,6 +24,8 @@ export const STRANGER = "10.70.0.66";
 export const FAR_NETWORKS = ["10.71.3.0/24", "fd71:3::/64"] as const;
 /** Addresses of the far LAN for which the exit answers with an ICMP error. */
 export const UNREACHABLE = ["10.71.3.99", "fd71:3::99"] as const;
+/** A bystander on the entry's bridge has this address. If the host's firewall rejects its frames, the error takes the default route. */
+const BRIDGED_TWIN = "10.71.3.240";
 const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
 
 export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
@@ -134,18 +136,27 @@ export async function configure(
   else await sites.start(gateway, "sh", "-ec", `${variables}\n${daemon}`).waitFor(/^ready$/m);
 }
 
-/** Counts the packets of the far LAN that the gateways send on the wire, except the answers to machines there. */
-export async function watchWire(sites: Sites): Promise<() => Promise<number>> {
-  const rules = FAR_NETWORKS.flatMap((network) => {
-    const ip = network.includes(":") ? "ip6" : "ip";
-    return [
-      `${ip} daddr ${network} counter name clear`,
-      `iifname != "entry" ${ip} saddr ${network} counter name clear`,
-    ];
+/**
+ * Watches for packets of the far LAN that the gateways send on the wire, except the answers to machines there. The result lists
+ * them by sender, source, destination, protocol and port.
+ */
+export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> {
+  const families = FAR_NETWORKS.map((network) => {
+    const [ip, type] = network.includes(":") ? ["ip6", "ipv6_addr"] : ["ip", "ipv4_addr"];
+    const note = `counter name clear add @seen_${ip} { iifname . ${ip} saddr . ${ip} daddr . meta l4proto . th dport }`;
+    return {
+      set: `set seen_${ip} { type ifname . ${type} . ${type} . inet_proto . inet_service; flags dynamic; }`,
+      rules: `${ip} daddr ${network} ${note}\niifname != "entry" ${ip} saddr ${network} ${note}`,
+    };
   });
-  const table = `table bridge watch {\ncounter clear {\n}\nchain sent {\ntype filter hook prerouting priority 0;
-    iifname != { "entry", "hub", "exit" } return\n${rules.join("\n")}\n}\n}`;
+  const table = `table bridge watch {\ncounter clear {\n}\n${families.map(({ set }) => set).join("\n")}
+    chain sent {\ntype filter hook prerouting priority 0;
+    ip saddr ${UPLINK.entry} ip daddr ${BRIDGED_TWIN} icmp type destination-unreachable return
+    iifname != { "entry", "hub", "exit" } return\n${families.map(({ rules }) => rules).join("\n")}\n}\n}`;
   await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
-  return async () =>
-    Number(/packets (\d+)/.exec(await shell(sites, "wire", "nft list counter bridge watch clear"))?.[1]);
+  return async () => {
+    const text = await shell(sites, "wire", "nft list table bridge watch");
+    const [count, flows] = [/packets (\d+)/.exec(text)?.[1], text.match(/"\w+"( \. [\w.:-]+){4}/g) ?? []];
+    return count === "0" ? [] : [`${count} packets crossed the wire in the clear: ${flows.join(", ")}`];
+  };
 }
