@@ -129,15 +129,15 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
     return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
   };
   // A route for all sources also serves clients on an uplink, such as those of a gateway with one link.
-  const passesFromUplink = (way: Probe): boolean =>
+  const mayPassFromUplink = (way: Probe): boolean =>
     service.role === "entry" &&
     way.source.prefix === 0 &&
     [...uplinksOf(input)]
       .map((inLink) => ({ ...way, inLink }))
-      .some((probe) => passageOf(chains, probe).type === "passes" && dropperOf([replyTo(probe)]) === undefined);
+      .some((probe) => (dropperOf([probe]) ?? dropperOf([replyTo(probe)])) === undefined);
   const blocked = ways.flatMap((probes) => {
     const chain = dropperOf(probes) ?? dropperOf(probes.map(replyTo));
-    return chain === undefined || probes.some(passesFromUplink) ? [] : [{ probes, chain }];
+    return chain === undefined || probes.some(mayPassFromUplink) ? [] : [{ probes, chain }];
   });
   const dropsUdp = blocked.every(({ probes }) => dropperOf(probes.map((probe) => ({ ...probe, protocol: "udp" }))));
   const part = blocked.length < ways.length ? "route" : dropsUdp ? "all" : "tcp";
