@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { isIP } from "node:net";
+import { isIP, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { connect } from "node:tls";
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import type { Clock } from "../flows/clock.ts";
 import type { Connection, DialError, Network, Target } from "../peers/network.ts";
+import { RetryQueue } from "../peers/retry-queue.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { connectionOf, LINK_TLS, PROTOCOLS } from "./connection.ts";
 import { linkSocket } from "./link-socket.ts";
@@ -29,6 +30,7 @@ export const systemClock: Clock = {
 export function systemNetwork(identity: TlsIdentity): Network {
   return {
     clock: systemClock,
+    retries: new RetryQueue(systemClock),
     random: Math.random,
     randomId: (bytes) => randomBytes(bytes).toString("hex"),
     connect: ({ kind, fingerprint, ...to }, done) => {
@@ -58,30 +60,48 @@ export function handshake(
   { identity, kind, fingerprint, where }: HandshakeOptions,
   done: (result: Connection | DialError) => void,
 ): () => void {
-  const { privateKey: key, certificate: cert } = identity;
-  const socket = connect({ ...LINK_TLS, ALPNProtocols: [...PROTOCOLS[kind]], key, cert, socket: stream });
+  let socket: TLSSocket | undefined;
   let isDone = false;
   const timer = setTimeout(() => fail(`no answer within ${HANDSHAKE_MS / 1000} s`), HANDSHAKE_MS);
   const cancel = (): void => {
     isDone = true;
     clearTimeout(timer);
-    socket.destroy();
+    (socket ?? stream).destroy();
   };
   const fail = (error: string): void => {
     if (isDone) return;
     cancel();
     done({ error: `${where}: ${error}` });
   };
-  socket.on("error", (error) => fail(error.message));
-  socket.on("close", () => fail("the connection was closed during the handshake"));
-  socket.once("secureConnect", () => {
-    const connection = connectionOf(socket, where);
-    if (connection?.fingerprint !== fingerprint) fail("its certificate is not the one in its peer record");
-    else if (!isDone) {
-      isDone = true;
-      clearTimeout(timer);
-      done(connection);
-    }
-  });
+  const begin = (): void => {
+    const [ALPNProtocols, secureContext] = [[...PROTOCOLS[kind]], contextOf(identity)];
+    const secured = connect({ ...LINK_TLS, ALPNProtocols, secureContext, socket: stream });
+    socket = secured;
+    secured.on("error", (error) => fail(error.message));
+    secured.on("close", () => fail("the connection was closed during the handshake"));
+    secured.once("secureConnect", () => {
+      const connection = connectionOf(secured, where);
+      if (connection?.fingerprint !== fingerprint) fail("its certificate is not the one in its peer record");
+      else if (!isDone) {
+        isDone = true;
+        clearTimeout(timer);
+        done(connection);
+      }
+    });
+  };
+  // A dial to an absent peer then costs no TLS state.
+  if (stream instanceof Socket && stream.connecting)
+    stream.once("connect", begin).on("error", (error) => fail(error.message));
+  else begin();
   return cancel;
+}
+
+const contextByIdentity = new WeakMap<TlsIdentity, SecureContext>();
+
+/** Parsing the key and the certificate takes longer than a handshake. */
+function contextOf(identity: TlsIdentity): SecureContext {
+  const { privateKey: key, certificate: cert } = identity;
+  const context = contextByIdentity.get(identity) ?? createSecureContext({ ...LINK_TLS, key, cert });
+  contextByIdentity.set(identity, context);
+  return context;
 }

@@ -1,10 +1,13 @@
 import type { Clock } from "../flows/clock.ts";
 import type { Receiver, SessionLink } from "../flows/lane.ts";
+import type { RetryQueue } from "./retry-queue.ts";
 
 /** All that the code of this folder knows of time, randomness and sockets. */
 
 export interface Network {
   readonly clock: Clock;
+  /** Shared by all dials of a worker. */
+  readonly retries: RetryQueue;
   /** From 0 to below 1. */
   random(): number;
   /** In hexadecimal, and not guessable. */

@@ -73,7 +73,7 @@ export class PeerLinks {
   /** How many message channels the session has asked for. They stay until it ends. */
   #messageChannels = 0;
   readonly #waiting: MuxWaiters;
-  /** A reverse link that no  /** A reverse link that no channel needs yet. */
+  /** A reverse link that no channel needs yet. */
   #reserve: Connection | undefined;
   /** The address that answered last. */
   #address: string | undefined;
@@ -185,10 +185,7 @@ export class PeerLinks {
   /** Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves. */
   whenUp(waitMs: number, take: (mux: Mux | undefined) => void): void {
     if (this.mux !== undefined) take(this.mux);
-    else {
-      this.#waiting.add(waitMs, take);
-      this.#wake(0, WAKE_MS);
-    }
+    else this.#waiting.add(waitMs, take);
     this.#wake(0, WAKE_MS);
   }
 
@@ -379,7 +376,13 @@ export class PeerLinks {
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
-    this.#sleepFor(at, redialDelayMs(failures, isAwaited, this.#options.network.random()));
+    const { random, retries } = this.#options.network;
+    const delayMs = redialDelayMs(failures, isAwaited, random());
+    if (isAwaited || this.#options.isKept === true) this.#sleepFor(at, delayMs);
+    else {
+      const cancel = retries.after(delayMs, failures, () => this.#dial(at));
+      this.#slots[at] = { state: "sleeping", cancel, wakesAt: Number.POSITIVE_INFINITY };
+    }
   }
 
   #sleepFor(at: number, delayMs: number): void {

@@ -20,6 +20,8 @@ export interface ReverseDialerOptions {
 /** The peer's own dial usually succeeds within this time. */
 const FIRST_DELAY_MS = 300;
 const LONGEST_DELAY_MS = 30_000;
+/** A peer that returns and cannot dial waits at most this long, if the retry budget allows. */
+const LONGEST_RETRY_MS = 4_000;
 
 export class ReverseDialer {
   readonly #options: ReverseDialerOptions;
@@ -65,9 +67,19 @@ export class ReverseDialer {
 
   /** Also dials while a link is in reserve: that one leads to a single worker of the peer, and the others need theirs. */
   #dialAgain(): void {
-    const fullMs = Math.min(LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** this.#failures);
+    this.#dialIn(this.#backOff(LONGEST_DELAY_MS));
+  }
+
+  #retry(): void {
+    this.#cancelWait?.();
+    const delayMs = this.#backOff(LONGEST_RETRY_MS);
+    this.#cancelWait = this.#options.network.retries.after(delayMs, this.#failures, () => this.#dial());
+  }
+
+  #backOff(longestMs: number): number {
+    const fullMs = Math.min(longestMs, FIRST_DELAY_MS * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 10);
-    this.#dialIn(fullMs * (0.5 + this.#options.network.random() / 2));
+    return fullMs * (0.5 + this.#options.network.random() / 2);
   }
 
   #dial(): void {
@@ -80,12 +92,11 @@ export class ReverseDialer {
     const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);
     this.#cancelDial = dialPeer(peer, { network, ...way }, (result) => {
       this.#cancelDial = undefined;
-      if (!isDialError(result)) {
-        serve(result.connection, () => {
-          this.#failures = 0;
-          if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
-        });
-      }
+      if (isDialError(result)) return this.#retry();
+      serve(result.connection, () => {
+        this.#failures = 0;
+        if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
+      });
       this.#dialAgain();
     });
   }

@@ -4,6 +4,7 @@ import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { LinksByPeer } from "../../../../src/pegasus/peers/links-by-peer.ts";
 import type { Network } from "../../../../src/pegasus/peers/network.ts";
+import { RetryQueue } from "../../../../src/pegasus/peers/retry-queue.ts";
 import { ReverseDialer } from "../../../../src/pegasus/peers/reverse-dialer.ts";
 import { ServedLinks } from "../../../../src/pegasus/peers/served-links.ts";
 import { connectionPair, type Line, randomFrom, Time } from "./simulated-network.ts";
@@ -90,6 +91,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
 
   const networkOf = (host: 0 | 1): Network => ({
     clock: time,
+    retries: new RetryQueue(time),
     random: () => random(1000) / 1000,
     randomId: (bytes) => Buffer.from(Array.from({ length: bytes }, () => random(256))).toString("hex"),
     connect: ({ host: to, localAddress, kind }, done) => {

@@ -1,0 +1,63 @@
+import type { Clock } from "../flows/clock.ts";
+
+/**
+ * A retry budget for the dials that no flow waits for. It bounds what absent peers cost, however many they are. The peer with the
+ * fewest failures goes first, so a short outage of one peer does not wait behind a long outage of hundreds.
+ */
+
+export const RETRIES_PER_SECOND = 5;
+/** So many retries may start at once after a quiet time. */
+export const RETRY_BURST = 32;
+/** From this count on, peers take turns. */
+const MANY_FAILURES = 8;
+const INTERVAL_MS = 1000 / RETRIES_PER_SECOND;
+
+export class RetryQueue {
+  readonly #clock: Clock;
+  /** By the number of failures, the oldest first. */
+  readonly #waiting = Array.from({ length: MANY_FAILURES + 1 }, () => new Set<() => void>());
+  /** When the token bucket is full again. */
+  #fullAt = Number.NEGATIVE_INFINITY;
+  #isPaused = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Calls `dial` after `delayMs`, or later if the budget is spent. Returns a function that cancels it. */
+  after(delayMs: number, failures: number, dial: () => void): () => void {
+    const queue = this.#waiting[Math.min(failures, MANY_FAILURES)];
+    const cancel = this.#clock.after(delayMs, () => {
+      queue?.add(dial);
+      this.#run();
+    });
+    return () => {
+      cancel();
+      queue?.delete(dial);
+    };
+  }
+
+  #run(): void {
+    while (!this.#isPaused) {
+      const queue = this.#waiting.find(({ size }) => size > 0);
+      const [dial] = queue ?? [];
+      if (dial === undefined) return;
+      const now = this.#clock.nowMs();
+      if (this.#fullAt - now >= RETRY_BURST * INTERVAL_MS) {
+        this.#pause();
+        return;
+      }
+      this.#fullAt = Math.max(this.#fullAt, now) + INTERVAL_MS;
+      queue?.delete(dial);
+      dial();
+    }
+  }
+
+  #pause(): void {
+    this.#isPaused = true;
+    this.#clock.after(INTERVAL_MS, () => {
+      this.#isPaused = false;
+      this.#run();
+    });
+  }
+}
