@@ -98,8 +98,7 @@ export class Dataplane {
       hasWorkersInPlace: () => hasWorkersInPlace(join(state.path, PEGASUS_FOLDER)),
     });
     const { uplinks } = options;
-    this.lossRepair =
-      uplinks && new LossRepair({ ...options, uplinks, within, endpoints: () => this.#tunnel.endpoints });
+    this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within, tunnel: this.#tunnel });
     this.observer = new Observer(options);
     this.#leases = new LeasedAddresses({
       state,

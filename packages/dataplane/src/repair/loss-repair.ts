@@ -7,6 +7,7 @@ import type { Within } from "../linux/namespace.ts";
 import { openPacketLog, type PacketLog, receivePackets } from "../linux/netlink/packet-log.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE, vxlanName } from "../planning/names.ts";
+import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
 import { type LinkCounters, readLinks } from "../uplinks/link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
@@ -28,8 +29,7 @@ export interface LossRepairOptions extends QuickTableAccess {
   readonly uplinks: Pick<Uplinks, "measure" | "isBackup" | "countTunnelBy">;
   /** Enters the namespace of the tunnel's interface. */
   readonly within: Within;
-  /** Where the tunnel sends to, by peer id. */
-  readonly endpoints: () => ReadonlyMap<string, WireguardEndpoint>;
+  readonly tunnel: Pick<TunnelController, "endpoints" | "wake">;
 }
 
 /** The way to one address of a peer. */
@@ -62,6 +62,7 @@ export class LossRepair {
   readonly #pathByAddress = new Map<string, Path>();
   readonly #copyBytesByPeer = new Map<string, number>();
   #peers: NetworkPlan["peers"] = [];
+  #peerByFingerprint = new Map<string | undefined, NetworkPlan["peers"][number]>();
   #packets: PacketLog | undefined;
   #copied: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
@@ -82,15 +83,17 @@ export class LossRepair {
   /** Resolves when the kernel has no table that the plan does not need. */
   async follow(plan: NetworkPlan): Promise<void> {
     this.#peers = hasTraffic(plan) ? plan.peers : [];
+    this.#peerByFingerprint = new Map(this.#peers.map((peer) => [peer.pegasus?.tls_fingerprint, peer]));
     if (this.#peers.length === 0) await this.stop();
     else if (this.#timer === undefined) this.#tick();
   }
 
-  /** Takes what the workers' links have sent lately. */
+  /** Takes what the workers' links have sent lately. A peer with a link is not absent. */
   noteLinks(samples: readonly LinkSample[]): void {
     const now = performance.now();
     for (const sample of samples) {
-      const peer = this.#peers.find(({ pegasus }) => pegasus?.tls_fingerprint === sample.fingerprint);
+      const peer = this.#peerByFingerprint.get(sample.fingerprint);
+      if (peer !== undefined) this.#options.tunnel.wake(peer.peer_id);
       const port = peer?.tunnel?.port ?? this.#options.host.tunnelPort;
       const path = peer && this.#pathTo(peer.peer_id, { address: sample.address, port }, now);
       if (path === undefined) continue;
@@ -124,6 +127,7 @@ export class LossRepair {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#peers = [];
+    this.#peerByFingerprint.clear();
     this.#pathByAddress.clear();
     this.#copied = new Set();
     this.#sender.close();
@@ -156,7 +160,7 @@ export class LossRepair {
     const elapsedMs = now - this.#surveyedAt;
     this.#surveyedAt = now;
     const tunnelled = new Set<Path | undefined>();
-    for (const [peerId, to] of this.#options.endpoints()) {
+    for (const [peerId, to] of this.#options.tunnel.endpoints) {
       const [path, sent] = [this.#pathTo(peerId, to, now), this.#tunnelCounters(peerId)?.packetsOut];
       if (path === undefined || sent === undefined) continue;
       if (sent > (path.tunnelSent ?? sent)) path.loss.noteTunnel(now);

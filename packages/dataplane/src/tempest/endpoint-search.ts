@@ -11,6 +11,9 @@ import {
  * Finds an endpoint at which a peer answers. WireGuard knows one endpoint for each peer, so they are tried in turn: the
  * peer's address, then the links between the two hosts, then its other addresses. Over the links, Pegasus looks for a
  * direct path, and WireGuard moves there by itself.
+ *
+ * If many peers do not answer, they take turns. A peer that waits for its turn is absent: WireGuard accepts its handshake, and sends
+ * it nothing but traffic. A handshake, traffic or a link gives it a turn at once.
  */
 
 interface Search {
@@ -22,6 +25,8 @@ interface Search {
   /** When the search began. After some time it pauses. */
   begunAt: number;
   isSettled: boolean;
+  /** Whether it may try all endpoints, although many peers do not answer. */
+  hasTurn: boolean;
   activity: Activity | undefined;
 }
 
@@ -33,6 +38,8 @@ interface Activity {
   readonly bytesOut: number;
 }
 
+/** The number of searches that run all the time. */
+export const MAX_SEARCHES = 16;
 const DIRECT_MS = 1_000;
 /** The links may still have to be dialled. */
 const OVER_LINKS_MS = 6_000;
@@ -45,18 +52,35 @@ const UNANSWERED_BYTES = 1_000;
 
 export class EndpointSearch {
   readonly #searchByPeer = new Map<string, Search>();
+  /** The peers that wait for their turn, the longest first. */
+  readonly #absent = new Set<string>();
 
   /** Follows a change of the plan. Searches that have paused begin again. */
   setPeers(peers: readonly DesiredTunnelPeer[], now: number): void {
     const planned = new Set(peers.map(({ peerId }) => peerId));
-    for (const peerId of [...this.#searchByPeer.keys()]) if (!planned.has(peerId)) this.#searchByPeer.delete(peerId);
+    for (const peerId of [...this.#searchByPeer.keys()]) {
+      if (planned.has(peerId)) continue;
+      this.#searchByPeer.delete(peerId);
+      this.#absent.delete(peerId);
+    }
     for (const peer of peers) {
       const endpoints = inOrder(peer);
       const known = this.#searchByPeer.get(peer.peerId);
       const isSame = known !== undefined && textOf(known.endpoints) === textOf(endpoints);
-      if (!isSame) this.#searchByPeer.set(peer.peerId, begin(endpoints, now, known));
-      else if (now - known.begunAt > SEARCH_MS) known.begunAt = now;
+      if (!isSame) {
+        this.#searchByPeer.set(peer.peerId, begin(endpoints, now, known));
+        this.#absent.delete(peer.peerId);
+      } else if (now - known.begunAt > SEARCH_MS && this.#absent.size === 0) known.begunAt = now;
     }
+  }
+
+  get absent(): ReadonlySet<string> {
+    return this.#absent;
+  }
+
+  /** Gives an absent peer its turn at once. */
+  wake(peerId: string, now: number): void {
+    this.#resume(peerId, now, now);
   }
 
   endpointOf(peer: DesiredTunnelPeer): WireguardEndpoint {
@@ -66,8 +90,9 @@ export class EndpointSearch {
 
   /** How soon to call `advance` again. */
   delayMs(now: number): number {
-    const searches = [...this.#searchByPeer.values()];
-    const isSearching = searches.some(({ isSettled, begunAt }) => !isSettled && now - begunAt <= SEARCH_MS);
+    const isSearching = [...this.#searchByPeer].some(
+      ([peerId, { isSettled, begunAt }]) => !isSettled && now - begunAt <= SEARCH_MS && !this.#absent.has(peerId),
+    );
     return isSearching ? SEARCHING_POLL_MS : SETTLED_POLL_MS;
   }
 
@@ -81,37 +106,65 @@ export class EndpointSearch {
     narrow: ReadonlySet<string>,
     now: number,
   ): ReadonlySet<string> {
+    const due = new Map<string, Search>();
     const moved = new Set<string>();
     for (const [peerId, search] of this.#searchByPeer) {
       const status = statusOf(peerId);
-      const overLinks = search.endpoints.findIndex((one) => isOverLinks(endpointText(one)));
-      if (narrow.has(peerId) && overLinks >= 0 && !isOverLinks(status?.endpoint)) {
-        Object.assign(search, { at: overLinks, chosenAt: now, begunAt: now, isSettled: false, activity: undefined });
-        moved.add(peerId);
-        continue;
-      }
-      const wasSettled = search.isSettled;
-      search.isSettled = isAnswering(search, status, now);
-      if (wasSettled && !search.isSettled) search.begunAt = now;
-      const chosen = search.endpoints[search.at];
-      const endpoint = chosen && endpointText(chosen);
-      if (search.isSettled || now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : DIRECT_MS)) continue;
-      // If WireGuard has left the chosen endpoint for another one, that one is silent now.
-      const hasRoamed = wasSettled && status?.endpoint !== endpoint;
-      if (!hasRoamed) search.at = (search.at + 1) % search.endpoints.length;
-      search.chosenAt = now;
-      search.activity = undefined;
-      moved.add(peerId);
+      if (status !== undefined && status.bytesIn + status.bytesOut > 0) this.wake(peerId, now);
+      if (this.#absent.has(peerId)) continue;
+      const step = evaluate(search, status, narrow.has(peerId), now);
+      if (step !== "stay") moved.add(peerId);
+      if (step === "next") due.set(peerId, search);
     }
+    const unanswered = [...this.#searchByPeer.values()].filter(({ isSettled }) => !isSettled).length;
+    for (const [peerId, search] of due) {
+      search.at = (search.at + 1) % search.endpoints.length;
+      if (unanswered <= MAX_SEARCHES || (search.hasTurn && search.at > 0)) continue;
+      Object.assign(search, { at: 0, hasTurn: false });
+      this.#absent.add(peerId);
+    }
+    const free = Math.max(0, MAX_SEARCHES - (unanswered - this.#absent.size));
+    for (const peerId of [...this.#absent].slice(0, free)) this.#resume(peerId, now, Number.NEGATIVE_INFINITY);
     return moved;
   }
+
+  #resume(peerId: string, now: number, begunAt: number): void {
+    const search = this.#searchByPeer.get(peerId);
+    if (search !== undefined && this.#absent.delete(peerId))
+      Object.assign(search, { chosenAt: now, begunAt, hasTurn: true });
+  }
+}
+
+/** Whether the search stays at its endpoint, starts there `again`, or needs the `next` one. */
+function evaluate(
+  search: Search,
+  status: WireguardPeerStatus | undefined,
+  isNarrow: boolean,
+  now: number,
+): "stay" | "again" | "next" {
+  const overLinks = isNarrow ? search.endpoints.findIndex((one) => isOverLinks(endpointText(one))) : -1;
+  if (overLinks >= 0 && !isOverLinks(status?.endpoint)) {
+    Object.assign(search, { at: overLinks, chosenAt: now, begunAt: now, isSettled: false, activity: undefined });
+    return "again";
+  }
+  const wasSettled = search.isSettled;
+  search.isSettled = isAnswering(search, status, now);
+  if (wasSettled && !search.isSettled) Object.assign(search, { begunAt: now, hasTurn: false });
+  if (search.isSettled) return "stay";
+  const chosen = search.endpoints[search.at];
+  const endpoint = chosen && endpointText(chosen);
+  if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : DIRECT_MS)) return "stay";
+  Object.assign(search, { chosenAt: now, activity: undefined });
+  // If WireGuard has left the chosen endpoint for another one, that one is silent now.
+  return wasSettled && status?.endpoint !== endpoint ? "again" : "next";
 }
 
 function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Search | undefined): Search {
   const current = known?.endpoints[known.at];
   // A peer that answers keeps its endpoint.
   const at = known?.isSettled === true && current !== undefined ? endpoints.findIndex(isSame(current)) : -1;
-  return { endpoints, chosenAt: now, begunAt: now, activity: undefined, at: Math.max(0, at), isSettled: at >= 0 };
+  const state = { at: Math.max(0, at), isSettled: at >= 0, hasTurn: known !== undefined };
+  return { endpoints, chosenAt: now, begunAt: now, activity: undefined, ...state };
 }
 
 const isSame = (a: WireguardEndpoint) => (b: WireguardEndpoint) => endpointText(a) === endpointText(b);

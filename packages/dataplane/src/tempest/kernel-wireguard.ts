@@ -61,7 +61,7 @@ export function wireguardConfigText(
             ...(planned.get(peer.publicKey) === endpointText(peer.endpoint)
               ? []
               : [`Endpoint = ${endpointText(peer.endpoint)}`]),
-            `PersistentKeepalive = ${KEEPALIVE_S}`,
+            `PersistentKeepalive = ${peer.isAbsent === true ? "off" : KEEPALIVE_S}`,
           ]),
     ]),
     "",

@@ -47,6 +47,12 @@ export class PathMtu {
     if (INNER_MTUS.some((mtu) => mtu === size)) this.mtu = Math.max(this.mtu, size);
   }
 
+  /** Makes the next round due at once, and leaves the present one unevaluated. */
+  restart(): void {
+    this.#isProbing = false;
+    this.dueAt = 0;
+  }
+
   /** Evaluates the last round, and begins the next one if it is due. */
   advance(now: number): Round {
     if (now < this.dueAt) return { sizes: [], isNarrow: false };

@@ -20,6 +20,8 @@ export class PathProbes {
   readonly #within: Within;
   #pathByPeer = new Map<string, PathMtu>();
   #pathByAddress = new Map<string, PathMtu>();
+  /** The peers with a session. WireGuard would queue the probes to the others, in 64 kB each. */
+  #reachable: ReadonlySet<string> = new Set();
   #socket: Socket | undefined;
 
   /** @param within enters the namespace of the tunnel's interface. */
@@ -34,11 +36,11 @@ export class PathProbes {
 
   /** How soon to call `advance` again. */
   delayMs(now: number): number {
-    const dueAt = [...this.#pathByPeer.values()].map((path) => path.dueAt);
+    const dueAt = [...this.#reachable].flatMap((peerId) => this.#pathByPeer.get(peerId)?.dueAt ?? []);
     return Math.max(Math.min(now + LONGEST_DELAY_MS, ...dueAt) - now, 0);
   }
 
-  /** Follows the plan. The first probes to a new peer are due at once. */
+  /** Follows the plan. */
   setPeers({ peers }: DesiredTunnel): void {
     const paths = peers.map((peer) => ({ ...peer, path: this.#pathByPeer.get(peer.peerId) ?? new PathMtu() }));
     this.#pathByPeer = new Map(paths.map(({ peerId, path }) => [peerId, path]));
@@ -47,21 +49,24 @@ export class PathProbes {
 
   /**
    * Evaluates the paths and sends the next probes.
+   * @param reachable the peers with a session. The first probes of a session are due at once.
    * @param now a monotonic time.
    * @returns the peers whose paths have turned out to be too narrow.
    */
-  advance({ overlayAddress, peers }: DesiredTunnel, now: number): string[] {
+  advance({ overlayAddress, peers }: DesiredTunnel, reachable: ReadonlySet<string>, now: number): string[] {
     this.#socket ??= this.#open(overlayAddress);
+    for (const peerId of reachable) if (!this.#reachable.has(peerId)) this.#pathByPeer.get(peerId)?.restart();
+    this.#reachable = reachable;
     return peers.flatMap(({ peerId, overlayAddress: address }) => {
       const { sizes = [], isNarrow = false } = this.#pathByPeer.get(peerId)?.advance(now) ?? {};
-      for (const size of sizes) this.#send(Buffer.alloc(bytesOf(size), PROBE), address);
+      if (reachable.has(peerId)) for (const size of sizes) this.#send(Buffer.alloc(bytesOf(size), PROBE), address);
       return isNarrow ? [peerId] : [];
     });
   }
 
-  /** Sends a small probe to each peer. */
-  greet(): void {
-    for (const address of this.#pathByAddress.keys()) this.#send(Buffer.of(PROBE), address);
+  /** Sends a small probe to each of these peers. */
+  greet(peers: DesiredTunnel["peers"]): void {
+    for (const { overlayAddress } of peers) this.#send(Buffer.of(PROBE), overlayAddress);
   }
 
   close(): void {

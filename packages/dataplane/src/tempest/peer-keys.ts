@@ -60,14 +60,15 @@ export class PeerKeys {
   }
 
   /** Returns the peers of a plan for WireGuard. Forgets all others. */
-  wireguardPeers(peers: readonly DesiredTunnelPeer[], now: number): WireguardPeer[] {
+  wireguardPeers(peers: readonly DesiredTunnelPeer[], now: number, absent?: ReadonlySet<string>): WireguardPeer[] {
     const named = new Set(peers.map(({ peerId }) => peerId));
     for (const peerId of [...this.#keysByPeer.keys()]) if (!named.has(peerId)) this.#keysByPeer.delete(peerId);
     return peers.flatMap((peer): WireguardPeer[] => {
       const key = keyOf(peer.publicKey, this.#keysByPeer.get(peer.peerId), now);
       this.#keysByPeer.set(peer.peerId, key);
       const { endpoint, overlayAddress } = peer;
-      const carrying = { type: "carrying", publicKey: key.carrying, endpoint, overlayAddress } as const;
+      const presence = absent?.has(peer.peerId) === true ? { isAbsent: true } : {};
+      const carrying = { type: "carrying", publicKey: key.carrying, endpoint, overlayAddress, ...presence } as const;
       const other = otherOf(key);
       return other === undefined ? [carrying] : [carrying, { type: "standby", publicKey: other }];
     });

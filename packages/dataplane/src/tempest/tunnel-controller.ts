@@ -28,6 +28,8 @@ export interface TunnelPeerStatus extends WireguardPeerStatus {
 }
 
 const WATCH_EVERY_MS = 200;
+/** WireGuard reports only on all peers at once. So the least time between polls grows with their number. */
+const POLL_MS_PER_PEER = 2;
 /** A peer roams with the first packet that arrives, and one may be lost. */
 const GREET_AFTER_MS = [0, 50, 150];
 const NONE: ReadonlySet<string> = new Set();
@@ -46,6 +48,8 @@ export class TunnelController {
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
   #ownKey: OwnKey | undefined;
+  /** The peers that WireGuard was last told are absent. */
+  #absent: ReadonlySet<string> = NONE;
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
@@ -60,8 +64,10 @@ export class TunnelController {
   /** How soon to call `poll`. Undefined if there is no tunnel. */
   get pollDelayMs(): number | undefined {
     if (this.#tunnel === undefined || this.#state !== "up" || this.#peerKeys === undefined) return undefined;
-    if (this.#peerKeys?.isWatching === true) return WATCH_EVERY_MS;
-    return Math.min(this.#endpoints.delayMs(this.#clock.now()), this.#probes.delayMs(performance.now()));
+    const dueInMs = this.#peerKeys.isWatching
+      ? WATCH_EVERY_MS
+      : Math.min(this.#endpoints.delayMs(this.#clock.now()), this.#probes.delayMs(performance.now()));
+    return Math.max(dueInMs, this.#tunnel.peers.length * POLL_MS_PER_PEER);
   }
 
   /** The largest packets that pass whole, by peer id. */
@@ -69,14 +75,20 @@ export class TunnelController {
     return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
   }
 
-  /** Where WireGuard sent to by UDP when it was last asked, by peer id. The same object as long as nothing changes. */
+  /** Where WireGuard sent to by UDP when it was last asked, by peer id, without absent peers. The same object as long as nothing changes. */
   get endpoints(): ReadonlyMap<string, WireguardEndpoint> {
     return this.#directEndpoints;
   }
 
   /** Sends packets to all peers, so that they learn this host's present address. May be called at any time. */
   greetPeers(): void {
-    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(), delayMs).unref();
+    const present = this.#tunnel?.peers.filter(({ peerId }) => !this.#endpoints.absent.has(peerId)) ?? [];
+    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(present), delayMs).unref();
+  }
+
+  /** Looks for an absent peer from the next poll on, because it has shown a sign of life. May be called at any time. */
+  wake(peerId: string): void {
+    this.#endpoints.wake(peerId, this.#clock.now());
   }
 
   /** Configures the tunnel. Failures are in `error`. */
@@ -123,12 +135,15 @@ export class TunnelController {
     const [status, now] = [this.#clock.date(await wireguard.status()), this.#clock.now()];
     this.#noteEndpoints(status);
     const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
-    const narrow = new Set(this.#probes.advance(tunnel, performance.now()));
-    const moved = this.#endpoints.advance((peerId) => status.get(peerKeys.carrying(peerId) ?? ""), narrow, now);
+    const statusOf = (peerId: string) => status.get(peerKeys.carrying(peerId) ?? "");
+    const reachable = tunnel.peers.flatMap(({ peerId }) => (statusOf(peerId)?.handshakeAt === undefined ? [] : peerId));
+    const narrow = new Set(this.#probes.advance(tunnel, new Set(reachable), performance.now()));
+    const moved = this.#endpoints.advance(statusOf, narrow, now);
     // WireGuard repeats a failed handshake after five seconds, but starts one at once with a peer that is new to it.
     const renewed = new Set([...moved, ...trying]);
     if (renewed.size > 0) await this.#configure(wireguard, tunnel, renewed);
-    if (changed.length + moved.size > 0) await this.#configure(wireguard, tunnel);
+    const hasResumed = [...this.#absent].some((peerId) => !this.#endpoints.absent.has(peerId));
+    if (changed.length + moved.size > 0 || hasResumed) await this.#configure(wireguard, tunnel);
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
@@ -148,6 +163,7 @@ export class TunnelController {
   #noteEndpoints(status: ReadonlyMap<string, WireguardPeerStatus>): void {
     const endpoints = new Map(
       (this.#tunnel?.peers ?? []).flatMap(({ peerId, publicKey }) => {
+        if (this.#absent.has(peerId)) return [];
         const endpoint = directEndpoint(status.get(this.#peerKeys?.carrying(peerId) ?? publicKey)?.endpoint);
         return endpoint === undefined ? [] : [[peerId, endpoint] as const];
       }),
@@ -162,9 +178,10 @@ export class TunnelController {
     const now = this.#clock.now();
     this.#peerKeys ??= new PeerKeys((await state.recall(PEER_KEYS_FILE, peerKeysSchema)) ?? {});
     const located = tunnel.peers.map((peer) => ({ ...peer, endpoint: this.#endpoints.endpointOf(peer) }));
-    const all = this.#peerKeys.wireguardPeers(located, now);
-    const absent = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));
-    const peers = all.filter(({ publicKey }) => !absent.has(publicKey));
+    this.#absent = new Set(this.#endpoints.absent);
+    const all = this.#peerKeys.wireguardPeers(located, now, this.#absent);
+    const omitted = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));
+    const peers = all.filter(({ publicKey }) => !omitted.has(publicKey));
     // Sessions end with our old key. After a restart, those of the existing device are still valid.
     if (this.#ownKey?.publicKey !== publicKey) this.#ownKey = { publicKey, at: this.#ownKey === undefined ? 0 : now };
     await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });

@@ -55,32 +55,37 @@ export function uapiRequest(path: string, request: string): Promise<string[]> {
 
 /** Parses the answer to `get=1`: the device's lines, then a section for each peer that begins with its public key. */
 export function uapiDeviceFrom(lines: readonly string[]): UapiDevice {
-  const [device = "", ...peers] = ["", ...lines].join("\n").split(/\n(?=public_key=)/);
-  return {
-    listenPort: numberOf(device, "listen_port"),
-    privateKey: valuesOf(device, "private_key")[0] ?? "",
-    peers: peers.map(peerFrom),
-  };
+  const device = { listenPort: 0, privateKey: "", peers: [] as UapiPeer[] };
+  let peer = emptyPeer("");
+  for (const line of lines) {
+    const at = line.indexOf("=");
+    const [key, value] = [line.slice(0, at), line.slice(at + 1)];
+    if (key === "public_key") {
+      peer = emptyPeer(Buffer.from(value, "hex").toString("base64url"));
+      device.peers.push(peer);
+    } else if (key === "listen_port") device.listenPort = Number(value);
+    else if (key === "private_key") device.privateKey = value;
+    else if (key === "allowed_ip") peer.allowedIps.push(value);
+    else if (key === "endpoint") peer.endpoint = value;
+    else if (key === "rx_bytes") peer.bytesIn = Number(value);
+    else if (key === "tx_bytes") peer.bytesOut = Number(value);
+    else if (key === "persistent_keepalive_interval") peer.keepaliveS = Number(value);
+    else if (key === "last_handshake_time_sec") peer.handshakeAt = Number(value) * 1000 || undefined;
+    else if (key === "last_handshake_time_nsec" && peer.handshakeAt)
+      peer.handshakeAt += Math.floor(Number(value) / 1e6);
+  }
+  return device;
 }
 
-function peerFrom(section: string): UapiPeer {
-  const seconds = numberOf(section, "last_handshake_time_sec");
-  const nanoseconds = numberOf(section, "last_handshake_time_nsec");
-  return {
-    publicKey: Buffer.from(valuesOf(section, "public_key")[0] ?? "", "hex").toString("base64url"),
-    allowedIps: valuesOf(section, "allowed_ip"),
-    endpoint: valuesOf(section, "endpoint")[0],
-    handshakeAt: seconds * 1000 + Math.floor(nanoseconds / 1_000_000) || undefined,
-    bytesIn: numberOf(section, "rx_bytes"),
-    bytesOut: numberOf(section, "tx_bytes"),
-    keepaliveS: numberOf(section, "persistent_keepalive_interval"),
-  };
-}
-
-const valuesOf = (section: string, key: string): string[] =>
-  section.split("\n").flatMap((line) => (line.startsWith(`${key}=`) ? [line.slice(key.length + 1)] : []));
-
-const numberOf = (section: string, key: string): number => Number(valuesOf(section, key)[0] ?? 0);
+const emptyPeer = (publicKey: string) => ({
+  publicKey,
+  allowedIps: [] as string[],
+  endpoint: undefined as string | undefined,
+  handshakeAt: undefined as number | undefined,
+  bytesIn: 0,
+  bytesOut: 0,
+  keepaliveS: 0,
+});
 
 /**
  * Builds the request that leads from the current device to the configuration. Returns undefined if nothing differs. Sets an
@@ -117,9 +122,10 @@ function peerLines(peer: WireguardPeer, found: UapiPeer | undefined, planned: st
   }
   const allowedIp = `${peer.overlayAddress}/128`;
   const endpoint = endpointText(peer.endpoint);
+  const keepaliveS = peer.isAbsent === true ? 0 : KEEPALIVE_S;
   const lines = [
     ...(found !== undefined && planned === endpoint ? [] : [`endpoint=${endpoint}`]),
-    ...(found?.keepaliveS === KEEPALIVE_S ? [] : [`persistent_keepalive_interval=${KEEPALIVE_S}`]),
+    ...(found?.keepaliveS === keepaliveS ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
     ...(found?.allowedIps.length === 1 && found.allowedIps[0] === allowedIp
       ? []
       : ["replace_allowed_ips=true", `allowed_ip=${allowedIp}`]),

@@ -41,6 +41,8 @@ export type WireguardPeer =
       readonly publicKey: string;
       readonly endpoint: WireguardEndpoint;
       readonly overlayAddress: string;
+      /** WireGuard sends an absent peer no keepalives, and so no handshakes without traffic. */
+      readonly isAbsent?: boolean;
     }
   /** A device. It dials in from wherever it is. */
   | { readonly type: "roaming"; readonly publicKey: string; readonly allowedIps: readonly string[] }

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { RETRIES_PER_SECOND, RETRY_BURST, RetryQueue } from "../../../src/pegasus/peers/retry-queue.ts";
+import { EndpointSearch, MAX_SEARCHES } from "../../../src/tempest/endpoint-search.ts";
+import { Time } from "../pegasus/lines/simulated-network.ts";
+
+function searchAmong(count: number): EndpointSearch {
+  const search = new EndpointSearch();
+  const ways = { endpoint: { address: "192.0.2.1", port: 1 }, alternatives: [{ address: "127.0.0.1", port: 2 }] };
+  const peerAt = (_: unknown, at: number) => ({ peerId: String(at), publicKey: "", overlayAddress: "", ...ways });
+  search.setPeers(Array.from({ length: count }, peerAt), 0);
+  search.advance(() => undefined, new Set(), 1000);
+  return search;
+}
+
+test("silent peers take turns only if they are many", () => {
+  expect(searchAmong(MAX_SEARCHES).absent.size).toBe(0);
+  const search = searchAmong(100);
+  const waiting = new Set(search.absent);
+  for (let now = 2000; now < 100_000; now += 1000) {
+    search.advance(() => undefined, new Set(), now);
+    expect(search.absent.size).toBe(100 - MAX_SEARCHES);
+    for (const peerId of waiting) if (!search.absent.has(peerId)) waiting.delete(peerId);
+  }
+  expect(waiting.size).toBe(0);
+});
+
+test("a handshake, traffic or a link ends a peer's absence at once", () => {
+  const search = searchAmong(100);
+  const statuses = new Map([
+    ["97", { handshakeAt: 1100, bytesIn: 148, bytesOut: 92 }],
+    ["98", { handshakeAt: undefined, bytesIn: 0, bytesOut: 148 }],
+  ]);
+  search.wake("99", 1200);
+  search.advance((peerId) => statuses.get(peerId), new Set(), 1200);
+  expect(["96", "97", "98", "99"].filter((peerId) => search.absent.has(peerId))).toEqual(["96"]);
+});
+
+test("retries keep to their budget, and a fresh failure goes first", () => {
+  const time = new Time();
+  const retries = new RetryQueue(time);
+  const dialled: string[] = [];
+  for (let at = 0; at < 500; at += 1) retries.after(0, 9, () => dialled.push("old"));
+  time.run(10_000);
+  expect(dialled.length).toBeLessThanOrEqual(RETRY_BURST + 10 * RETRIES_PER_SECOND + 1);
+  retries.after(0, 1, () => dialled.push("fresh"));
+  retries.after(0, 0, () => dialled.push("cancelled"))();
+  time.run(500);
+  expect(dialled.filter((one) => one !== "old")).toEqual(["fresh"]);
+});
