@@ -3,6 +3,7 @@ import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
 import { kernelConntrack } from "./linux/netlink/conntrack.ts";
 import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
+import { kernelSetCounters } from "./linux/netlink/set-counters.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
 import { createRunner, runnerInside } from "./linux/runner.ts";
 import { procSysctls } from "./linux/sysctl.ts";
@@ -13,11 +14,13 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   const within = namespace?.within ?? HERE;
   const [generation, changeWatch, htbCounters] = [kernelGeneration(), kernelChangeWatch(), kernelHtbCounters()];
   const udpGro = kernelUdpGro(namespace !== undefined);
+  const setCounters = kernelSetCounters();
   return {
     runner: namespace === undefined ? createRunner() : runnerInside(createRunner(), namespace.path),
     generation: { read: () => within(generation.read), hasTable: (name) => within(() => generation.hasTable(name)) },
     changeWatch: { hasChanged: () => within(changeWatch.hasChanged) },
     htbCounters: { read: (link) => within(() => htbCounters.read(link)) },
+    setCounters: (table, set) => within(() => setCounters(table, set)),
     deleteFlows: kernelConntrack(within),
     sysctls: procSysctls(within),
     udpGro: { enable: (link, tunnel) => within(() => udpGro.enable(link, tunnel)) },

@@ -121,10 +121,10 @@ async function run(config: Config): Promise<void> {
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
 function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
-  const withDenials = async (observation: Observation): Promise<Observation> =>
+  const withDenials = (observation: Observation): Observation =>
     dataplane.plan.access === undefined
       ? observation
-      : { ...observation, denied_packets: await readDenials((options.inner ?? options).runner) };
+      : { ...observation, denied_packets: readDenials((options.inner ?? options).setCounters) };
   return {
     get identity() {
       return dataplane.identity;

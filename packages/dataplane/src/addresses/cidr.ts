@@ -4,6 +4,7 @@
  */
 
 import { type Cidr, type IpAddress, isIpv4Mapped, maskAddress, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import { memoized } from "./memoized.ts";
 
 export {
   type Cidr,
@@ -34,9 +35,15 @@ export function ipv4Within(address: IpAddress): IpAddress {
 
 /** Reads a CIDR without host bits; undefined for any other text. */
 export function parseCidr(text: string): Cidr | undefined {
+  const cidr = parsedCidr(text);
+  // Callers tell networks apart by their identity.
+  return cidr && { ...cidr };
+}
+
+const parsedCidr = memoized((text) => {
   const cidr = networkOf(text);
   return cidr?.network === parseAnyAddress(text.replace(/\/.*/, ""))?.value ? cidr : undefined;
-}
+});
 
 /** The network that has only this address. */
 export const single = ({ family, value }: IpAddress): Cidr => ({

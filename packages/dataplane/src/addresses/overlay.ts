@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { addressFromBytes, formatAddress } from "./cidr.ts";
+import { memoized } from "./memoized.ts";
 
 /**
  * Addresses and ids inside the tunnel. They are computed from the peer ids, so both ends know them without exchanging
@@ -15,22 +16,21 @@ export const VXLAN_GATEWAY = { 4: "169.254.77.1", 6: "fe80::1" } as const;
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 /** The overlay address: 48 fixed bits, then the 80 random bits of the peer id's ULID. */
-export function overlayAddress(peerId: string): string {
+export const overlayAddress = memoized((peerId) => {
   const address = addressFromBytes(Uint8Array.from([...OVERLAY_PREFIX, ...ulidRandomness(peerId)]));
   if (address === undefined) throw new Error(`${peerId}: an overlay address has 16 bytes`);
   return formatAddress(address);
-}
+});
 
 /** The VXLAN network id of a pair of peers, the same at both ends: the first 24 bits of SHA-256 over the sorted ids, never 0. */
 export function pairVni(onePeerId: string, otherPeerId: string): number {
-  const digest = createHash("sha256").update([onePeerId, otherPeerId].sort().join("\n")).digest();
-  return digest.readUIntBE(0, 3) || 1;
+  return vniOf([onePeerId, otherPeerId].sort().join("\n"));
 }
 
+const vniOf = memoized((ids) => createHash("sha256").update(ids).digest().readUIntBE(0, 3) || 1);
+
 /** The MAC address of a peer on its VXLAN devices, derived from its id. */
-export function overlayMac(peerId: string): string {
-  return macFrom(`arctic vxlan ${peerId}`);
-}
+export const overlayMac = memoized((peerId) => macFrom(`arctic vxlan ${peerId}`));
 
 /** Derives a stable, locally administered unicast MAC address from a text. */
 export function macFrom(text: string): string {

@@ -256,7 +256,12 @@ function deleteRoute(route: ObservedRoute): string {
   ].join(" ");
 }
 
-const ruleKey = (rule: ObservedRule): string => ruleLine("add", rule);
+/** Equal for rules with the same line, and much cheaper. */
+function ruleKey(rule: ObservedRule): string {
+  const { family, priority, action, source, destination, inLink, outLink, sport, dport, isIcmp, mark, mask } = rule;
+  const marked = mark === undefined || mask === undefined ? "" : `${mark}/${mask}`;
+  return `${family} ${priority} ${action} ${source} ${destination} ${inLink} ${outLink} ${sport} ${dport} ${isIcmp === true} ${marked}`;
+}
 
 const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
 
@@ -297,11 +302,12 @@ const ROUNDING = 0.002;
  * Links in `lost` are created again and have no queues yet.
  */
 function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
+  const shaped = new Set(observed.links.filter(({ qdisc }) => qdisc === "htb").map(nameOf));
   return desired.links
     .filter((link) => link.kind === "vxlan")
     .flatMap(({ name, owner }) => {
       const wanted = desired.limits.filter((limit) => limit.link === name);
-      const isKept = !lost.has(name) && observed.links.some((link) => link.name === name && link.qdisc === "htb");
+      const isKept = !lost.has(name) && shaped.has(name);
       const existing = isKept ? observed.limits.filter((limit) => limit.link === name) : [];
       if (wanted.length === 0) return isKept ? [{ line: `qdisc delete dev ${name} root`, owner }] : [];
       return [

@@ -47,12 +47,27 @@ export function hasHostChanged(before: HostReading, { links, foreign }: Observed
   );
 }
 
+export function isSameHostInfo(one: HostInfo, other: HostInfo): boolean {
+  const comparable = (info: HostInfo) => ({ ...info, baseSysctl: basePaths(info.links).map(info.baseSysctl) });
+  return isDeepStrictEqual(comparable(one), comparable(other));
+}
+
 /** Reads the values that the settings would have without the data plane. */
 export async function readBaseSysctls(
   sysctls: Sysctls,
   journal: SysctlJournal,
   links: readonly HostLink[],
 ): Promise<HostInfo["baseSysctl"]> {
+  const values = new Map<string, string | undefined>();
+  for (const path of basePaths(links)) {
+    const entry = journal[path];
+    const isOurs = entry !== undefined && (await isStillOurs(sysctls, path, entry));
+    values.set(path, isOurs ? entry.before : await sysctls.read(path));
+  }
+  return (path) => values.get(path);
+}
+
+function basePaths(links: readonly HostLink[]): string[] {
   const names = ["all", "default", ...links.map((link) => link.name)];
   const ofLinks = names.flatMap((name) => [
     `net/ipv4/conf/${name}/forwarding`,
@@ -62,7 +77,7 @@ export async function readBaseSysctls(
     `net/ipv6/conf/${name}/accept_ra`,
   ]);
   const switches = ["all", "default", "lo"].map(disableIpv6Path);
-  const paths = [
+  return [
     ...switches,
     TCP_MIGRATION,
     TCP_MTU_PROBING,
@@ -71,11 +86,4 @@ export async function readBaseSysctls(
     "net/ipv6/icmp/ratelimit",
     ...ofLinks,
   ];
-  const values = new Map<string, string | undefined>();
-  for (const path of paths) {
-    const entry = journal[path];
-    const isOurs = entry !== undefined && (await isStillOurs(sysctls, path, entry));
-    values.set(path, isOurs ? entry.before : await sysctls.read(path));
-  }
-  return (path) => values.get(path);
 }

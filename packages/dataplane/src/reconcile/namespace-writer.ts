@@ -4,12 +4,13 @@ import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
 import type { Runner } from "../linux/runner.ts";
 import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import type { DesiredObjects, DesiredSysctl } from "../planning/desired.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-import { type Change, changesBetween, FAMILY_FLAG } from "./changes.ts";
+import { type Change, type Changes, changesBetween, FAMILY_FLAG } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";
 import { TableWriter } from "./table-writer.ts";
 
@@ -19,6 +20,7 @@ export interface KernelAccess {
   readonly generation: NftGeneration;
   readonly changeWatch: ChangeWatch;
   readonly htbCounters: HtbCounters;
+  readonly setCounters: SetCounters;
   readonly deleteFlows: DeleteFlows;
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
@@ -56,6 +58,12 @@ export class NamespaceWriter {
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
   #isChangedSinceApply = false;
+  /** The last comparison. It stands until either side changes. */
+  #compared:
+    | { readonly desired: DesiredObjects; readonly observed: ObservedKernel; readonly changes: Changes }
+    | undefined;
+  /** The settings of our own links that were right since the kernel was last read, by path. */
+  readonly #verifiedSysctls = new Map<string, string>();
 
   /** @param store only for the host's namespace */
   constructor(access: KernelAccess, log: Log, store?: JournalStore) {
@@ -69,7 +77,9 @@ export class NamespaceWriter {
   async apply(desired: DesiredNamespace): Promise<Applied> {
     const writes = this.table.writes;
     this.#errorsByLine.clear();
-    const changes = changesBetween(desired, await this.observe());
+    const changes = await this.#compare(desired);
+    const hasLines = Object.values(changes).some((lines) => lines.length > 0);
+    if (hasLines) this.#verifiedSysctls.clear();
     await this.#runIp([
       ...(this.#isInner ? inOneGroup(changes.linkRemovals) : changes.linkRemovals),
       ...changes.creations,
@@ -84,7 +94,6 @@ export class NamespaceWriter {
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
     // The kernel does not report all changes, for example of aliases and neighbours.
-    const hasLines = Object.values(changes).some((lines) => lines.length > 0);
     if (hasLines) this.forget();
     // Until here the changes were our own. Continue if something is missing although no program reported an error.
     const pending = await this.pending(desired);
@@ -97,7 +106,7 @@ export class NamespaceWriter {
   }
 
   async pending(desired: DesiredObjects): Promise<Pending[]> {
-    const { creations, foundations, additions, limits } = changesBetween(desired, await this.observe());
+    const { creations, foundations, additions, limits } = await this.#compare(desired);
     return [...creations, ...foundations, ...additions, ...limits].map((change) => {
       const error = this.#errorsByLine.get(change.line);
       return error === undefined ? change : { ...change, error };
@@ -115,6 +124,7 @@ export class NamespaceWriter {
   /** Forgets the last observation, so that everything is read again. */
   forget(): void {
     this.#observed = undefined;
+    this.#verifiedSysctls.clear();
   }
 
   /** Whether another program may have changed anything since the last {@link apply}. Fast. */
@@ -124,6 +134,13 @@ export class NamespaceWriter {
 
   runTc(changes: readonly Change[]): Promise<void> {
     return this.#runLines(["tc"], changes.map(lineOf));
+  }
+
+  async #compare(desired: DesiredObjects): Promise<Changes> {
+    const observed = await this.observe();
+    if (this.#compared?.desired !== desired || this.#compared.observed !== observed)
+      this.#compared = { desired, observed, changes: changesBetween(desired, observed) };
+    return this.#compared.changes;
   }
 
   #hasKernelChanged(): boolean {
@@ -153,7 +170,11 @@ export class NamespaceWriter {
 
   async #setSysctls(wanted: readonly DesiredSysctl[]): Promise<void> {
     const store = this.#store;
-    const { journal, failures } = await applySysctls(this.access.sysctls, wanted, store.journal, store.save);
+    const unverified = wanted.filter(({ path, value }) => this.#verifiedSysctls.get(path) !== value);
+    const { journal, failures } = await applySysctls(this.access.sysctls, unverified, store.journal, store.save);
+    // On the host, other programs may write them at any time.
+    if (this.#isInner && failures.length === 0)
+      for (const { path, value, isForeign } of unverified) if (!isForeign) this.#verifiedSysctls.set(path, value);
     store.journal = journal;
     this.sysctlFailures = failures;
   }

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import * as z from "zod";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json.ts";
+import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";
@@ -35,7 +36,6 @@ export interface TableReading {
   readonly table: ObservedTable;
   /** SHA-256 of the table without the values of its counters. Undefined if there is no table. */
   readonly tableDigest: string | undefined;
-  readonly counts: Counts;
 }
 
 export interface ObservedNeighbour {
@@ -142,34 +142,23 @@ export async function observeTable(runner: Runner): Promise<TableReading> {
 }
 
 /** Reads only the counters. Empty if there is no table. */
-export async function observeCounts(runner: Runner): Promise<Counts> {
-  const { code, stdout } = await runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, COUNTED]);
-  return code === 0 ? countsFrom(nftSchema.parse(nftJsonFrom(stdout)).nftables) : new Map();
+export function observeCounts(setCounters: SetCounters): Counts {
+  return new Map(
+    setCounters(NFT_TABLE, COUNTED).map(({ key, packets, bytes }) => [
+      countKey(key[0] === 0 ? "original" : "reply", key.readUInt32LE(4)),
+      { packets, bytes },
+    ]),
+  );
 }
 
 /** The reading of a host without the table. */
 export const NO_READING: TableReading = {
   table: { chains: [], sets: [], maps: [], counters: [] },
   tableDigest: undefined,
-  counts: new Map(),
 };
 
 const nftSchema = z.object({ nftables: z.array(z.record(z.string(), z.unknown())) });
 const namedSchema = z.looseObject({ name: z.string() });
-/** The set {@link COUNTED}. Each element has a direction, a mark and a counter. */
-const countedSchema = z.object({
-  name: z.literal(COUNTED),
-  elem: z
-    .array(
-      z.object({
-        elem: z.object({
-          val: z.object({ concat: z.tuple([z.enum(["original", "reply"]), z.int()]) }),
-          counter: z.object({ packets: z.number(), bytes: z.number() }),
-        }),
-      }),
-    )
-    .default([]),
-});
 
 /** Parses `nft -j list table`. */
 export function tableFromNft(json: string): TableReading {
@@ -181,18 +170,7 @@ export function tableFromNft(json: string): TableReading {
     tableDigest: createHash("sha256")
       .update(JSON.stringify(nftables.map(withoutDynamicElements), withoutVolatile))
       .digest("hex"),
-    counts: countsFrom(nftables),
   };
-}
-
-function countsFrom(nftables: readonly Readonly<Record<string, unknown>>[]): Counts {
-  const counted = nftables.flatMap(({ set }) => countedSchema.safeParse(set).data?.elem ?? []);
-  return new Map(
-    counted.map(({ elem }) => {
-      const [direction, mark] = elem.val.concat;
-      return [countKey(direction, mark), elem.counter] as const;
-    }),
-  );
 }
 
 /** Packets add the elements of sets and maps with a timeout. */

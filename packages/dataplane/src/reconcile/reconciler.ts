@@ -17,7 +17,7 @@ import type { DeviceTunnel } from "../tempest/device-tunnel.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { announceAddresses, findAddressOwners } from "./address-owners.ts";
 import { classChanges } from "./changes.ts";
-import { hasHostChanged, readHost } from "./host-reading.ts";
+import { hasHostChanged, isSameHostInfo, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
 import {
   ALLOCATIONS_FILE,
@@ -95,6 +95,9 @@ export class Reconciler {
   /** Whether the host changed during the last apply, when changes count as our own. */
   #secondLook: NodeJS.Timeout | undefined;
   #isOutdated = false;
+  #hasAddressOwners = false;
+  /** The reading of the links for which GRO was last enabled. */
+  #groLinks: unknown;
 
   constructor(options: ReconcilerOptions) {
     const { state, log, inner } = options;
@@ -137,8 +140,7 @@ export class Reconciler {
       await tunnel.start(desired.tunnel);
       applied.push(await this.#inner.apply(this.#withClassRates(desired.inner)));
     }
-    for (const { kind, name } of (desired.inner ?? desired.host).links)
-      if (kind === "vxlan") this.#inner.access.udpGro.enable(name, this.#options.host.tunnelInterface);
+    await this.#enableGro(desired.inner ?? desired.host);
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (!desired.needsWayBack) await wayBack.set(false);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
@@ -202,16 +204,27 @@ export class Reconciler {
       hasWorkersInPlace: await options.hasWorkersInPlace(),
       pathMtus: options.tunnel.pathMtus,
       missingWireguard: options.missingWireguard,
-      leasedCidrs: options.leasedCidrs(),
+      leasedCidrs: new Map(options.leasedCidrs()),
       exitReports: options.exitReports(),
-      yieldedNetworks: options.yieldedNetworks?.(),
+      yieldedNetworks: new Set(options.yieldedNetworks?.()),
       addressOwners: new Map(),
-      uplinks: options.uplinks?.ranking,
+      uplinks: options.uplinks?.ranking.slice(),
     };
-    const desired = desiredState(plan, hostInfo, config);
+    const last = this.#last;
+    const isSame = last?.plan === plan && !this.#hasAddressOwners && isSameHostInfo(last.hostInfo, hostInfo);
+    const desired = isSame ? last.desired : desiredState(plan, hostInfo, config);
     const addressOwners = await findAddressOwners(runner, desired.host, hostInfo);
-    if (addressOwners.size === 0) return { desired, hostInfo };
+    this.#hasAddressOwners = addressOwners.size > 0;
+    if (!this.#hasAddressOwners) return { desired, hostInfo };
     return { desired: desiredState(plan, { ...hostInfo, addressOwners }, config), hostInfo };
+  }
+
+  async #enableGro({ links }: DesiredNamespace): Promise<void> {
+    const observed = await this.#inner.observe();
+    if (this.#groLinks === observed.links) return;
+    this.#groLinks = observed.links;
+    for (const { kind, name } of links)
+      if (kind === "vxlan") this.#inner.access.udpGro.enable(name, this.#options.host.tunnelInterface);
   }
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */
@@ -248,12 +261,13 @@ export class Reconciler {
     const pending = await Promise.all(parts.map(({ writer, wanted }) => writer.pending(this.#withClassRates(wanted))));
     const areCurrent = await Promise.all(parts.map(({ writer }) => writer.table.isCurrent()));
     // Without the digest, a change of the uplinks' table would look like one of the host's.
+    // The inner namespace has no other tables, and listing a large one takes long.
     if (isCountFresh || hostInfo.uplinks?.length) await this.#host.table.learnDigest();
     return {
       desired,
       hostInfo,
       isTableCurrent: !areCurrent.includes(false),
-      counts: await this.#inner.table.counts(isCountFresh),
+      counts: this.#inner.table.counts(isCountFresh),
       limitDrops: this.#limitDrops(desired.limits),
       restored,
       pending: pending.flat(),
@@ -274,6 +288,7 @@ export class Reconciler {
 
   /** A class keeps its current rate as long as the plan's rate is unchanged. */
   #withClassRates(desired: DesiredNamespace): DesiredNamespace {
+    if (this.#classRates.size === 0) return desired;
     const limits = desired.limits.map((limit) => {
       const rate = this.#classRates.get(keyOf(limit));
       return rate?.planned === limit.bitsPerSecond ? { ...limit, bitsPerSecond: rate.current } : limit;

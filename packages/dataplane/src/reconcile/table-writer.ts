@@ -1,5 +1,6 @@
 import { type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { Runner } from "../linux/runner.ts";
 import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nftables/nft.ts";
 import { nftDifference } from "../nftables/nft-difference.ts";
@@ -10,6 +11,7 @@ import { NO_READING, observeCounts, observeTable } from "./observed.ts";
 export interface TableWriterOptions {
   readonly runner: Runner;
   readonly generation: NftGeneration;
+  readonly setCounters: SetCounters;
   readonly log: Log;
 }
 
@@ -28,6 +30,7 @@ export class TableWriter {
   writes = 0;
   readonly #options: TableWriterOptions;
   #written: Written | undefined;
+  #wanted: { readonly partsOf: unknown; readonly parts: TableParts } | undefined;
   /** The kernel's counter when there was no table. */
   #absentAt: number | undefined;
   #counts: Counts = new Map();
@@ -41,15 +44,19 @@ export class TableWriter {
    * @returns whether another program had removed or changed the table.
    */
   async write(partsOf: (counts?: Counts) => TableParts): Promise<boolean> {
-    const parts = partsOf();
+    if (this.#wanted?.partsOf !== partsOf) this.#wanted = { partsOf, parts: partsOf() };
+    const { parts } = this.#wanted;
     const hasWritten = this.#written !== undefined;
     const before = await this.#verifiedTable();
     if (before === undefined) {
       await this.#replace(partsOf, parts);
       return hasWritten;
     }
-    const text = nftDifference(before.parts, parts);
-    if (text === "") return false;
+    const text = before.parts === parts ? "" : nftDifference(before.parts, parts);
+    if (text === "") {
+      this.#written = { ...before, parts };
+      return false;
+    }
     try {
       await this.#commit(text, parts, before.generation);
     } catch {
@@ -92,21 +99,19 @@ export class TableWriter {
   }
 
   /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
-  async counts(isFresh: boolean): Promise<Counts> {
-    if (!isFresh || this.#written === undefined) return this.#counts;
-    this.#counts = (await this.learnDigest()) ?? (await observeCounts(this.#options.runner));
+  counts(isFresh: boolean): Counts {
+    if (isFresh && this.#written !== undefined) this.#counts = observeCounts(this.#options.setCounters);
     return this.#counts;
   }
 
-  /** The first listing after writing gives the digest by which later changes are detected. Returns its counters. */
-  async learnDigest(): Promise<Counts | undefined> {
+  /** The first listing after writing gives the digest by which later changes are detected. */
+  async learnDigest(): Promise<void> {
     const written = this.#written;
-    if (written === undefined || written.digest !== undefined) return undefined;
+    if (written === undefined || written.digest !== undefined) return;
     const { runner, generation } = this.#options;
-    const { tableDigest, counts } = await observeTable(runner);
+    const { tableDigest } = await observeTable(runner);
     if (generation.read() === written.generation && this.#written === written)
       this.#written = { ...written, digest: tableDigest };
-    return counts;
   }
 
   /** Returns the written table if the kernel still has it. */
@@ -124,7 +129,8 @@ export class TableWriter {
 
   async #replace(partsOf: (counts?: Counts) => TableParts, parts: TableParts): Promise<void> {
     this.#written = undefined;
-    const { table, counts } = this.#isAbsent() ? NO_READING : await observeTable(this.#options.runner);
+    const { table } = this.#isAbsent() ? NO_READING : await observeTable(this.#options.runner);
+    const counts = observeCounts(this.#options.setCounters);
     await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
   }
 

@@ -1,15 +1,14 @@
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/match";
 import { addressFromBytes, formatAddress } from "../addresses/cidr.ts";
-import type { Runner } from "../linux/runner.ts";
+import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import { DENIALS } from "../nftables/access-chains.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 
 /** Packets that no access rule allows: their count, and their lines in the log. */
 
 /** The denied packets since the table was created. */
-export async function readDenials(runner: Runner): Promise<number> {
-  const { stdout } = await runner.run(["nft", "list", "set", "inet", NFT_TABLE, DENIALS]);
-  return [...stdout.matchAll(/counter packets (\d+)/g)].reduce((sum, [, packets]) => sum + Number(packets), 0);
+export function readDenials(setCounters: SetCounters): number {
+  return setCounters(NFT_TABLE, DENIALS).reduce((sum, { packets }) => sum + packets, 0);
 }
 
 /** The fields of a denied packet for the log, as `arctic access check` takes them. `bytes` begin at the IP header. */

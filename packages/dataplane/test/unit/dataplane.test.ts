@@ -57,6 +57,7 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     runner,
     generation: { read: () => undefined, hasTable: () => undefined },
     changeWatch: { hasChanged: () => true },
+    setCounters: () => [],
     deleteFlows: async () => 0,
     htbCounters: { read: () => new Map() },
     sysctls: memorySysctls({}),

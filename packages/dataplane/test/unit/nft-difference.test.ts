@@ -55,10 +55,11 @@ function kernel() {
     if (argv[1] === "-f") generation += 1;
     if (argv[1] !== "-j") return {};
     const chain = { chain: { name: isTouched ? "theirs" : "ours" } };
-    return { stdout: JSON.stringify({ nftables: argv.includes("counted") ? [] : [chain] }) };
+    return { stdout: JSON.stringify({ nftables: [chain] }) };
   });
   const keeper = new TableWriter({
     runner,
+    setCounters: () => [],
     generation: { hasTable: () => undefined, read: () => generation },
     log: createLog({ format: "json", level: "error" }),
   });
@@ -94,7 +95,7 @@ test("after its removal the table is written without listing it, unless another 
 test("changes of other tables and of the data plane's own are distinguished", async () => {
   const { keeper, others, written } = kernel();
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
-  await keeper.counts(true);
+  await keeper.learnDigest();
   others(false);
   expect(await keeper.isCurrent()).toBe(true);
   others(true);

@@ -186,7 +186,6 @@ test("the table's digest depends on its rules, not on handles or counters", () =
     );
   expect(table(1, 1, "drop").tableDigest).toBe(table(2, 2, "drop").tableDigest);
   expect(table(1, 1, "drop").tableDigest).not.toBe(table(1, 1, "accept").tableDigest);
-  expect(table(7, 1, "drop").counts.get("reply 65554")).toEqual({ packets: 7, bytes: 700 });
   expect(table(1, 1, "drop").table).toMatchObject({ chains: ["capture"], sets: ["counted", "empty"] });
 });
 

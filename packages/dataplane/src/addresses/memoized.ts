@@ -1,0 +1,14 @@
+const MAX_RESULTS = 8192;
+
+/** Remembers the results of a pure function. Each change of a plan needs those of all its peers and networks again. */
+export function memoized<T>(compute: (text: string) => T): (text: string) => T {
+  const resultByText = new Map<string, T>();
+  return (text) => {
+    const known = resultByText.get(text);
+    if (known !== undefined) return known;
+    if (resultByText.size >= MAX_RESULTS) resultByText.clear();
+    const result = compute(text);
+    resultByText.set(text, result);
+    return result;
+  };
+}

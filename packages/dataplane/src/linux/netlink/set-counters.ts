@@ -1,0 +1,63 @@
+import {
+  attribute,
+  attributesFrom,
+  closeNetlink,
+  NETLINK_NETFILTER,
+  NLM_F_DUMP,
+  NLM_F_REQUEST,
+  openNetlink,
+  requestOn,
+} from "./netlink.ts";
+
+/** Reads the counters of the elements of an nftables set in the family `inet`. Empty if there is no such set. */
+export type SetCounters = (table: string, set: string) => ElementCounter[];
+
+export interface ElementCounter {
+  /** Each part of a concatenation is padded to four bytes. */
+  readonly key: Buffer;
+  readonly packets: number;
+  readonly bytes: number;
+}
+
+/** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
+export function kernelSetCounters(): SetCounters {
+  let fd: number | undefined;
+  return (table, set) => {
+    fd ??= openNetlink(NETLINK_NETFILTER);
+    if (fd === undefined) return [];
+    const body = Buffer.concat([INET, name(LIST_TABLE, table), name(LIST_SET, set)]);
+    const answer = requestOn(fd, NFT_MSG_GETSETELEM, NLM_F_REQUEST | NLM_F_DUMP, body);
+    if (answer !== undefined) return answer.flatMap((message) => countersFrom(message.body));
+    closeNetlink(fd);
+    fd = undefined;
+    return [];
+  };
+}
+
+const NFT_MSG_GETSETELEM = (10 << 8) | 13;
+/** struct nfgenmsg. */
+const INET = Buffer.from([1, 0, 0, 0]);
+/** The attributes, as in linux/netfilter/nf_tables.h. */
+const [LIST_TABLE, LIST_SET, LIST_ELEMENTS] = [1, 2, 3];
+const [ELEM_KEY, ELEM_EXPR, DATA_VALUE, EXPR_DATA] = [1, 7, 1, 2];
+const [COUNTER_BYTES, COUNTER_PACKETS] = [1, 2];
+const NOTHING = Buffer.alloc(0);
+
+const name = (type: number, text: string): Buffer => attribute(type, Buffer.from(`${text}\0`, "latin1"));
+
+/** Follows a path through nested attributes. */
+const valueAt = (bytes: Buffer, ...path: readonly number[]): Buffer =>
+  path.reduce<Buffer>(
+    (outer, wanted) => attributesFrom(outer).find(({ type }) => type === wanted)?.value ?? NOTHING,
+    bytes,
+  );
+
+function countersFrom(body: Buffer): ElementCounter[] {
+  return attributesFrom(valueAt(body.subarray(INET.length), LIST_ELEMENTS)).map(({ value: element }) => {
+    const counter = valueAt(element, ELEM_EXPR, EXPR_DATA);
+    const [packets, bytes] = [numberOf(valueAt(counter, COUNTER_PACKETS)), numberOf(valueAt(counter, COUNTER_BYTES))];
+    return { key: valueAt(element, ELEM_KEY, DATA_VALUE), packets, bytes };
+  });
+}
+
+const numberOf = (value: Buffer): number => (value.length === 8 ? Number(value.readBigUInt64BE()) : 0);
