@@ -57,13 +57,16 @@ export interface TrafficPath {
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
 const POLL_EVERY_MS = 1_000;
-/** An unchanged plan is applied again after this time, because Pegasus may have failed to take it. */
-const REAPPLY_EVERY_MS = 60_000;
+/** A plan and an observation list every service. So the pauses grow with a large plan, and its cost per second does not. */
+const POLL_MS_PER_SERVICE = 5;
+const DEBOUNCE_MS_PER_SERVICE = 0.1;
+/** An unchanged plan is applied again after this many polls, because Pegasus may have failed to take it. */
+const REAPPLY_EVERY_POLLS = 60;
 
 /**
  * Keeps the data plane in step with the registry by polling: the data plane never calls the agent. Each round connects if
  * necessary, applies the plan if it has changed, and reads the state of the services. The next round follows after a second,
- * or sooner after a change.
+ * or later if the plan is large. A change of the registry brings it forward, but reaches the data plane only if it alters the plan.
  */
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
@@ -82,6 +85,8 @@ export class DataplaneSync {
   #planned: NetworkPlan["services"] = [];
   #appliedText: string | undefined;
   #appliedAtMs = 0;
+  /** When to read the state of the services again, by the monotonic clock. */
+  #pollAtMs = 0;
   #failures = 0;
   #isStopped = false;
   /** When the next round is due, by the monotonic clock. */
@@ -163,7 +168,8 @@ export class DataplaneSync {
 
   /** To be called after changes of the registry. Applies the new plan soon, once for many changes. */
   changed(): void {
-    if (this.#link !== undefined) this.#scheduleWithin(DEBOUNCE_MS);
+    if (this.#link !== undefined)
+      this.#scheduleWithin(Math.max(DEBOUNCE_MS, this.#planned.length * DEBOUNCE_MS_PER_SERVICE));
   }
 
   stop(): void {
@@ -190,8 +196,15 @@ export class DataplaneSync {
     if (this.#link === undefined) await this.#connect().catch((error) => this.#retry(messageOf(error)));
     const link = this.#link;
     if (link === undefined) return;
+    const { clock } = this.#options;
     try {
-      this.#updateObservation(await this.#applyOrObserve(link).finally(() => this.#askGateway(link)));
+      const plan = this.#gateway === "unsupported" ? planForOldDataplane(this.#options.plan()) : this.#options.plan();
+      const text = JSON.stringify(plan);
+      if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
+        this.#options.onObserved();
+        return this.#scheduleWithin(this.#pollAtMs - clock.elapsedMs() + DEBOUNCE_MS);
+      }
+      this.#updateObservation(await this.#applyOrObserve(link, plan, text).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
       const faults = this.#gateway === "unsupported" ? [] : await link.faults().catch(() => []);
@@ -199,7 +212,12 @@ export class DataplaneSync {
     } catch (error) {
       this.#refused(link, messageOf(error));
     }
-    this.#scheduleWithin(POLL_EVERY_MS);
+    this.#pollAtMs = clock.elapsedMs() + this.#pollEveryMs - DEBOUNCE_MS;
+    this.#scheduleWithin(this.#pollEveryMs);
+  }
+
+  get #pollEveryMs(): number {
+    return Math.max(POLL_EVERY_MS, this.#planned.length * POLL_MS_PER_SERVICE);
   }
 
   async #connect(): Promise<void> {
@@ -263,12 +281,10 @@ export class DataplaneSync {
     this.#scheduleWithin(Math.min(BACKOFF_MS.first * 2 ** (this.#failures - 1), BACKOFF_MS.last));
   }
 
-  async #applyOrObserve(link: DataplaneLink): Promise<Observation> {
+  async #applyOrObserve(link: DataplaneLink, plan: NetworkPlan, text: string): Promise<Observation> {
     const { clock, log } = this.#options;
-    const plan = this.#gateway === "unsupported" ? planForOldDataplane(this.#options.plan()) : this.#options.plan();
-    const text = JSON.stringify(plan);
     const isNew = text !== this.#appliedText;
-    const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_MS;
+    const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_POLLS * this.#pollEveryMs;
     if (!isDue) return link.observe();
     const observation = await link.apply(plan);
     this.#appliedText = text;
