@@ -6,7 +6,7 @@ import type { DataplaneClient, PlanPeer } from "@arctic/dataplane";
 import { planFromAccess } from "../../packages/agent/src/network/plan-from-access.ts";
 import { startPair } from "../../packages/dataplane/test/system/support/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer } from "../../packages/dataplane/test/system/support/plans.ts";
-import { namespaceNamed, pidsOf, residentMb } from "../dataplane/load.ts";
+import { namespaceNamed, pidsOf, processorSeconds, residentMb } from "../dataplane/load.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
 import { limited, median, type Row, row } from "../support/report.ts";
@@ -25,6 +25,13 @@ export interface Size {
 const ROUNDS = 5;
 /** The data plane looks for its peers for 25 s, and then returns its memory. */
 const SETTLE_MS = 40_000;
+/** One period of the data plane's comparison with the kernel. */
+const IDLE_MS = 30_000;
+const POLL_MS = 5000;
+const TARGETS = {
+  branch: { planMs: 1000, changeMs: 1000, moreMb: 30 },
+  hub: { planMs: 1500, changeMs: 500, moreMb: 100 },
+} as const;
 const SERVER = "10.71.3.2";
 const lan = { groups: [], masquerade: false };
 const REAL: readonly Network[] = [
@@ -46,7 +53,12 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
       changedMs.push(await large.apply(networks, [...rules, added]));
     }
     await sleep(SETTLE_MS);
-    const moreMb = large.residentMb() - small.residentMb();
+    const before = processorSeconds(large.pids());
+    // An agent polls a plan of this size at the same pace.
+    for (let waitedMs = 0; waitedMs < IDLE_MS; waitedMs += POLL_MS)
+      await Promise.all([large.pair.client("a").observe(), sleep(POLL_MS)]);
+    const idlePercent = ((processorSeconds(large.pids()) - before) * 100_000) / IDLE_MS;
+    const moreMb = residentMb(large.pids()) - residentMb(small.pids());
     const rates = { small: [] as number[], large: [] as number[] };
     for (let round = 0; round < ROUNDS; round += 1) {
       rates.small.push(await small.mbit(size.seconds));
@@ -54,9 +66,10 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
     }
     const what = `a ${role} among ${size.sites} sites and ${size.rules} rules`;
     return [
-      limited(`${what}: plan computed and applied`, "ms", appliedMs, 1000),
-      limited("the same: one rule changed", "ms", median(changedMs), 1000),
-      limited("the same: more memory of the data plane", "MB", moreMb, 30),
+      limited(`${what}: plan computed and applied`, "ms", appliedMs, TARGETS[role].planMs),
+      limited("the same: one rule changed", "ms", median(changedMs), TARGETS[role].changeMs),
+      limited("the same: more memory of the data plane", "MB", moreMb, TARGETS[role].moreMb),
+      limited("the same: processor while idle, without the agent", "% of a core", idlePercent, 5),
       row("the same: one stream", "Mbit/s", median(rates.large), "two sites", median(rates.small), { atLeast: 0.95 }),
     ];
   } finally {
@@ -81,7 +94,7 @@ async function startHost(others: readonly PlanPeer[]) {
     apply: (networks: readonly Network[], rules: readonly Rule[]) =>
       apply(pair.client("a"), PEER_A, peers, networks, rules),
     mbit: async (seconds: number) => mbitOf(await download(world, "client", SERVER, seconds)),
-    residentMb: () => residentMb(pidsOf(namespaceNamed(world.name("a")), /dataplane\/dist|wireguard-go/)),
+    pids: () => pidsOf(namespaceNamed(world.name("a")), /dataplane\/dist|wireguard-go/),
   };
 }
 

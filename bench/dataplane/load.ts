@@ -36,6 +36,11 @@ export function secondsBetween(before: Load, after: Load, pids: readonly number[
   return pids.reduce((sum, pid) => sum + (after.ownByPid.get(pid) ?? 0) - (before.ownByPid.get(pid) ?? 0), 0);
 }
 
+/** Processor seconds of processes since their start, with those of their ended children. */
+export function processorSeconds(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + (secondsOf(String(pid), true) ?? 0), 0);
+}
+
 export function namespaceOf(pid: string | number): string {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`);
@@ -58,15 +63,16 @@ export function pidsOf(namespace: string, program: RegExp): number[] {
 
 /** Resident memory of processes in MB. Shared pages count for each process. */
 export function residentMb(pids: readonly number[]): number {
-  const kilobytes = pids.map((pid) =>
-    Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]),
-  );
+  const kilobytes = pids.map((pid) => Number(/^VmRSS:\s+(\d+)/m.exec(fileOf(String(pid), "status"))?.[1] ?? 0));
   return kilobytes.reduce((sum, one) => sum + one, 0) / 1024;
 }
 
-function commandOf(pid: string): string {
+const commandOf = (pid: string): string => fileOf(pid, "cmdline").replaceAll("\0", " ");
+
+/** Empty if the process has ended. */
+function fileOf(pid: string, name: string): string {
   try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
+    return readFileSync(`/proc/${pid}/${name}`, "utf8");
   } catch {
     return "";
   }
@@ -75,11 +81,11 @@ function commandOf(pid: string): string {
 /** Kernel threads have no command line. Their work for our packets is not load by other programs. */
 const isKernelThread = (pid: string): boolean => commandOf(pid) === "";
 
-function secondsOf(pid: string): number | undefined {
+function secondsOf(pid: string, withChildren = false): number | undefined {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, "utf8");
     const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-    return (Number(fields[11]) + Number(fields[12])) / TICKS;
+    return fields.slice(11, withChildren ? 15 : 13).reduce((sum, ticks) => sum + Number(ticks), 0) / TICKS;
   } catch {
     return undefined;
   }

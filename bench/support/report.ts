@@ -31,6 +31,11 @@ export function limited(name: string, unit: string, value: number, limit: number
   return row(name, unit, value, "limit", limit, { atMost: 1 });
 }
 
+/** A value without a rival or a target. */
+export function shown(name: string, unit: string, value: number): Row {
+  return row(name, unit, value, "", 1, { atLeast: 0 });
+}
+
 /** Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a target was missed. */
 export function report(rows: readonly Row[], text: string = tableOf(rows)): void {
   const lines = process.argv.includes("--json") ? rows.map((item) => JSON.stringify(item)) : [text];
@@ -43,6 +48,7 @@ export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
     const [ours, theirs] = [`${figure(value)} ${unit}`, `${figure(rival_value)} ${unit}`];
     const mark = ok ? "" : ", missed";
+    if (rival === "") return [name, ours, "", "", ""];
     if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];
     return [name, ours, `${rival}: ${theirs}`, ratio.toFixed(2), `${target === ">= 0" ? "" : target}${mark}`];
   });
