@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { processorSeconds, residentMb } from "../dataplane/load.ts";
+import { withTestbeds } from "../dataplane/testbeds.ts";
+import { numberFlag } from "../support/flags.ts";
+import { limited, type Row, report, row, shown } from "../support/report.ts";
+import { type BranchProcess, openStar, type Star } from "./testbed.ts";
+
+/** Headquarters with live branches: idle, under traffic from all, after its restart, and when half of them vanish and return. */
+
+const { values } = parseArgs({
+  options: {
+    sites: { type: "string", default: "200" },
+    /** Of each measurement. */
+    seconds: { type: "string", default: "30" },
+    /** Another build of the hub's data plane. */
+    dataplane: { type: "string" },
+    json: { type: "boolean" },
+  },
+});
+const sites = numberFlag("sites", values.sites, 2);
+const seconds = numberFlag("seconds", values.seconds, 1);
+const LIMIT_MB = 1024;
+
+const say = (step: string) => process.stderr.write(`${Math.round(performance.now() / 1000)} s: ${step}\n`);
+
+/** The seconds until every branch has had answers by TCP and by UDP. Infinite if one has not within the limit. */
+async function reach(processes: readonly BranchProcess[], limitMs: number): Promise<number> {
+  const startedAt = performance.now();
+  const missing = await Promise.all(processes.map((one) => one.ask<number>({ type: "reach", limitMs })));
+  if (missing.every((count) => count === 0)) return (performance.now() - startedAt) / 1000;
+  say(`branches without an answer, by process: ${missing.join(" ")}`);
+  return Number.POSITIVE_INFINITY;
+}
+
+async function requests(processes: readonly BranchProcess[]) {
+  const asked = processes.map((one) => one.ask<(number | null)[]>({ type: "requests", seconds }));
+  const all = (await Promise.all(asked)).flat();
+  const times = all.filter((ms) => ms !== null).sort((a, b) => a - b);
+  return { failed: all.length - times.length, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
+}
+
+/** The result of the work, and the hub's share of a processor meanwhile. */
+async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, percent: number]> {
+  const [before, startedAt] = [processorSeconds(star.hubPids()), performance.now()];
+  const result = await work();
+  return [result, ((processorSeconds(star.hubPids()) - before) * 100_000) / (performance.now() - startedAt)];
+}
+
+async function measure(star: Star): Promise<Row[]> {
+  const processes = await star.start();
+  say("the branches have joined");
+  if ((await reach(processes, 600_000)) === Number.POSITIVE_INFINITY) throw new Error("the star did not form");
+  say("all carry traffic");
+  await sleep(seconds * 1000);
+  const [, idle] = await withLoad(star, () => sleep(seconds * 1000));
+  const idleMb = residentMb(star.hubPids());
+  say("requests");
+  const [staying, leaving] = [0, 1].map((half) => processes.filter((_, at) => at % 2 === half)) as [
+    BranchProcess[],
+    BranchProcess[],
+  ];
+  const [[before, others], busy] = await withLoad(star, () => Promise.all([requests(staying), requests(leaving)]));
+  say("half of the branches vanish");
+  await Promise.all(leaving.map((one) => one.setCut(true)));
+  const [during, outage] = await withLoad(star, () => requests(staying));
+  await Promise.all(leaving.map((one) => one.setCut(false)));
+  const returnS = await reach(leaving, 120_000);
+  say("the hub restarts");
+  await star.killHub();
+  const [restartS] = await Promise.all([reach(processes, 120_000), star.startHub()]);
+  return [
+    shown(`a hub with ${sites} live sites, idle: processor, with its agent`, "% of a core", idle),
+    shown("the same: resident memory", "MB", idleMb),
+    shown("two requests a second from each site: processor", "% of a core", busy),
+    limited("the same: failed requests", "requests", before.failed + others.failed, 0.5),
+    limited("half of the sites vanish: failed requests of the others", "requests", during.failed, 0.5),
+    row("the same: their p99", "ms", during.p99, "before", before.p99, { atMost: 2 }),
+    shown("the same: processor", "% of a core", outage),
+    limited("they return: all carry TCP and UDP again", "s", returnS, 5),
+    limited("the hub restarts: all carry TCP and UDP again", "s", restartS, 15),
+    limited("the hub's most memory, with the kernel's", "MB", star.peakMb(), LIMIT_MB),
+  ];
+}
+
+report(await withTestbeds(async (open) => measure(await open(openStar(sites, LIMIT_MB, values.dataplane)))));

@@ -1,0 +1,178 @@
+import { mkdtempSync, openSync, rmSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import type { License, PeerId } from "@arctic/core";
+import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
+import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
+import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/linux/namespace.ts";
+import { type Child, makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
+import { MAIN, programEnvironment, programOptions } from "../agent/program.ts";
+import { namespaceNamed, pidsOf } from "../dataplane/load.ts";
+import { makeMemoryGroup } from "../dataplane/memory-group.ts";
+import { BUILT, NODE } from "../dataplane/testbeds.ts";
+import type { Command, StartedBranch } from "./branches.ts";
+import { addressOfProcess, BRANCHES_PER_PROCESS, HUB, lanOf } from "./site-plan.ts";
+
+/** A real hub with its agent in a control group, a server in its LAN, and processes with branches. A router joins them. */
+
+export interface BranchProcess {
+  ask<T>(command: Command): Promise<T>;
+  /** Makes the router drop all its packets without a word, or pass them again. */
+  setCut(isCut: boolean): Promise<unknown>;
+}
+
+export type Star = Awaited<ReturnType<typeof openStar>>;
+
+const ADDS_AT_ONCE = 8;
+const script = (name: string): string => fileURLToPath(new URL(`./${name}.ts`, import.meta.url));
+
+/** @param dataplane the built program of the hub. */
+export async function openStar(count: number, limitMb: number, dataplane = BUILT) {
+  // An even number of processes, so that half of the branches can vanish.
+  const processes = 2 * Math.ceil(count / BRANCHES_PER_PROCESS / 2);
+  const sites = Array.from({ length: processes }, (_, at) => `sites${at}`);
+  const world = await makeHosts(["router", "hub", "server", ...sites]);
+  const group = makeMemoryGroup(world.name("hub"), limitMb);
+  const authority = createAuthority("bench-root", { isLimited: true });
+  const { rootsPath } = authority;
+  // The branches' disks are not measured.
+  const folder = mkdtempSync("/dev/shm/arctic-branches-");
+  const outside = openOwnNamespace();
+  const hubPids = () => pidsOf(namespaceNamed(world.name("hub")), /./);
+
+  const startHub = async (): Promise<string> => {
+    const settings = {
+      ...programEnvironment(),
+      ...{ ARCTIC_DATAPLANE_SOCKET: `${world.folder}/hub.sock`, ARCTIC_LICENSE_ROOTS: rootsPath, API_PORT: "8080" },
+    };
+    const start = (...argv: string[]) =>
+      world.start("hub", "sh", "-c", `echo $$ > ${group.processesFile}; exec "$@"`, "sh", "env", ...argv);
+    const node = [...Object.entries(settings).map((pair) => pair.join("=")), process.execPath];
+    const plane = start(...node.slice(-4), dataplane, "--state-dir", `${world.folder}/hub`, "--workers", "1");
+    const agent = start(`ARCTIC_STATE_DIR=${world.folder}/agent`, ...node, ...programOptions(), MAIN);
+    await plane.waitFor(/dataplane_started/);
+    return JSON.parse(await agent.waitFor(/^.*"agent\.listening".*}$/m)).tls_fingerprint;
+  };
+
+  return {
+    hubPids,
+    startHub,
+    peakMb: group.peakMb,
+    namespaces: new Set([namespaceNamed(world.name("hub"))]),
+    /** Starts everything, and joins the branches to the hub by a rule in each direction. */
+    async start(): Promise<BranchProcess[]> {
+      await wire(world, sites);
+      await world.start("server", ...NODE, script("echo")).waitFor(/listening/);
+      const license = authority.issue({ max_nodes: count + 1 });
+      const { client, hubId } = await bootstrapHub(await startHub(), license);
+      const all = sites.map((site, at) => branchProcess(world, site, at, folder));
+      const started = all.map((one, at) => {
+        const numbers = Array.from({ length: count }, (_, number) => number).filter((n) => n % processes === at);
+        const address = addressOfProcess(at);
+        return one.ask<StartedBranch[]>({ type: "start", numbers, address, folder, rootsPath, license });
+      });
+      await join(client, hubId, (await Promise.all(started)).flat());
+      client.close();
+      return all;
+    },
+    /** As after a power cut: no process ends in order, and the data plane's namespace is lost. */
+    async killHub(): Promise<void> {
+      for (let pids = hubPids(); pids.length > 0; pids = hubPids()) {
+        for (const pid of pids) kill(pid);
+        await sleep(100);
+      }
+    },
+    async destroy(): Promise<void> {
+      // The world ends every process in its namespaces.
+      enterNamespace(outside);
+      await world.destroy();
+      await sleep(1000);
+      authority.remove();
+      rmSync(folder, { recursive: true, force: true });
+      group.remove();
+    },
+  };
+}
+
+function kill(pid: number): void {
+  try {
+    process.kill(pid, "SIGKILL");
+  } catch {
+    // It has ended with its parent.
+  }
+}
+
+/** Also moves this thread to the router, from where it calls the hub's API. */
+async function wire(world: World<string>, sites: readonly string[]): Promise<void> {
+  const cable = async (from: string, to: string, link: string, address: string) => {
+    const gateway = address.replace(/2$/, "1");
+    const near = `ip link add ${to} up type veth peer name ${link} netns ${world.name(to)}`;
+    await world.inside(from, "sh", "-c", `${near} && ip address add ${gateway}/24 dev ${to}`);
+    const far = `ip link set lo up && ip link set ${link} up && ip address add ${address}/24 dev ${link}`;
+    await world.inside(to, "sh", "-c", `${far} && ip route add default via ${gateway}`);
+  };
+  await world.inside("router", "sysctl", "-qw", "net.ipv4.ip_forward=1");
+  await cable("router", "hub", "wan0", HUB.address);
+  await cable("hub", "server", "eth0", HUB.server);
+  for (const [at, site] of sites.entries()) await cable("router", site, "wan0", addressOfProcess(at));
+  enterNamespace(openSync(`/run/netns/${world.name("router")}`, "r"));
+}
+
+async function bootstrapHub(fingerprint: string, license: License): Promise<{ client: Client; hubId: PeerId }> {
+  const address = `${HUB.address}:8080`;
+  const trust = { type: "fingerprints", sha256: [fingerprint] } as const;
+  const options = { endpoints: [`https://${address}`], trust, timeoutMs: 120_000 };
+  const stranger = createClient(options);
+  const made = await stranger.bootstrap({ license, name: "hub", addresses: [address] });
+  stranger.close();
+  const auth = { type: "credentials", clientId: made.client_id, clientSecret: made.client_secret } as const;
+  return { client: createClient({ ...options, auth }), hubId: made.peer_id };
+}
+
+async function join(client: Client, hubId: PeerId, branches: readonly StartedBranch[]): Promise<void> {
+  const forEach = (step: (branch: StartedBranch) => Promise<unknown>) => {
+    const waiting = [...branches];
+    const lane = async () => {
+      for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) await withRetries(next, step);
+    };
+    return Promise.all(Array.from({ length: ADDS_AT_ONCE }, lane));
+  };
+  await forEach(({ address }) => client.addPeer({ address }));
+  await client.putNetwork("hub", { cidr: HUB.lan, peer_ids: [hubId] });
+  await forEach(({ number, peerId }) =>
+    client.putNetwork(`branch${number}`, { cidr: `${lanOf(number)}.0/24`, peer_ids: [peerId], groups: ["branches"] }),
+  );
+  await client.putRule("in", { from: ["branches"], to: ["hub"] });
+  await client.putRule("out", { from: ["hub"], to: ["branches"], ports: ["tcp/22"] });
+}
+
+/** A branch may answer late, because it shares its process. */
+async function withRetries(branch: StartedBranch, step: (branch: StartedBranch) => Promise<unknown>): Promise<void> {
+  for (let left = 20; ; left -= 1) {
+    try {
+      return void (await step(branch));
+    } catch (error) {
+      if (error instanceof ApiError && error.code === "ALREADY_EXISTS") return;
+      if (left === 0) throw error;
+      await sleep(500);
+    }
+  }
+}
+
+function branchProcess(world: World<string>, site: string, at: number, folder: string): BranchProcess {
+  const child: Child = world.start(site, "env", `TMPDIR=${folder}`, ...NODE, script("branches"));
+  const answers = createInterface({ input: child.process.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+  return {
+    ask: async (command) => {
+      child.process.stdin?.write(`${JSON.stringify(command)}\n`);
+      const { value, done } = await answers.next();
+      if (done === true) throw new Error(`the branches of ${site} have ended:\n${child.output().slice(-2000)}`);
+      return JSON.parse(value);
+    },
+    setCut: (isCut) => {
+      const rule = (side: string) => `ip rule ${isCut ? "add" : "delete"} ${side} ${addressOfProcess(at)} blackhole`;
+      return world.inside("router", "sh", "-c", `${rule("from")} && ${rule("to")}`);
+    },
+  };
+}
