@@ -42,10 +42,10 @@ module.exports = {
     },
     {
       name: "core-depends-on-little",
-      comment: "Core may use noble and stablelib, nothing else.",
+      comment: "Core may use noble, stablelib and ulid, nothing else.",
       severity: "error",
       from: { path: "^packages/core/src" },
-      to: { path: "node_modules/(?!@noble/|@stablelib/)" },
+      to: { path: "node_modules/(?!@noble/|@stablelib/|ulid/)" },
     },
     {
       name: "noble-only-in-crypto",

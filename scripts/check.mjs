@@ -4,7 +4,12 @@ import { folderCycles, oversizedFolders } from "./support/folder-checks.mjs";
 import { packageNames } from "./support/packages.mjs";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
 import { main, step } from "./support/progress.mjs";
-import { oversizedSources, pathsOfThisMachine, resolvedAddresses } from "./support/repository-checks.mjs";
+import {
+  oversizedSources,
+  pathsOfThisMachine,
+  resolvedAddresses,
+  unusedRequiredPackages,
+} from "./support/repository-checks.mjs";
 import { capture, pathOfPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -53,6 +58,7 @@ function checks() {
     { message: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
     { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
     { message: "no address in the lock file", find: resolvedAddresses },
+    { message: "the eight required packages are in use", find: unusedRequiredPackages },
     { message: "no source file over 400 lines", find: oversizedSources },
     { message: "no folder with over 15 files of code", find: oversizedFolders },
     { message: "no cycle between folders", find: folderCycles },

@@ -74,3 +74,27 @@ export async function oversizedSources() {
   }
   return found.length === 0 ? undefined : `split these, one subject per file:\n${found.join("\n")}`;
 }
+
+/** The packages that the project's owner chose, each with the files that must import it. */
+const REQUIRED_PACKAGES = {
+  "@noble/ed25519": "packages/core/src",
+  "@noble/hashes": "packages/core/src",
+  ulid: "packages/core/src",
+  ws: "packages/agent/src",
+  zod: "packages/agent/src",
+  "@oclif/core": "packages/cli/src",
+  tsup: "packages/*/tsup.config.ts",
+  vitest: "packages/*/test/*",
+};
+
+/** Finds required packages that no code imports. An import of types alone does not count. knip checks that imports are declared. */
+export async function unusedRequiredPackages() {
+  const unused = [];
+  for (const [name, files] of Object.entries(REQUIRED_PACKAGES)) {
+    const listed = await capture("git", ["-c", `safe.directory=${root}`, "ls-files", "-z", "--", files]);
+    const valueImport = new RegExp(`^import (?!type )[^;]*? from "${escaped(name)}["/]`, "m");
+    if (!listed.output.split("\0").some((path) => valueImport.test(textOf(path))))
+      unused.push(`${name}: no file in ${files} imports it`);
+  }
+  return unused.length === 0 ? undefined : `do not replace these packages:\n${unused.join("\n")}`;
+}

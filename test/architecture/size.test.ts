@@ -30,8 +30,8 @@ describe("in a browser", () => {
     const { bytes } = await bundled("core/src/index");
     expect(bytes).toBeLessThanOrEqual(50_000);
   });
-  it("a team is at most 60 kB, with core and its channel", async () => {
+  it("a team is at most 66 kB, with core and its channel", async () => {
     const { bytes } = await bundled("team/src/browser");
-    expect(bytes).toBeLessThanOrEqual(60_000);
+    expect(bytes).toBeLessThanOrEqual(66_000);
   });
 });

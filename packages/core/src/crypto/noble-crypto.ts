@@ -2,6 +2,7 @@
 export { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 
 import { etc, getPublicKey, hashes, Point, sign } from "@noble/ed25519";
+import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 as nobleSha256, sha512 } from "@noble/hashes/sha2.js";
 import { concatBytes, equalBytes } from "../encoding/framing.ts";
 import type { Crypto } from "./crypto.ts";
@@ -25,10 +26,9 @@ export function sha256(bytes: Uint8Array): Uint8Array {
   return nobleSha256(bytes);
 }
 
-/** HMAC with SHA-256 (RFC 2104), 32 bytes, for a key of at most 64 bytes. The library's general form would add 0.6 kB to a web page. */
+/** HMAC with SHA-256 (RFC 2104), 32 bytes. */
 export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Uint8Array {
-  const padded = (pad: number) => Uint8Array.from({ length: 64 }, (_, at) => (key[at] ?? 0) ^ pad);
-  return sha256(concatBytes(padded(0x5c), sha256(concatBytes(padded(0x36), bytes))));
+  return hmac(nobleSha256, key, bytes);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { decodeTime, encodeTime } from "ulid";
 import type { Millis } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 
@@ -34,8 +35,6 @@ interface IdByPrefix {
 }
 export type IdPrefix = keyof IdByPrefix;
 
-/** Crockford's base 32. A ULID has 48 bits of time in 10 digits, and 80 other bits in 16. */
-const DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const ULID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
 /** True for the canonical form only: prefix, `_`, upper-case ULID whose first character is 0 to 7. */
@@ -95,24 +94,17 @@ export function ulidOf(id: string): string {
   return id.slice(-26);
 }
 
-/** The instant in the id's time part. Throws a RangeError if the id does not end in a ULID. */
+/** The instant in the id's time part. */
 export function mintedAt(id: string): Millis {
-  const ulid = ulidOf(id).toUpperCase();
-  if (!ULID.test(ulid)) throw new RangeError(`${id} is not an id`);
-  return [...ulid.slice(0, 10)].reduce((at, digit) => at * 32 + DIGITS.indexOf(digit), 0);
+  return decodeTime(ulidOf(id));
 }
 
 function ulidFrom(at: Millis, random: Uint8Array): string {
-  if (!(at >= 0 && at < 2 ** 48)) throw new RangeError(`an id cannot have the time ${at}`);
-  return base32(BigInt(Math.floor(at)), 10) + base32From80Bits(random);
+  return encodeTime(Math.floor(at)) + base32From80Bits(random);
 }
 
+/** 16 characters of base 32, the random part of a ULID. The library encodes up to 48 bits at once, so each half is 8 characters. */
 function base32From80Bits(bytes: Uint8Array): string {
-  const value = bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-  return base32(value, 16);
-}
-
-function base32(value: bigint, length: number): string {
-  const digits = [...value.toString(32).padStart(length, "0")];
-  return digits.map((digit) => DIGITS[Number.parseInt(digit, 32)]).join("");
+  const halfAt = (from: number) => bytes.subarray(from, from + 5).reduce((value, byte) => value * 256 + byte, 0);
+  return encodeTime(halfAt(0), 8) + encodeTime(halfAt(5), 8);
 }

@@ -13,6 +13,7 @@ const LIBRARIES = [
   "@noble/hashes",
   "@stablelib/chacha20poly1305",
   "@standard-schema/spec",
+  "ulid",
   "ws",
   "zod",
 ];

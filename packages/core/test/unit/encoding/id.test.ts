@@ -24,8 +24,8 @@ describe("ids", () => {
     const ones = { randomBytes: (length: number) => new Uint8Array(length).fill(255) };
     expect(createId("svc", ones, 0)).toBe("svc_0000000000ZZZZZZZZZZZZZZZZ");
     expect(createId("svc", ones, 2 ** 48 - 1)).toBe("svc_7ZZZZZZZZZZZZZZZZZZZZZZZZZ");
-    for (const at of [-1, 2 ** 48, Number.NaN]) expect(() => createId("svc", ones, at)).toThrow(/cannot have the time/);
-    for (const id of ["", "svc_8ZZZZZZZZZZZZZZZZZZZZZZZZZ"]) expect(() => mintedAt(id)).toThrow(/is not an id/);
+    for (const at of [-1, 2 ** 48, Number.NaN]) expect(() => createId("svc", ones, at)).toThrow(/time/i);
+    for (const id of ["", "svc_8ZZZZZZZZZZZZZZZZZZZZZZZZZ"]) expect(() => mintedAt(id)).toThrow(/Malformed ULID/);
   });
   it("a peer id commits to its key: a change of either gives another id", () => {
     const [alice, bob] = [identityOf("alice"), identityOf("bob")];
