@@ -1,119 +1,28 @@
 import { describe, expect, test } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import type { Deferral } from "../../../src/pegasus/flows/clock.ts";
-import type { Flow, FlowHandler } from "../../../src/pegasus/flows/flow.ts";
+import type { Deferral } from "../../../../src/pegasus/flows/clock.ts";
+import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import {
   encodeAccept,
   encodeCredit,
   encodeDataHeader,
   encodeFin,
   encodeOpen,
+  encodePool,
   encodeReset,
   FrameDecoder,
-  type OpenRequest,
   ProtocolError,
-} from "../../../src/pegasus/flows/frame.ts";
-import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { MAX_FLOWS, Mux } from "../../../src/pegasus/flows/mux.ts";
-import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../src/pegasus/flows/scheduler.ts";
-import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES } from "../../../src/pegasus/flows/window.ts";
+} from "../../../../src/pegasus/flows/frame.ts";
+import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
+import { MAX_FLOWS, Mux } from "../../../../src/pegasus/flows/mux.ts";
+import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../../src/pegasus/flows/scheduler.ts";
+import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES } from "../../../../src/pegasus/flows/window.ts";
+import { createPair, filled, PATH, record, request } from "./pair.ts";
 
-const loopback = parseAddress("10.0.0.1");
-if (loopback === undefined) throw new Error("no address");
-const endpoint = { address: loopback, port: 1 };
-const request: OpenRequest = {
-  serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV",
-  source: endpoint,
-  destination: endpoint,
-  transparent: false,
-  byInterface: false,
-};
+const VERSIONS = [4, 2] as const;
 
-/** Records the events of a flow in order. `consume`: pass on received bytes at once. */
-function record(flow: Flow, consume: boolean) {
-  const told: string[] = [];
-  const bytes: Buffer[] = [];
-  const handler: FlowHandler = {
-    accepted: () => void told.push("accepted"),
-    data: (piece) => {
-      bytes.push(Buffer.from(piece));
-      if (consume) flow.consume(piece.length);
-    },
-    ended: () => void told.push("ended"),
-    reset: (code) => void told.push(`reset ${code}`),
-    writable: () => void told.push("writable"),
-  };
-  flow.attach(handler);
-  return { flow, told, received: () => Buffer.concat(bytes) };
-}
-
-const PATH = { nowMs: () => 0, roundTripMs: () => 100 };
-
-/** Two muxes, and channels that carry one write at a time when `run` is called. */
-function createPair(options: { consume?: boolean; channels?: number } = {}) {
-  const { consume = true, channels = 1 } = options;
-  const tasks: (() => void)[] = [];
-  const writes: { to: "dialler" | "dialled"; channel: number; bytes: Buffer }[] = [];
-  const atExit: ReturnType<typeof record>[] = [];
-  const common = {
-    ...PATH,
-    memory: new MemoryBudget(256 * 1024 * 1024),
-    defer: (task: () => void) => void tasks.push(task),
-    onStuck: () => {},
-  };
-  const dialler = new Mux(common);
-  const dialled = new Mux({ ...common, onOpen: (flow) => atExit.push(record(flow, consume)) });
-  const join = (from: Mux, to: "dialler" | "dialled", at: number): void => {
-    const decoder = new FrameDecoder();
-    let isReady = true;
-    const channel: MuxChannel = {
-      role: at === 0 ? "first" : "bulk",
-      isUp: true,
-      writeBytes: 256 * 1024,
-      get isReady() {
-        return isReady;
-      },
-      write: (pieces, bytes) => {
-        isReady = false;
-        const whole = Buffer.concat(pieces);
-        expect(whole.length).toBe(bytes);
-        writes.push({ to, channel: at, bytes: whole });
-        tasks.push(() => {
-          decoder.push(whole, (frame) => (to === "dialled" ? dialled : dialler).receive(frame));
-          isReady = true;
-          from.resume(channel);
-        });
-      },
-    };
-    from.add(channel);
-  };
-  for (let at = 0; at < channels; at++) {
-    join(dialler, "dialled", at);
-    join(dialled, "dialler", at);
-  }
-  /** @param nextOf chooses the next of the waiting tasks. Default: the first. */
-  const run = (nextOf: (count: number) => number = () => 0) => {
-    while (tasks.length > 0) tasks.splice(nextOf(tasks.length), 1)[0]?.();
-  };
-  const open = () => {
-    const entry = record(dialler.open(request), consume);
-    run();
-    const exit = atExit.at(-1);
-    if (exit === undefined) throw new Error("no flow came out");
-    return { entry, exit };
-  };
-  return { dialler, dialled, run, open, writes };
-}
-
-function filled(length: number, start = 0): Buffer {
-  const bytes = Buffer.allocUnsafe(length);
-  for (let at = 0; at < length; at++) bytes[at] = start + at * 7;
-  return bytes;
-}
-
-describe("a mux", () => {
+describe.each(VERSIONS)("a mux of version %i", (version) => {
   test("carries bytes in both directions, ends each separately and then forgets the flow", () => {
-    const { dialler, dialled, open, run } = createPair();
+    const { dialler, dialled, open, run } = createPair({ version });
     const { entry, exit } = open();
     expect(exit.flow.request).toEqual(request);
     exit.flow.accept();
@@ -135,7 +44,7 @@ describe("a mux", () => {
   });
 
   test("sends data after the OPEN without waiting for the ACCEPT", () => {
-    const { dialler, run, writes } = createPair();
+    const { dialler, run, writes } = createPair({ version });
     const before = writes.length;
     const flow = dialler.open(request);
     record(flow, true);
@@ -145,7 +54,7 @@ describe("a mux", () => {
   });
 
   test("sends as much as the window allows and then waits for credit", () => {
-    const { open, run } = createPair({ consume: false });
+    const { open, run } = createPair({ version, consume: false });
     const { entry, exit } = open();
     expect(entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES * 2))).toBe(false);
     run();
@@ -157,7 +66,7 @@ describe("a mux", () => {
   });
 
   test("continues a flow while the reader of another one is stalled", () => {
-    const { open, run } = createPair({ consume: false });
+    const { open, run } = createPair({ version, consume: false });
     const stalled = open();
     stalled.entry.flow.write(Buffer.alloc(10 * INITIAL_WINDOW_BYTES));
     run();
@@ -173,7 +82,7 @@ describe("a mux", () => {
   });
 
   test("sends a small flow between the frames of a bulk flow", () => {
-    const { open, run, writes } = createPair();
+    const { open, run, writes } = createPair({ version });
     const bulk = open();
     const small = open();
     bulk.entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES));
@@ -186,7 +95,7 @@ describe("a mux", () => {
   });
 
   test("delivers a reset with its reason, and both sides forget the flow", () => {
-    const { dialler, dialled, open, run } = createPair();
+    const { dialler, dialled, open, run } = createPair({ version });
     const { entry, exit } = open();
     entry.flow.write(filled(1000));
     exit.flow.reset("connect_refused");
@@ -201,7 +110,7 @@ describe("a mux", () => {
     for (const ofEntry of actions) {
       for (const ofExit of actions) {
         for (const then of actions) {
-          const { dialler, dialled, open, run } = createPair();
+          const { dialler, dialled, open, run } = createPair({ version });
           const { entry, exit } = open();
           const act = (flow: Flow, action: (typeof actions)[number]) => {
             if (action === "write") flow.write(filled(200_000));
@@ -226,7 +135,7 @@ describe("a mux", () => {
   });
 
   test("resets its flows when it is closed", () => {
-    const { dialler, open, run } = createPair();
+    const { dialler, open, run } = createPair({ version });
     const { entry } = open();
     dialler.close();
     run();
@@ -234,26 +143,26 @@ describe("a mux", () => {
   });
 
   test("refuses flows above the limit", () => {
-    const { dialler, open, run } = createPair();
+    const { dialler, run } = createPair({ version });
     for (let at = 0; at < MAX_FLOWS; at++) record(dialler.open(request), true);
     run();
     const last = record(dialler.open(request), true);
     run();
     expect(last.told).toEqual(["reset overloaded"]);
-    expect(open).toBeDefined();
   }, 30_000);
+});
 
-  test("resets the flow with the most unread data if too much from a peer of version 2 waits for readers", () => {
-    const { open, run } = createPair({ consume: false });
-    const flows = Array.from({ length: 700 }, () => open());
-    for (const { entry } of flows) entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES));
-    run();
-    const isReset = ({ entry, exit }: (typeof flows)[number]) =>
-      entry.told.includes("reset overloaded") && exit.told.includes("reset overloaded");
-    const given = flows.filter(isReset).length;
-    expect(given).toBeGreaterThanOrEqual(700 - 512);
-    expect(given).toBeLessThan(250);
-  });
+test("a mux resets the flow with the most unread data if too much from a peer of version 2 waits for readers", () => {
+  const { open, run } = createPair({ version: 2, consume: false });
+  const piece = Buffer.alloc(INITIAL_WINDOW_BYTES);
+  const flows = Array.from({ length: 700 }, () => open());
+  for (const { entry } of flows) entry.flow.write(piece);
+  run();
+  const isReset = ({ entry, exit }: (typeof flows)[number]) =>
+    entry.told.includes("reset overloaded") && exit.told.includes("reset overloaded");
+  const given = flows.filter(isReset).length;
+  expect(given).toBeGreaterThanOrEqual(700 - 512);
+  expect(given).toBeLessThan(250);
 });
 
 test("flows that wait for a link read little when the worker is short of memory, and none is reset", () => {
@@ -267,7 +176,7 @@ test("flows that wait for a link read little when the worker is short of memory,
 });
 
 /** One side of a session. Its channel accepts every write, and the test runs the deferred tasks. */
-function createEnd(role: "dialler" | "dialled") {
+async function createEnd(role: "dialler" | "dialled", version: 2 | 4) {
   const deferred: { until: Deferral; task: () => void }[] = [];
   const writes: Buffer[] = [];
   const opened: Flow[] = [];
@@ -298,6 +207,11 @@ function createEnd(role: "dialler" | "dialled") {
     await Promise.resolve();
     return Buffer.concat(writes.slice(before));
   };
+  if (version > 2) {
+    mux.usePool();
+    receiverOf(mux)(encodePool({ bytes: INITIAL_WINDOW_BYTES, startWindow: INITIAL_WINDOW_BYTES }));
+    await runUntil("turn");
+  }
   const untils = () => deferred.map(({ until }) => until);
   return { mux, opened, runUntil, untils, receive: receiverOf(mux) };
 }
@@ -307,21 +221,27 @@ function receiverOf(mux: Mux) {
   return (bytes: Buffer) => decoder.push(bytes, (frame) => mux.receive(frame));
 }
 
+const WINDOWS = { fromOpener: INITIAL_WINDOW_BYTES, toOpener: INITIAL_WINDOW_BYTES };
+/** Encodes the frame that opens a flow: START, or OPEN in version 2. */
+const openingOf = (version: 2 | 4) => (id: number) => encodeOpen(id, request, version === 2 ? undefined : WINDOWS);
+
 const dataOf = (flowId: number, text: string) =>
   Buffer.concat([encodeDataHeader(flowId, 0, text.length), Buffer.from(text)]);
 
-describe("a mux sends", () => {
+describe.each(VERSIONS)("a mux of version %i sends", (version) => {
+  const opening = openingOf(version);
+
   test("an OPEN a turn later, together with the client's first data", async () => {
-    const { mux, runUntil, untils } = createEnd("dialler");
+    const { mux, runUntil, untils } = await createEnd("dialler", version);
     const flow = mux.open(request);
     expect(untils()).toEqual(["next_turn"]);
     flow.write(Buffer.from("hello"));
-    expect(await runUntil("next_turn")).toEqual(Buffer.concat([encodeOpen(1, request), dataOf(1, "hello")]));
+    expect(await runUntil("next_turn")).toEqual(Buffer.concat([opening(1), dataOf(1, "hello")]));
     expect(untils()).toEqual([]);
   });
 
   test("the bytes of several flows in one write at the end of the turn", async () => {
-    const { mux, runUntil, untils } = createEnd("dialler");
+    const { mux, runUntil, untils } = await createEnd("dialler", version);
     const [one, other] = [mux.open(request), mux.open(request)];
     await runUntil("next_turn");
     one.write(Buffer.from("one"));
@@ -331,8 +251,8 @@ describe("a mux sends", () => {
   });
 
   test("an ACCEPT together with the data that follows it", async () => {
-    const { receive, opened, runUntil } = createEnd("dialled");
-    receive(encodeOpen(1, request));
+    const { receive, opened, runUntil } = await createEnd("dialled", version);
+    receive(opening(1));
     opened[0]?.accept();
     opened[0]?.write(Buffer.from("pong"));
     expect(await runUntil("turn")).toEqual(Buffer.concat([encodeAccept(1), dataOf(1, "pong")]));
@@ -340,16 +260,16 @@ describe("a mux sends", () => {
   });
 
   test("an ACCEPT alone if no data follows for a few milliseconds", async () => {
-    const { receive, opened, runUntil, untils } = createEnd("dialled");
-    receive(encodeOpen(1, request));
+    const { receive, opened, runUntil, untils } = await createEnd("dialled", version);
+    receive(opening(1));
     opened[0]?.accept();
     expect(untils()).toEqual(["delayed"]);
     expect(await runUntil("delayed")).toEqual(encodeAccept(1));
   });
 
   test("a refusal by the destination at once, and a cancellation by the client later", async () => {
-    const { receive, opened, runUntil } = createEnd("dialled");
-    receive(Buffer.concat([encodeOpen(1, request), encodeOpen(2, request)]));
+    const { receive, opened, runUntil } = await createEnd("dialled", version);
+    receive(Buffer.concat([opening(1), opening(2)]));
     opened[0]?.reset("cancelled");
     expect(await runUntil("delayed")).toEqual(encodeReset(1, "cancelled"));
     opened[1]?.reset("connect_refused");
@@ -357,23 +277,27 @@ describe("a mux sends", () => {
   });
 });
 
-describe("a mux refuses", () => {
-  const opened = encodeOpen(1, request);
+describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
+  const opening = openingOf(version);
+  const opened = opening(1);
   const data = (flowId: number, offset: number, length: number) =>
     Buffer.concat([encodeDataHeader(flowId, offset, length), Buffer.alloc(length)]);
   const beyond = Array.from({ length: 5 }, (_, at) => data(1, at * 64 * 1024, 64 * 1024));
-  const muxThat = (onOpen?: (flow: Flow) => void, onStuck = () => {}) =>
-    new Mux({
+  const muxThat = (onOpen?: (flow: Flow) => void, onStuck = () => {}) => {
+    const mux = new Mux({
       ...PATH,
       memory: new MemoryBudget(),
       defer: () => {},
       onStuck,
       ...(onOpen === undefined ? {} : { onOpen }),
     });
+    if (version > 2) mux.usePool();
+    return mux;
+  };
 
   test.each<[string, Buffer[]]>([
     ["a flow opened twice", [opened, opened]],
-    ["a flow opened out of order", [encodeOpen(2, request), opened]],
+    ["a flow opened out of order", [opening(2), opened]],
     ["data of a flow that was not opened", [data(1, 0, 1)]],
     ["credit for a flow that was not opened", [encodeCredit(1, 1)]],
     ["a reset of a flow that was not opened", [encodeReset(1, "cancelled")]],
@@ -410,7 +334,7 @@ describe("a mux refuses", () => {
       ),
     );
     for (let id = 1; id <= MAX_CONTROL_FRAMES + 1; id++) {
-      receive(encodeOpen(id, request));
+      receive(opening(id));
       receive(encodeReset(id, "cancelled"));
     }
     expect(stuck).toBeGreaterThan(0);
@@ -422,10 +346,10 @@ describe("a mux refuses", () => {
   });
 });
 
-describe("several channels", () => {
+describe.each(VERSIONS)("several channels of version %i", (version) => {
   test("pause their flows if one stalls, before so much waits that a flow is reset", () => {
-    const { open, run, dialled } = createPair({ channels: 2 });
-    const flows = Array.from({ length: 4 }, open);
+    const { open, run, dialled } = createPair({ version, channels: 2 });
+    const flows = Array.from({ length: 4 }, () => open());
     // The first frame of each flow never arrives.
     const receive = dialled.receive.bind(dialled);
     dialled.receive = (frame) => (frame.type === "data" && frame.offset === 0 ? undefined : receive(frame));
@@ -443,7 +367,7 @@ describe("several channels", () => {
       seed = (seed * 1103515245 + 12345) % 2 ** 31;
       return seed % count;
     };
-    const { open, run, writes } = createPair({ channels: 3 });
+    const { open, run, writes } = createPair({ version, channels: 3 });
     const { entry, exit } = open();
     exit.flow.accept();
     run();
@@ -461,7 +385,7 @@ describe("several channels", () => {
   });
 
   test("keep the first one for small flows", () => {
-    const { open, run, writes } = createPair({ channels: 2 });
+    const { open, run, writes } = createPair({ version, channels: 2 });
     const [bulk, small] = [open(), open()];
     bulk.exit.flow.accept();
     for (let turn = 0; turn < 10; turn++) {
