@@ -27,7 +27,7 @@ describe("docs/protocol.md", () => {
   });
 
   it("names core's timings", () => {
-    const table = document.slice(document.indexOf("## 15. ")).matchAll(/^\| ([^|]+?) *\| ([^|]+?) *\|$/gm);
+    const table = document.slice(document.indexOf("## 16. ")).matchAll(/^\| ([^|]+?) *\| ([^|]+?) *\|$/gm);
     const listed = [...table].map(([, what, value]) => [what, value]);
     expect(listed.slice(2)).toEqual(timingRows());
   });

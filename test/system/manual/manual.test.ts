@@ -8,8 +8,20 @@ import { makeSites, type Sites } from "./sites.ts";
 /** To write the output into the pages: `ARCTIC_RECORD=1 npm test -- test/system/manual` */
 const isRecording = process.env.ARCTIC_RECORD !== undefined;
 
-/** Each page continues with the cluster that the one before it has left. */
-const LATER_PAGES = ["troubleshooting", "services", "compose", "licenses", "operators", "hosts"];
+/**
+ * Each page continues with the cluster that the one before it has left. The commands of every page must succeed. With "output", they
+ * must also print what the page shows.
+ */
+const PAGES: readonly (readonly [name: string, checked: "output" | "exit codes"])[] = [
+  ["connect-two-sites", "output"],
+  ["troubleshooting", "exit codes"],
+  ["access", "output"],
+  ["compose", "exit codes"],
+  ["services", "exit codes"],
+  ["licenses", "exit codes"],
+  ["operators", "exit codes"],
+  ["hosts", "exit codes"],
+];
 
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {
   let sites: Sites;
@@ -18,26 +30,18 @@ describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () 
   });
   afterAll(() => sites?.destroy());
 
-  async function follow(name: string): Promise<{ readonly written: string; readonly seen: string }> {
+  test.each(PAGES)("the commands of %s.md run as written: %s", async (name, checked) => {
     const path = new URL(`../../../docs/${name}.md`, import.meta.url);
     const page = readFileSync(path, "utf8");
     const seen = await followPage(sites, page);
+    expect(seen).toContain("```console");
     if (isRecording) writeFileSync(path, seen);
-    return { written: isRecording ? seen : page, seen };
-  }
-
-  test("the commands of the first page connect two sites, and print what it shows", async () => {
-    const { written, seen } = await follow("connect-two-sites");
-    expect(wordsOf(seen)).toBe(wordsOf(written));
+    else if (checked === "output") expect(wordsOf(seen)).toBe(wordsOf(page));
   });
 
   test("the README's example has the same commands", () => {
     const commandsOf = (path: string): string[] =>
       readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8").match(/^site-. # arctic .+$/gm) ?? [];
     expect(commandsOf("README.md")).toEqual(commandsOf("docs/connect-two-sites.md").slice(0, 5));
-  });
-
-  test.each(LATER_PAGES)("the commands of %s.md succeed", async (name) => {
-    expect((await follow(name)).seen).toContain("```console");
   });
 });
