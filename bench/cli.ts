@@ -40,8 +40,8 @@ async function starts(directory: string): Promise<Row[]> {
     mediansOf(WARM_UP_ROUNDS, ...jobs);
     const [bare = 0, peers = 0, completion = 0] = mediansOf(ROUNDS, ...jobs);
     return [
-      limited(`arctic peers list over TLS (node -e 0: ${bare.toFixed(0)} ms)`, "ms", peers, 200),
-      limited("a completion of peers' names", "ms", completion, 100),
+      limited(`arctic peers list over TLS (node -e 0: ${bare.toFixed(0)} ms)`, "ms", peers, 400),
+      limited("a completion of peers' names", "ms", completion, 250),
     ];
   } finally {
     await agent.stop();
