@@ -1,13 +1,12 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
+import { makeHosts, missingForWorld, type World } from "../../../dataplane/test/system/support/world.ts";
 import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "../../src/api/client/index.ts";
 import { until } from "../helpers/agents.ts";
 import { type Authority, createAuthority } from "../helpers/authority.ts";
@@ -18,55 +17,44 @@ const path = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 const CALL = path("../helpers/call-agent.ts");
 const SOURCE = "--conditions=arctic-source";
 
-const missing = missingCapability();
-
-/** Why namespaces cannot be made here. */
-function missingCapability(): string | undefined {
-  if (process.getuid?.() !== 0) return "namespaces need root";
-  for (const tool of ["ip", "nft"]) if (spawnSync(tool, ["-V"]).error !== undefined) return `${tool} is not installed`;
-  const probe = `arctic-probe-${randomBytes(3).toString("hex")}`;
-  const made = spawnSync("ip", ["netns", "add", probe]);
-  if (made.status !== 0) return `network namespaces cannot be made: ${made.stderr}`;
-  spawnSync("ip", ["netns", "delete", probe]);
-  return undefined;
-}
+type Place = "a" | "b" | "lan";
 
 interface Host {
+  readonly place: Place;
+  /** Of its namespace. */
   readonly name: string;
   readonly address: string;
   readonly stateDir: string;
-  readonly children: ChildProcess[];
   /** Calls the agent from inside the namespace. */
   caller: ChildProcess | undefined;
   fingerprint: string;
   log: string;
 }
 
-describeUnlessMissing(missing, "two agents with their data planes", () => {
-  const suffix = randomBytes(3).toString("hex");
+describeUnlessMissing(await missingForWorld(), "two agents with their data planes", () => {
+  let world: World<Place>;
   const hosts: Host[] = [];
   let authority: Authority;
   let made: [Bootstrapped, Bootstrapped];
   let serviceId: string;
-  const lan = `agtc-${suffix}`;
 
   beforeAll(async () => {
     authority = createAuthority();
-    for (const [index, letter] of ["a", "b"].entries()) {
-      const stateDir = mkdtempSync(join(tmpdir(), "arctic-host-"));
-      mkdirSync(join(stateDir, "agent"), { mode: 0o700 });
+    world = await makeHosts(["a", "b", "lan"]);
+    for (const [index, place] of (["a", "b"] as const).entries()) {
+      const stateDir = join(world.folder, place);
+      mkdirSync(join(stateDir, "agent"), { mode: 0o700, recursive: true });
       hosts.push({
-        name: `agt${letter}-${suffix}`,
+        place,
+        name: world.name(place),
         address: `10.231.7.${index + 1}`,
         stateDir,
-        children: [],
         caller: undefined,
         fingerprint: "",
         log: "",
       });
     }
     const [a, b] = hosts as [Host, Host];
-    for (const host of hosts) ip(`netns add ${host.name}`);
     ip(`link add eth0 netns ${a.name} type veth peer name eth0 netns ${b.name}`);
     for (const host of hosts) {
       ip(`-n ${host.name} link set lo up`);
@@ -82,12 +70,7 @@ describeUnlessMissing(missing, "two agents with their data planes", () => {
   });
 
   afterAll(async () => {
-    for (const host of hosts) {
-      for (const child of [...host.children].reverse()) await ended(child);
-      spawnSync("ip", ["netns", "delete", host.name]);
-      rmSync(host.stateDir, { recursive: true, force: true });
-    }
-    spawnSync("ip", ["netns", "delete", lan]);
+    await world?.destroy();
     authority?.remove();
   });
 
@@ -123,7 +106,7 @@ describeUnlessMissing(missing, "two agents with their data planes", () => {
 
   it("shows the outcome of a connection in the metrics of both hosts", async () => {
     const [a, b] = hosts as [Host, Host];
-    ip(`netns add ${lan}`);
+    const lan = world.name("lan");
     ip(`link add eth1 netns ${a.name} type veth peer name eth0 netns ${lan}`);
     for (const [name, link, address] of [
       [a.name, "eth1", "10.233.0.1"],
@@ -224,19 +207,14 @@ describeUnlessMissing(missing, "two agents with their data planes", () => {
     program: "arctic-agent" | "arctic-dataplane",
     environment: Record<string, string>,
   ): void {
-    // wireguard-go's socket directory is of the mount namespace, so each host gets its own.
-    const setUp = 'mkdir -p /var/run/wireguard && mount -t tmpfs tmpfs /var/run/wireguard && exec "$0" "$@"';
-    const child = spawn(
-      "ip",
-      ["netns", "exec", host.name, "unshare", "-m", "sh", "-c", setUp, process.execPath, ...programArguments(program)],
-      { env: { ...baseEnvironment(), ...environment }, stdio: ["ignore", "pipe", "pipe"] },
-    );
+    const variables = Object.entries({ ...baseEnvironment(), ...environment }).map((pair) => pair.join("="));
+    const argv = ["env", "-i", ...variables, process.execPath, ...programArguments(program)];
+    const child = world.start(host.place, ...argv).process;
     for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (chunk: Buffer) => {
+      stream?.on("data", (chunk: Buffer) => {
         host.log += chunk.toString("utf8").replaceAll(/^/gm, `${program} `);
       });
     }
-    host.children.push(child);
   }
 
   function findFingerprint(host: Host): boolean {
@@ -266,11 +244,9 @@ describeUnlessMissing(missing, "two agents with their data planes", () => {
   }
 
   function startCaller(host: Host): ChildProcess {
-    const caller = spawn("ip", ["netns", "exec", host.name, process.execPath, SOURCE, CALL], {
+    return spawn("ip", ["netns", "exec", host.name, process.execPath, SOURCE, CALL], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
-    host.children.push(caller);
-    return caller;
   }
 });
 
@@ -284,20 +260,4 @@ const matching = (pattern: RegExp) => expect.stringMatching(pattern);
 
 function ip(command: string): void {
   execFileSync("ip", command.split(" "));
-}
-
-/** SIGTERM, and after ten seconds SIGKILL. */
-function ended(child: ChildProcess): Promise<void> {
-  return new Promise((resolve) => {
-    if (child.exitCode !== null || child.signalCode !== null) {
-      resolve();
-      return;
-    }
-    const timer = setTimeout(() => child.kill("SIGKILL"), 10_000);
-    child.once("exit", () => {
-      clearTimeout(timer);
-      resolve();
-    });
-    child.kill("SIGTERM");
-  });
 }

@@ -20,7 +20,7 @@ import {
   type World,
 } from "./pegasus/world.ts";
 
-const missing = missingCapability();
+const missing = await missingCapability();
 
 const PEER_A = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
 const PEER_B = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAB";
@@ -105,7 +105,7 @@ for (const workers of [1, 2])
 
       beforeAll(async () => {
         folder = mkdtempSync(path.join(tmpdir(), "pegasus-system-"));
-        world = createWorld();
+        world = await createWorld();
         a = await startRemotePegasus(world, "a", { stateDir: path.join(folder, "a"), workers });
         b = await startRemotePegasus(world, "b", { stateDir: path.join(folder, "b"), workers });
         const orphaned = await startRemotePegasus(world, "client", {
@@ -272,7 +272,7 @@ for (const workers of [1, 2])
         for (const key of keys) await client("hold", { key, host: ADDRESSES.server[4], port: 9000 });
         await client("hold", { key: "dropped", host: "10.71.3.200", port: 9000 });
         const nft = (rules: string) => execFileSync("ip", ["netns", "exec", world.namespaces.b, "nft", rules]);
-        nft("table inet cut { chain cut { type filter hook prerouting priority raw; iifname l2 drop; }; }");
+        nft("table inet cut { chain cut { type filter hook prerouting priority raw; iifname wan0 drop; }; }");
         const spoken = Promise.all(keys.map((key) => client("speak", key)));
         const { [TRANSPARENT]: _, ...others } = SERVICES;
         await b.apply(planOf("b", others));

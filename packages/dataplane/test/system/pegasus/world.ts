@@ -1,7 +1,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import type { PegasusCounters, PegasusPlan } from "../../../src/pegasus/contract.ts";
+import { type World as Hosts, makeWorld, missingForWorld } from "../support/world.ts";
 
 /**
  * Four network namespaces in a row, client - A - B - server, with IPv4 and IPv6. Pegasus runs on A and B. The rules are
@@ -29,56 +29,38 @@ export interface World {
 }
 
 /** The reason why these tests cannot run here; undefined if they can. */
-export function missingCapability(): string | undefined {
-  if (process.getuid?.() !== 0) return "needs root";
-  const name = `pgx${randomBytes(3).toString("hex")}`;
+export async function missingCapability(): Promise<string | undefined> {
+  const missing = await missingForWorld();
+  if (missing !== undefined) return missing;
   try {
-    run("ip", "netns", "add", name);
-  } catch {
-    return "needs network namespaces (ip netns add)";
-  }
-  try {
-    nft(name, PROBE_RULES);
+    execFileSync("unshare", ["--net", "nft", PROBE_RULES], { stdio: "ignore", timeout: 60_000 });
     return undefined;
   } catch {
     return "needs nft with tproxy";
-  } finally {
-    run("ip", "netns", "del", name);
   }
 }
 
-export function createWorld(): World {
-  const suffix = randomBytes(3).toString("hex");
-  const namespaces = { client: `pgc${suffix}`, a: `pga${suffix}`, b: `pgb${suffix}`, server: `pgs${suffix}` };
-  const children = new Set<ChildProcess>();
-  const remove = async () => {
-    for (const child of children) child.kill("SIGKILL");
-    await Promise.all([...children].map((child) => exitOf(child)));
-    for (const name of Object.values(namespaces)) {
-      // Workers outlive their parent.
-      tryRun("sh", "-c", 'ip netns pids "$1" | xargs -r kill -KILL', "sh", name);
-      tryRun("ip", "netns", "del", name);
-    }
-  };
+export async function createWorld(): Promise<World> {
+  const hosts = await makeWorld();
   try {
-    build(namespaces);
+    await configure(hosts);
   } catch (error) {
-    void remove();
+    await hosts.destroy();
     throw error;
   }
+  const { name } = hosts;
+  const namespaces = { client: name("client"), a: name("a"), b: name("b"), server: name("server") };
   return {
     namespaces,
     spawn: (place, script, args = []) => {
       const file = fileURLToPath(new URL(script, import.meta.url));
       const node = [process.execPath, "--conditions=arctic-source", "--no-warnings", file, ...args];
-      const child = spawn("ip", ["netns", "exec", namespaces[place], ...node], {
+      return spawn("ip", ["netns", "exec", namespaces[place], ...node], {
         stdio: ["ignore", "inherit", "inherit", "ipc"],
         serialization: "advanced",
       });
-      children.add(child);
-      return child;
     },
-    remove,
+    remove: hosts.destroy,
   };
 }
 
@@ -142,67 +124,20 @@ export function callerOf(child: ChildProcess): (name: string, value?: unknown) =
     });
 }
 
-export function exitOf(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve();
-  return new Promise((resolve) => child.once("exit", () => resolve()));
-}
-
-function build(names: Readonly<Record<Place, string>>): void {
-  for (const name of Object.values(names)) run("ip", "netns", "add", name);
-  const links: readonly (readonly [Place, Place, number])[] = [
-    ["client", "a", 1],
-    ["a", "b", 2],
-    ["b", "server", 3],
-  ];
-  for (const name of Object.values(names)) {
-    inside(name, "sysctl", "-qw", "net.ipv6.conf.all.accept_dad=0", "net.ipv6.conf.default.accept_dad=0");
-    // The data plane sets the second one.
-    inside(name, "sysctl", "-qw", "net.ipv4.tcp_congestion_control=reno", "net.ipv4.tcp_migrate_req=1");
-  }
-  for (const [left, right, net] of links) {
-    run(
-      "ip",
-      "link",
-      "add",
-      `r${net}`,
-      "netns",
-      names[left],
-      "type",
-      "veth",
-      "peer",
-      "name",
-      `l${net}`,
-      "netns",
-      names[right],
-    );
-    address(names[left], `r${net}`, net, left === "client" ? 2 : 1);
-    address(names[right], `l${net}`, net, right === "a" ? 1 : 2);
-  }
-  for (const name of Object.values(names)) run("ip", "-n", name, "link", "set", "lo", "up");
-  for (const name of [names.a, names.b]) {
-    inside(name, "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
-    for (const family of ["-4", "-6"]) {
-      run("ip", family, "-n", name, "rule", "add", "fwmark", "0x1", "lookup", "100", "priority", "100");
-      run("ip", family, "-n", name, "route", "add", "local", "default", "dev", "lo", "table", "100");
-    }
-  }
-  // A has no route to the server's network, so only Pegasus can have carried data that arrives there.
-  for (const [place, via] of [
-    ["client", 1],
-    ["server", 3],
-  ] as const) {
-    run("ip", "-n", names[place], "route", "add", "default", "via", `10.71.${via}.1`);
-    run("ip", "-6", "-n", names[place], "route", "add", "default", "via", `fd71:${via}::1`);
-  }
-  for (const extra of [64, 200]) run("ip", "-n", names.server, "addr", "add", `10.71.3.${extra}/24`, "dev", "l3");
-  nft(names.a, CAPTURE_RULES);
-  nft(names.b, RETURN_RULES);
-}
-
-function address(name: string, device: string, net: number, host: number): void {
-  run("ip", "-n", name, "addr", "add", `10.71.${net}.${host}/24`, "dev", device);
-  run("ip", "-n", name, "addr", "add", `fd71:${net}::${host}/64`, "dev", device, "nodad");
-  run("ip", "-n", name, "link", "set", device, "up");
+/** A has no route to the server's network, so only Pegasus can have carried data that arrives there. */
+async function configure(hosts: Hosts): Promise<void> {
+  const shell = (place: Place, ...lines: string[]) => hosts.inside(place, "sh", "-ec", lines.join("\n"));
+  // The data plane sets the second one.
+  const tcp = "sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_migrate_req=1";
+  const gateway = `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+    for family in -4 -6; do
+      ip $family rule add fwmark 0x1 lookup 100 priority 100
+      ip $family route add local default dev lo table 100
+    done`;
+  await shell("client", tcp);
+  await shell("a", tcp, gateway, `nft '${CAPTURE_RULES}'`);
+  await shell("b", tcp, gateway, `nft '${RETURN_RULES}'`);
+  await shell("server", tcp, "ip addr add 10.71.3.64/24 dev s0", "ip addr add 10.71.3.200/24 dev s0");
 }
 
 const PROBE_RULES = `table inet probe {
@@ -225,10 +160,10 @@ const CAPTURE_RULES = `table inet pegasus {
     type filter hook prerouting priority mangle; policy accept;
     meta mark 0x1 return
     fib daddr type local return
-    iifname "l1" tcp dport 9100 meta nfproto ipv4 tproxy ip to 127.0.0.1:${INTERFACE_CAPTURE_PORT} meta mark set 0x1 accept
-    iifname "l1" meta nfproto ipv4 meta l4proto tcp tproxy ip to 127.0.0.1:${CAPTURE_PORT} meta mark set 0x1 accept
-    iifname "l1" meta nfproto ipv6 meta l4proto tcp tproxy ip6 to [::1]:${CAPTURE_PORT} meta mark set 0x1 accept
-    iifname "l1" meta l4proto tcp reject with tcp reset
+    iifname "lan0" tcp dport 9100 meta nfproto ipv4 tproxy ip to 127.0.0.1:${INTERFACE_CAPTURE_PORT} meta mark set 0x1 accept
+    iifname "lan0" meta nfproto ipv4 meta l4proto tcp tproxy ip to 127.0.0.1:${CAPTURE_PORT} meta mark set 0x1 accept
+    iifname "lan0" meta nfproto ipv6 meta l4proto tcp tproxy ip6 to [::1]:${CAPTURE_PORT} meta mark set 0x1 accept
+    iifname "lan0" meta l4proto tcp reject with tcp reset
   }
 }`;
 
@@ -238,27 +173,3 @@ const RETURN_RULES = `table inet pegasus {
     meta l4proto tcp socket transparent 1 meta mark set 0x1 accept
   }
 }`;
-
-function nft(name: string, rules: string): void {
-  execFileSync("ip", ["netns", "exec", name, "nft", "-f", "-"], {
-    input: rules,
-    stdio: ["pipe", "ignore", "pipe"],
-    timeout: 10_000,
-  });
-}
-
-function inside(name: string, ...argv: string[]): void {
-  run("ip", "netns", "exec", name, ...argv);
-}
-
-function run(command: string, ...args: string[]): void {
-  execFileSync(command, args, { stdio: ["ignore", "ignore", "pipe"], timeout: 10_000 });
-}
-
-function tryRun(command: string, ...args: string[]): void {
-  try {
-    run(command, ...args);
-  } catch {
-    // Already gone.
-  }
-}
