@@ -203,9 +203,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       ["169.254.7.7", "10.71.3.2", PORT],
       ["2001:db8::7", "fd71:3::2", PORT],
     ];
-    for (const [at, [source, destination, port]] of forged.entries()) {
-      await datagram(source, destination, port, `forged-${at}`);
-    }
+    await Promise.all(forged.map((one, at) => datagram(...one, `forged-${at}`)));
     // Packets that were sent later have arrived, so the earlier ones would have, too.
     await datagram("10.71.1.2", "10.71.3.2", PORT, "after-all");
     expect(await arrives("after-all")).toBe(true);
@@ -312,9 +310,8 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect((await answers()).inside).toBeGreaterThan(1);
     // Host b reaches these addresses by other routes. An answer there would reach an uninvolved host.
     for (const source of ["10.71.2.1", "10.71.3.2", "fd71:2::1", "fd71:3::2"]) {
-      for (let at = 0; at < 10; at += 1) {
-        await datagram(source, source.includes(":") ? "fd71:3::1" : "10.71.3.1", PORT, `forged-answer-${at}`);
-      }
+      const host = source.includes(":") ? "fd71:3::1" : "10.71.3.1";
+      await Promise.all(Array.from({ length: 10 }, (_, at) => datagram(source, host, PORT, `forged-answer-${at}`)));
     }
     await datagram("10.71.1.2", "10.71.3.2", PORT, "after-the-answers");
     expect(await arrives("after-the-answers")).toBe(true);

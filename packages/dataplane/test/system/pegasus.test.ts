@@ -7,6 +7,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import type { PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
 import { endWorkers } from "../../src/pegasus/workers/start-pegasus.ts";
+import { hostProgram } from "./pegasus/bundle-host.ts";
 import type { Fetched } from "./pegasus/traffic.ts";
 import {
   ADDRESSES,
@@ -15,6 +16,7 @@ import {
   INTERFACE_CAPTURE_PORT,
   LINK_PORT,
   missingCapability,
+  type Place,
   type RemotePegasus,
   startRemotePegasus,
   type World,
@@ -57,12 +59,15 @@ for (const workers of [1, 2])
     () => {
       let world: World;
       let folder: string;
+      let program: string;
       let a: RemotePegasus;
       let b: RemotePegasus;
       let client: ReturnType<typeof callerOf>;
       /** The workers of a parent that was killed before the first test. */
       let orphans: readonly number[];
 
+      const start = (place: Place, state: string = place) =>
+        startRemotePegasus(world, place, { program, stateDir: path.join(folder, state), workers });
       const planOf = (side: "a" | "b", services: Readonly<Record<string, Changes>>): PegasusPlan => {
         const [peerId, address, tlsFingerprint] =
           side === "a" ? [PEER_B, ADDRESSES.b, b.tlsFingerprint] : [PEER_A, ADDRESSES.a, a.tlsFingerprint];
@@ -105,13 +110,11 @@ for (const workers of [1, 2])
 
       beforeAll(async () => {
         folder = mkdtempSync(path.join(tmpdir(), "pegasus-system-"));
+        program = await hostProgram(folder);
         world = await createWorld();
-        a = await startRemotePegasus(world, "a", { stateDir: path.join(folder, "a"), workers });
-        b = await startRemotePegasus(world, "b", { stateDir: path.join(folder, "b"), workers });
-        const orphaned = await startRemotePegasus(world, "client", {
-          stateDir: path.join(folder, "orphaned"),
-          workers,
-        });
+        a = await start("a");
+        b = await start("b");
+        const orphaned = await start("client", "orphaned");
         orphans = workersOf(orphaned.pid);
         process.kill(orphaned.pid, "SIGKILL");
         client = callerOf(world.spawn("client", "./traffic.ts"));
@@ -305,7 +308,7 @@ for (const workers of [1, 2])
         await b.stop(0);
         await expect(fetch(ADDRESSES.server[4], 9000, 10, 10)).rejects.toThrow("ECONNRESET");
         expect((await countsOf(a, PLAIN)).lastRefusal).toContain(`no link to ${PEER_B}`);
-        b = await startRemotePegasus(world, "b", { stateDir: path.join(folder, "b"), workers });
+        b = await start("b");
         await apply(SERVICES);
         expect(await fetch(ADDRESSES.server[4], 9000, 10, 10)).toMatchObject({ isDownWhole: true });
       });
@@ -319,7 +322,7 @@ for (const workers of [1, 2])
         expect(await client("outcome", "draining")).toBe("closed");
         await stopped;
         expect(workersOf(a.pid)).toEqual([]);
-        a = await startRemotePegasus(world, "a", { stateDir: path.join(folder, "a"), workers });
+        a = await start("a");
       });
 
       test.each(["a", "b"] as const)(
@@ -332,7 +335,7 @@ for (const workers of [1, 2])
           const { pid } = place === "a" ? a : b;
           const former = workersOf(pid);
           process.kill(pid, "SIGKILL");
-          const next = await startRemotePegasus(world, place, { stateDir: path.join(folder, place), workers });
+          const next = await start(place);
           if (place === "a") a = next;
           else b = next;
           await apply(SERVICES);

@@ -23,7 +23,7 @@ export type Place = "client" | "a" | "b" | "server";
 
 export interface World {
   readonly namespaces: Readonly<Record<Place, string>>;
-  /** Runs a script of this folder in the namespace and connects to it over IPC. */
+  /** Runs a script, by its path or its name in this folder, in the namespace and connects to it over IPC. */
   spawn(place: Place, script: string, args?: readonly string[]): ChildProcess;
   remove(): Promise<void>;
 }
@@ -76,9 +76,9 @@ export interface RemotePegasus {
 export async function startRemotePegasus(
   world: World,
   place: Place,
-  options: { stateDir: string; workers: number },
+  options: { program: string; stateDir: string; workers: number },
 ): Promise<RemotePegasus> {
-  const child = world.spawn(place, "./pegasus-host.ts", [options.stateDir, String(options.workers)]);
+  const child = world.spawn(place, options.program, [options.stateDir, String(options.workers)]);
   const call = callerOf(child);
   const { tlsFingerprint } = (await call("start")) as { tlsFingerprint: string };
   return {
