@@ -23,9 +23,12 @@ const computing = { maxWorkers: 2, isolate: false, sequence: { groupOrder: 0 } }
 /** These tests mostly wait for processes, timers and sockets, so more of them run at once than there are cores. */
 const waiting = { maxWorkers: 6, isolate: false, sequence: { groupOrder: 1 } };
 
+/** These seeded searches on virtual time stand among the unit tests of Pegasus. */
+const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
+
 /** These files take a minute or more each. If one of them started last, the other workers would have nothing to do. */
 const LONG =
-  /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard)\.test/;
+  /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts)\.test/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -38,10 +41,10 @@ export default defineConfig({
   test: {
     sequence: { sequencer: LongFirst },
     projects: [
-      project("unit", ["packages/*/test/unit/**/*.test.ts"], computing),
+      project("unit", ["packages/*/test/unit/**/*.test.ts"], { ...computing, exclude: [SIMULATED_LINES] }),
       project("property", ["packages/*/test/property/**/*.test.ts"], computing),
       project("conformance", ["test/conformance/**/*.test.ts"], computing),
-      project("simulation", ["test/simulation/**/*.test.ts"], computing),
+      project("simulation", ["test/simulation/**/*.test.ts", SIMULATED_LINES], computing),
       project("attacks", ["test/attacks/**/*.test.ts", "test/fuzz/**/*.test.ts"], computing),
       project("architecture", ["test/architecture/**/*.test.ts"], computing),
       project("contract", ["test/contracts/**/*.test.ts", "packages/*/test/contract/**/*.test.ts"], waiting),

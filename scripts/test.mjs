@@ -7,9 +7,15 @@ import { main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm test [-- VITEST ARGUMENTS]`: every test; the last line is `N passed, N failed`. */
+/** The projects of `npm run test:fast`. They need no root, and run no long search. */
+const FAST_PROJECTS = ["unit", "architecture"];
+
+/** `npm test [-- VITEST ARGUMENTS]`: every test, or with `--fast` the quick ones; the last line is `N passed, N failed`. */
 await main(async () => {
-  await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
+  const isFast = process.argv[2] === "--fast";
+  const given = process.argv.slice(isFast ? 3 : 2);
+  const args = isFast ? [...FAST_PROJECTS.map((name) => `--project=${name}`), ...given] : given;
+  await setup({ debian: process.getuid?.() === 0 && !isFast ? testPackages : [] });
   const folder = mkdtempSync(join(tmpdir(), "arctic-test-"));
   // The tests write their temporary files below one folder, which is removed afterwards.
   process.env.TMPDIR = folder;
@@ -24,7 +30,7 @@ await main(async () => {
   try {
     const report = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-    const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...process.argv.slice(2)]);
+    const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...args]);
     return conclude(code, read(report));
   } finally {
     await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch((cause) =>
