@@ -90,6 +90,8 @@ export async function startBranchDataplane(number: number, folder: string): Prom
       rotateTunnelKey: unsupported,
       trace: unsupported,
       inspect: unsupported,
+      devices: unsupported,
+      faults: async () => [],
     },
   });
   const endpoint = (address: string, port: number) => ({ address: parseAddress(address) as IpAddress, port });

@@ -52,6 +52,13 @@ export async function testPackage(
     await echoed("TCP", a, b, 60);
     await echoed("UDP", a, b, 60);
   });
+  await checks.check("a service takes the place of the networks and their rule", async () => {
+    await a.run("arctic access delete mesh --yes");
+    for (const network of ["site-a", "site-b"]) await a.run(`arctic networks delete ${network} --yes`);
+    await a.run("arctic services create --target-peer site-b --dest-cidr 192.168.2.0/24");
+    await echoed("TCP", a, b, 60);
+    await echoed("UDP", a, b, 60);
+  });
   const hangUp = await openLongConnection(a, b);
   await checks.check(
     `host a is upgraded to ${basename(current)} and carries traffic with host b's older version`,

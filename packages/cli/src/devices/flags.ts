@@ -9,7 +9,12 @@ import { pickPeer } from "../session/pick.ts";
 /** `--peer` replaces the global flag. */
 export const deviceFlags = (required: boolean) => ({
   peer: Flags.string({ required, helpValue: "PEER", summary: "Name or id of the gateway that it connects to." }),
-  group: Flags.string({ multiple: true, multipleNonGreedy: true, helpValue: "GROUPS", summary: "Its groups, with commas between them. Rules can name a group." }),
+  group: Flags.string({
+    multiple: true,
+    multipleNonGreedy: true,
+    helpValue: "GROUPS",
+    summary: "Its groups, with commas between them. Rules can name a group.",
+  }),
   network: Flags.string({ helpValue: "CIDR", summary: "The IPv4 LAN behind it, if it is a router." }),
   dns: Flags.string({ helpValue: "ADDRESSES", summary: "Its resolvers, with commas between them." }),
   expires: Flags.string({ helpValue: "TIME", summary: "When it is locked out: a time, or a span such as 12h or 30d." }),

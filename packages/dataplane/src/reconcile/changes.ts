@@ -258,9 +258,9 @@ function deleteRoute(route: ObservedRoute): string {
 
 /** Equal for rules with the same line, and much cheaper. */
 function ruleKey(rule: ObservedRule): string {
-  const { family, priority, action, source, destination, inLink, outLink, sport, dport, isIcmp, mark, mask } = rule;
+  const { family, priority, action, source, destination, inLink, outLink, sport, dport, protocol, mark, mask } = rule;
   const marked = mark === undefined || mask === undefined ? "" : `${mark}/${mask}`;
-  return `${family} ${priority} ${action} ${source} ${destination} ${inLink} ${outLink} ${sport} ${dport} ${isIcmp === true} ${marked}`;
+  return `${family} ${priority} ${action} ${source} ${destination} ${inLink} ${outLink} ${sport} ${dport} ${protocol} ${rule.isInVrf === true} ${marked}`;
 }
 
 const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
