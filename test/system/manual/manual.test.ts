@@ -16,6 +16,7 @@ const PAGES: readonly (readonly [name: string, checked: "output" | "exit codes"]
   ["connect-two-sites", "output"],
   ["troubleshooting", "exit codes"],
   ["access", "output"],
+  ["devices", "output"],
   ["compose", "exit codes"],
   ["services", "exit codes"],
   ["licenses", "exit codes"],

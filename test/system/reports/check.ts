@@ -41,6 +41,8 @@ export async function seedFaults(
       shell: (place, script) => shell(sites, place, script),
     } as Tools;
     for (const line of HEALTHY) await tools.arctic(line);
+    // Saves the other peers' fingerprints, which `--url` needs.
+    await tools.arctic("status");
     onResult("a healthy cluster", await wrongReports(tools, { expected: [] }, QUIET_MS));
     for (const fault of faults) {
       await fault.seed(tools);

@@ -12,12 +12,13 @@ export interface OpenTicket extends ListedTicket {
   readonly networks: readonly string[];
 }
 
-/** Says on stderr if the list is not complete. */
+/** The newest first. Says on stderr if the list is not complete. */
 export async function openTickets(client: Client, type: ListedTicket["type"]): Promise<OpenTicket[]> {
   const listed = await unlessUnavailable(client.listTickets());
   if (listed === undefined) say("Open tickets are missing: the answering peer is older than 0.4.");
   for (const id of listed?.partial_at ?? []) say(`Some open tickets are missing. To list them, add --peer ${id}`);
   const tickets = listed?.tickets.filter((ticket) => ticket.type === type) ?? [];
+  tickets.sort((a, b) => b.expires_at.localeCompare(a.expires_at));
   const networks = (tickets.length > 0 && (await unlessUnavailable(client.allNetworks()))) || [];
   return tickets.map((ticket) => ({
     ...ticket,

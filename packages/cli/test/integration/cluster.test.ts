@@ -168,11 +168,13 @@ describe("three real agents on loopback", () => {
     const { peers, diagnoses } = JSON.parse(stdout);
     expect([code, peers]).toEqual([1, 3]);
     for (const peer of ["alpha", "beta", "gamma"])
-      expect(diagnoses).toContainEqual({
-        peer,
-        severity: "warning",
-        text: expect.stringContaining("start arctic-dataplane"),
-      });
+      expect(diagnoses).toContainEqual(
+        expect.objectContaining({
+          peer,
+          severity: "warning",
+          text: expect.stringContaining("start arctic-dataplane"),
+        }),
+      );
   });
 
   test("a bug report has the logs of all peers and no secret, wherever one was written", async () => {

@@ -1,8 +1,9 @@
 import { contains } from "@arctic/core/match";
-import { type Cidr, everything, formatCidr, networkOf } from "../addresses/cidr.ts";
+import { type Cidr, everything, formatCidr, moved, networkOf } from "../addresses/cidr.ts";
 import type { HostFault } from "../contract/inspection.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
+import type { RouteTable } from "../contract/route-table.ts";
 import type { ServiceInterface } from "../planning/desired.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { mayLeadOutward } from "../planning/host-links.ts";
@@ -28,6 +29,8 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   /** The services that do not refuse their traffic. */
   readonly services: readonly PlanService[];
   readonly interfaces: readonly ServiceInterface[];
+  /** The firewall sees the real addresses of these networks. */
+  readonly mapped?: RouteTable["mapped"];
   /** Whether the services' traffic crosses the veth. */
   readonly hasVeth: boolean;
   readonly pegasusPort: number;
@@ -97,9 +100,13 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
       ...{ source, destination, protocol: "tcp", state: "new" },
       ...(isEntry ? { inLink: link, outLink: VETH.host.name } : { inLink: VETH.host.name, outLink: link }),
     }));
+  const here = (cidr: Cidr): Cidr => {
+    const mapping = input.mapped?.find(({ seen }) => contains(seen, cidr));
+    return mapping === undefined ? cidr : moved(cidr, mapping.seen, mapping.real);
+  };
   const byRoutes = rankRoutes([{ serviceId: service.service_id, routes: service.routes }]).map(
     ({ family, source = everything(family), destination = everything(family) }) =>
-      way(source, destination, linksTo(isEntry ? source : destination, input, isEntry)),
+      way(here(source), here(destination), linksTo(here(isEntry ? source : destination), input, isEntry)),
   );
   const own = input.interfaces.find(({ numbered }) => numbered.service.service_id === service.service_id);
   const byInterface = (own?.cidrs ?? []).flatMap((cidr) => {

@@ -1,4 +1,5 @@
 import type { NetworkPlan } from "../contract/plan.ts";
+import { RouteTable } from "../contract/route-table.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";
 import { withDeviceRoutes } from "../gateway/devices.ts";
 import { hasBbr } from "../linux/bbr.ts";
@@ -83,6 +84,7 @@ export async function findConflicts(
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));
   return findingsFrom({
     ...{ services, links, routes, devicePort, interfaces: desired.interfaces },
+    mapped: new RouteTable({ services: [], access: plan.access }).mapped,
     chains: await readForeignChains(runner),
     hasVeth: !host.isInPlace,
     pegasusPort: host.pegasusPort,

@@ -88,6 +88,7 @@ describe("each route of the API", () => {
       .replace("{service_id}", createId("svc", crypto, Date.now()))
       .replace("{route_id}", "1")
       .replace("{name}", "web")
+      .replace("{id}", made.peer_id)
       .replace("{client_id}", newOperator().clientId);
 
   it("refuses a token with any wrong part", async () => {

@@ -54,6 +54,7 @@ test("an export, applied to other hosts, gives the same configuration, except fo
   for (const line of [
     "networks add 10.1.0.0/24 --peer a --name hq",
     "networks add 10.2.0.0/24 --peer b --name shop --group sites",
+    "access allow --name base --from hq --to shop --ports tcp/1",
   ])
     await source.admin.ok(line);
   let rules = 0;

@@ -79,7 +79,7 @@ describe("a compose file", () => {
   });
 
   test("the example is valid and formatted", () => {
-    expect(parseCompose(TEMPLATE, "f").services).toHaveLength(1);
+    expect(parseCompose(TEMPLATE, "f").networks).toHaveLength(2);
     expect(formatCompose(TEMPLATE, "f")).toBe(TEMPLATE);
   });
 

@@ -15,7 +15,7 @@ test("a dead site is one problem, however many services it has, and comes before
       samplePeer("beta", { state: "unreachable", is_down: true }),
       samplePeer("gamma", { problems: ["the backup line is down"] }),
     ],
-    services: ["x", "y"].map((name) => sampleService(name, { state: "inactive", reason: name })),
+    services: ["x", "y"].map((name) => sampleService(name, { state: "inactive", reason: name, routes: [] })),
   });
   expect(problems).toMatchObject([
     { severity: "failing", text: "beta is down. It affects 2 services. If it is lost: arctic peers replace beta" },
@@ -39,7 +39,9 @@ test("a site that reaches no other one suspects its own line", () => {
 test("services with the same fault share a line, and repeated names are reported", () => {
   const { problems } = overview({
     peers: [alpha, samplePeer("alpha", { id: peerId("b") })],
-    services: ["x", "y", "z"].map((name) => sampleService(name, { state: "degraded", reason: "no tunnel" })),
+    services: ["x", "y", "z"].map((name) =>
+      sampleService(name, { state: "degraded", reason: "no tunnel", routes: [] }),
+    ),
   });
   expect(problems.map(({ text }) => text)).toEqual([
     "x and 2 other services are degraded: no tunnel",
