@@ -2,6 +2,7 @@ import { type Arctic, arcticIn, type HostSpec, startAgent, startDataplane, waitU
 import { connectSites } from "./connect.ts";
 import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
+import { showLaptop } from "./lines/laptop.ts";
 import { copyOverLongLink } from "./lines/long-link.ts";
 import { showTwoUplinks } from "./lines/two-uplinks.ts";
 import { waitUntilCarried } from "./metrics.ts";
@@ -67,6 +68,7 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
     });
     if (!quick) await sendFar(run, checks, world);
     await checkCounters(checks, world);
+    if (!quick) await showLaptop(run, checks, world, operator);
     // This step restarts a data plane, so it follows the counters.
     if (!quick) await showTwoUplinks(run, checks, world);
   } catch (error) {

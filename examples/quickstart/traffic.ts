@@ -11,9 +11,9 @@ import { poll } from "./state.ts";
 export type Transfer = { amount: string; rate: string; proof: string };
 
 const programs = join(checkout, "examples/quickstart/programs");
-const tcpPort = "9000";
+export const tcpPort = "9000";
 const udpPort = "9001";
-const closedPort = "5432";
+export const closedPort = "5432";
 
 export async function startServer(run: Run, world: World): Promise<void> {
   const path = logPath(run, "server");
@@ -149,7 +149,7 @@ export async function echo(run: Run, world: World, host: string, count: number):
   };
 }
 
-function downloadArgv(host: string, seed: string, bytes: number, seconds: number, port = tcpPort): string[] {
+export function downloadArgv(host: string, seed: string, bytes: number, seconds: number, port = tcpPort): string[] {
   return [process.execPath, join(programs, "download.ts"), host, port, seed, String(bytes), String(seconds)];
 }
 

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import jsQR from "jsqr";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { startTestAgent, type TestAgent, until } from "../../packages/agent/test/helpers/agents.ts";
@@ -204,6 +205,93 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await expect.poll(async () => (await matrix()).flat()).not.toContain("tcp/443");
   });
 
+  const confirm = async (row: RegExp, verb: string, effect: string | RegExp) => {
+    await page.getByRole("row", { name: row }).first().getByRole("button", { name: verb }).click();
+    await page.getByRole("dialog").getByText(effect).waitFor();
+    await page.getByRole("dialog").getByRole("button", { name: verb }).click();
+    await page.getByRole("dialog").waitFor({ state: "hidden" });
+  };
+
+  it("shows a way that only a service opens, and explains it", async () => {
+    const [{ made }, { client }] = [cluster.at(0), cluster.at(1)];
+    const routes = [{ priority: 0, dest_cidr: "10.0.0.0/24" }];
+    const { id } = await client.createService({ name: "old way", target_peer_id: made.peer_id, routes });
+    const cell = page.locator(".matrix tbody tr").last().locator("td").nth(1);
+    await cell.getByText("all ports").click();
+    await page.getByText(/^lab to hq: all ports, by the service old way|^10\.1\.0\.\d+ to 10\.0\.0/).waitFor();
+    await client.deleteService(id);
+    await page.getByText("lab to hq: no rule or service allows it").waitFor();
+  });
+
+  it("shows what a rule opens before it is saved, deletes it, and rolls that back", async () => {
+    const ssh = async () => (await cluster.at(0).client.allRules()).find(({ name }) => name === "ssh");
+    await follow("New rule");
+    for (const [name, text] of Object.entries({ Name: "ssh", From: "lab", To: "HQ", Ports: "tcp/70000" }))
+      await page.locator(`input[name="${name}"]`).fill(text);
+    await press("Review");
+    await page.getByRole("alert").getByText("Ports").waitFor();
+    await page.getByLabel("Ports").fill("tcp/22");
+    await press("Review");
+    await page.getByText(/^Opens lab .* hq .*tcp\/22/).waitFor();
+    expect(await ssh()).toBeUndefined();
+    await press("Save");
+    await confirm(/^ssh /, "Delete", /^Closes lab .*tcp\/22/);
+    expect(await ssh()).toBeUndefined();
+    await page.getByRole("row", { name: /^ssh / }).waitFor({ state: "hidden" });
+    await follow("History");
+    await confirm(/deleted rule ssh/, "Roll back", /rule ssh/);
+    expect(await ssh()).toMatchObject({ from: ["lab"], to: ["hq"], ports: ["tcp/22"] });
+  });
+
+  it("renames a network, and its rules follow", async () => {
+    await follow("Access");
+    await page
+      .getByRole("row", { name: /^lab 10\.1/ })
+      .getByRole("link", { name: "Edit" })
+      .click();
+    await page.getByLabel("Name").fill("works");
+    await press("Review");
+    await page.getByText("It opens and closes nothing.").waitFor();
+    await press("Save");
+    await page.getByRole("row", { name: /^ssh works hq/ }).waitFor();
+  });
+
+  it("withdraws a ticket", async () => {
+    await follow("Peers");
+    await follow("Invite a host");
+    await press("Create a ticket");
+    await page.locator("pre").waitFor();
+    await follow("Peers");
+    await confirm(/^a host/, "Withdraw", "admits nobody");
+    expect((await cluster.at(0).client.listTickets()).tickets).toEqual([]);
+  });
+
+  it("shows a new device's file as a QR code", async () => {
+    await follow("Devices");
+    await page.getByLabel("Name").fill("phone-1");
+    await page.getByLabel("Gateway").selectOption({ label: "peer-0" });
+    await press("Add");
+    await page.getByRole("alert").getByText("serves no devices").waitFor();
+    // These agents have no data plane, so the reply of a gateway stands in.
+    const tunnel = { gateway_key: "A".repeat(43), endpoint: "203.0.113.1:51830", routes: ["10.0.0.0/24"], reaches: [] };
+    const json = { name: "phone-1", address: "10.213.0.1", tunnel };
+    await page.route("**/v1/devices/phone-1", (route) => route.fulfill({ json }), { times: 1 });
+    await press("Add");
+    const SIDE = 500;
+    const pixels = await page.locator(".qr-code").evaluate((svg: SVGSVGElement, side) => {
+      const canvas = new OffscreenCanvas(side, side).getContext("2d") as OffscreenCanvasRenderingContext2D;
+      canvas.fillStyle = "white";
+      canvas.fillRect(0, 0, side, side);
+      canvas.fillStyle = "black";
+      canvas.scale(side / svg.viewBox.baseVal.width, side / svg.viewBox.baseVal.width);
+      canvas.fill(new Path2D(svg.querySelector("path")?.getAttribute("d") ?? ""));
+      return canvas.getImageData(0, 0, side, side).data;
+    }, SIDE);
+    const file = await page.locator("pre").textContent();
+    expect(file).toMatch(/^PrivateKey = .{44}$/m);
+    expect(jsQR(new Uint8ClampedArray(pixels), SIDE, SIDE)?.data).toBe(file);
+  });
+
   it("shows what a peer says about itself, and fits a phone", async () => {
     await follow("Peers");
     await follow("peer-1");
@@ -217,6 +305,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
       "#/peers/invite",
       "#/trace",
       "#/access",
+      "#/access/network",
+      "#/devices",
       "#/history",
     ]) {
       await page.evaluate((hash) => location.assign(hash), path);
@@ -249,7 +339,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await dead.agent.agent.stop();
     await follow("Overview");
     await page.getByRole("link", { name: "peer-1, down" }).waitFor();
-    await page.getByText("down, and so is its service").waitFor();
+    await page.getByText("peer-1 is down").waitFor();
     const { state, reason = "" } = await client.getService(id);
     expect([state, reason]).toEqual(["inactive", expect.stringContaining("peer-1")]);
     await follow("Services");

@@ -27,6 +27,11 @@ interface Options {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
+/** The condition of a write: the item is still as it was read, or there is none of that name. */
+export function unchangedSince(etag: string | undefined): Record<string, string> {
+  return etag === undefined ? { "if-none-match": "*" } : { "if-match": etag };
+}
+
 /** Pages of other sites cannot send this header, so the agent accepts the session's cookie only with it. */
 const MARKER = { "x-arctic-dashboard": "1" };
 

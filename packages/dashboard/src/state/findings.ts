@@ -1,4 +1,5 @@
 import type { Network, Peer, Report, Service } from "@arctic/agent/client";
+import { type ClusterProblem, problemsOf } from "@arctic/agent/client/portable";
 import type { ReportPair, State } from "./store.ts";
 
 /** Derives findings from the reports of all peers. Pure. */
@@ -82,65 +83,21 @@ export function rateOf(
 
 const sum = ({ sent, received }: ReturnType<typeof rateOf>): number => sent + received;
 
-/** Something that an operator should look at. */
-export interface Problem {
-  readonly severity: "failing" | "warning";
-  readonly where: string;
-  readonly href: string;
-  readonly text: string;
-}
-
-/** The worst first. A peer that is down stands for all its services and networks. */
-export function problemsIn({ peers, services, networks, rules, reportByPeer }: State): Problem[] {
-  const down = peers.filter(({ is_down }) => is_down === true);
-  const endsAt = (service: Service, { id }: Peer): boolean =>
-    service.source_peer_id === id || service.target_peer_id === id;
-  const all: Problem[] = [
-    ...down.map((peer): Problem => {
-      const stopped = services.filter((service) => endsAt(service, peer)).length;
-      return {
-        severity: "failing",
-        where: peer.name,
-        href: `#/peers/${peer.id}`,
-        text: `down${stopped === 0 ? "" : `, and so ${stopped === 1 ? "is its service" : `are its ${stopped} services`}`}: check the host, its uplink and arctic-agent`,
-      };
-    }),
-    ...services
-      .filter((service) => isFaulty(service) && !down.some((peer) => endsAt(service, peer)))
-      .map((service) => faultOf(service, `#/services/${service.id}`)),
-    ...networks
-      .filter((network) => isFaulty(network) && !network.peer_ids.every((id) => down.some((peer) => peer.id === id)))
-      .map((network) => faultOf(network, "#/access")),
-    ...[...networks, ...rules].flatMap(({ name, problem }): Problem[] =>
-      problem === undefined ? [] : [{ severity: "warning", where: name, href: "#/access", text: problem }],
-    ),
-    ...[...reportByPeer.values()].flatMap(({ report }) =>
-      report.checks.flatMap(({ name, status, reason = `${name}: ${status}` }): Problem[] =>
-        // Each peer would name the same peers that are down.
-        status === "ok" || name === "peers"
-          ? []
-          : [{ severity: status, where: report.name, href: `#/peers/${report.peer_id}`, text: reason }],
-      ),
-    ),
-    ...[...reportByPeer.values()].flatMap(({ report: { name: where, peer_id, uplinks = [] } }) =>
-      uplinks
-        .filter(({ state }) => state !== "up" && state !== "unknown")
-        .map(
-          ({ name, state, reason = state }): Problem => ({
-            severity: "warning",
-            where,
-            href: `#/peers/${peer_id}`,
-            text: `uplink ${name}: ${reason}`,
-          }),
-        ),
-    ),
-  ];
-  return all.sort((a, b) => Number(b.severity === "failing") - Number(a.severity === "failing"));
-}
-
-function faultOf({ name, state, reason }: Service | Network, href: string): Problem {
-  const text = reason === undefined ? state : `${state}: ${reason}`;
-  return { severity: state === "inactive" ? "failing" : "warning", where: name, href, text };
+/** The list of `arctic status`, each problem with the page that shows more. */
+export function problemsIn(state: State): (ClusterProblem & { readonly href: string })[] {
+  const reports = [...state.reportByPeer.values()].map(({ report }) => report);
+  const hrefOf = ({ type, id }: ClusterProblem["subject"]): string =>
+    ({
+      cluster: "#/peers",
+      peer: `#/peers/${id}`,
+      service: `#/services/${id}`,
+      device: "#/devices",
+      network: "#/access",
+      rule: "#/access",
+    })[type];
+  return problemsOf({ ...state, reports })
+    .filter(({ severity }) => severity !== "note")
+    .map((problem) => ({ ...problem, href: hrefOf(problem.subject) }));
 }
 
 export function nameOf(peers: readonly Peer[], id: string): string {

@@ -1,4 +1,14 @@
-import type { ClusterEvent, LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
+import type {
+  AccessStatus,
+  ClusterEvent,
+  Device,
+  LicenseReply,
+  Network,
+  Peer,
+  Report,
+  Rule,
+  Service,
+} from "@arctic/agent/client";
 import { events, RequestError, request } from "../api/request.ts";
 import { hasScope } from "./rights.ts";
 import { currentState, type Session, type State, update } from "./store.ts";
@@ -145,10 +155,13 @@ async function readServices(): Promise<void> {
 /** Keeps the lists that have not changed, so that the matrix is not drawn again. */
 async function readAccess(session: State["session"]): Promise<void> {
   if (!hasScope({ session }, "access.read")) return;
-  const [networks, rules] = await Promise.all([
+  const [networks, rules, devices, access] = await Promise.all([
     readList<Network>("/v1/networks", "networks"),
     readList<Rule>("/v1/access/rules", "rules"),
+    readList<Device>("/v1/devices", "devices"),
+    request<AccessStatus>("GET", "/v1/access"),
   ]);
+  update({ devices, access });
   const known = currentState();
   if (JSON.stringify([networks, rules]) !== JSON.stringify([known.networks, known.rules])) update({ networks, rules });
 }

@@ -1,4 +1,4 @@
-import type { Network, Rule } from "@arctic/agent/client";
+import type { Network, Rule, Service } from "@arctic/agent/client";
 import {
   Access,
   formatPorts,
@@ -8,13 +8,14 @@ import {
   type ResolvedRule,
   type Selection,
 } from "@arctic/core/access";
-import { type Cidr, formatAddress } from "@arctic/core/cidr";
+import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
 
-/** What the rules name from one network to another. Only the agent's `checkAccess` says whether the gateways carry it. */
+/** What rules and services name from one network to another. Only the agent's `checkAccess` says whether the gateways carry it. */
 export interface Reach {
   /** Whether every host may reach every port of every host. */
   readonly isWhole: boolean;
   readonly text: string;
+  /** The rules and services that allow it. */
   readonly rules: readonly string[];
   /** Connections that the rules name, as queries of `checkAccess`. They differ in their hosts, because one may be a gateway. */
   samples(): Sample[];
@@ -26,6 +27,7 @@ export type Sample = Readonly<Record<"source" | "destination" | "port", string>>
 export function reachBetween(
   networks: readonly Network[],
   rules: readonly Rule[],
+  services: readonly Service[],
 ): (from: string, to: string) => Reach | undefined {
   // Of two networks that overlap, the older one is in force.
   const access = new Access(
@@ -36,7 +38,7 @@ export function reachBetween(
     access.rules.map(({ name, from, to, ports }) => [name, { from: covered(from), to: covered(to), ports }]),
   );
   const connectionByPair = new Map(access.connections().map((one) => [`${one.from} ${one.to}`, one]));
-  return (from, to) => {
+  const byRules = (from: string, to: string): Reach | undefined => {
     const connection = connectionByPair.get(`${from} ${to}`);
     if (connection === undefined) return undefined;
     const forAllHosts = connection.rules
@@ -52,6 +54,45 @@ export function reachBetween(
       );
     return { isWhole, text: `${connection.ports?.join(", ") ?? "all ports"}${note}`, rules: connection.rules, samples };
   };
+  const networkByName = new Map(networks.map((network) => [network.name, network]));
+  const servicesByEntry = Map.groupBy(services, ({ source_peer_id }) => source_peer_id);
+  return (from, to) => {
+    const [ruled, clients, servers] = [byRules(from, to), networkByName.get(from), networkByName.get(to)];
+    if (ruled?.isWhole || from === to || clients === undefined || servers === undefined) return ruled;
+    const served = byServices(
+      clients.peer_ids.flatMap((id) => servicesByEntry.get(id) ?? []),
+      clients,
+      servers,
+    );
+    if (ruled === undefined || served === undefined || served.isWhole) return served ?? ruled;
+    const samples = () => [...ruled.samples(), ...served.samples()];
+    return { ...ruled, text: `${ruled.text}; ${served.text}`, rules: [...ruled.rules, ...served.rules], samples };
+  };
+}
+
+/** What the routes of services carry from one network to another. A service carries every port. */
+function byServices(services: readonly Service[], clients: Network, servers: Network): Reach | undefined {
+  const within = ({ cidr }: Network, route: string | undefined): { part: Cidr; isWhole: boolean }[] => {
+    const [whole, named = whole] = [parseCidr(cidr), route === undefined ? undefined : parseCidr(route)];
+    if (whole === undefined || named === undefined || !overlaps(whole, named)) return [];
+    return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
+  };
+  const ways = services
+    .filter(({ target_peer_id }) => servers.peer_ids.includes(target_peer_id))
+    .flatMap(({ name, routes }) =>
+      routes.flatMap(({ source_cidr, dest_cidr }) =>
+        within(clients, source_cidr).flatMap((from) => within(servers, dest_cidr).map((to) => ({ name, from, to }))),
+      ),
+    );
+  const whole = ways.find(({ from, to }) => from.isWhole && to.isWhole);
+  const way = whole ?? ways[0];
+  if (way === undefined) return undefined;
+  return {
+    isWhole: whole !== undefined,
+    text: `all ports${whole === undefined ? " (depends on the host)" : ""}`,
+    rules: [...new Set(ways.map(({ name }) => `the service ${name}`))],
+    samples: () => samplesIn(way.from.part, way.to.part, "tcp/443"),
+  };
 }
 
 function samplesOf(rule: ResolvedRule | undefined, from: string, to: string): Sample[] {
@@ -59,6 +100,10 @@ function samplesOf(rule: ResolvedRule | undefined, from: string, to: string): Sa
   if (clients === undefined || servers === undefined) return [];
   const { protocol = PROTOCOLS.icmp, last = 0 } = rule?.ports?.[0] ?? {};
   const port = formatPorts(hasPorts(protocol) ? { protocol, first: last, last } : { protocol, first: 0, last: 65_535 });
+  return samplesIn(clients, servers, port);
+}
+
+function samplesIn(clients: Cidr, servers: Cidr, port: string): Sample[] {
   return [2n, 3n].map((fifths) => ({ source: hostIn(clients, fifths), destination: hostIn(servers, fifths), port }));
 }
 

@@ -1,4 +1,4 @@
-import type { LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
+import type { AccessStatus, Device, LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */
@@ -25,6 +25,8 @@ export interface State {
   /** Empty without the scope `access.read`. */
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
+  readonly devices: readonly Device[];
+  readonly access: AccessStatus | undefined;
   readonly license: LicenseReply | undefined;
   /** Only of members that are not down. */
   readonly reportByPeer: ReadonlyMap<string, ReportPair>;
@@ -39,6 +41,8 @@ let state: State = {
   services: [],
   networks: [],
   rules: [],
+  devices: [],
+  access: undefined,
   license: undefined,
   reportByPeer: new Map(),
   revision: 0,

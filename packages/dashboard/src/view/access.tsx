@@ -1,11 +1,13 @@
 import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
 import { useMemo, useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
+import { PolicyButtons } from "../edit/policy.tsx";
+import { Card, type Column, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import { type Reach, reachBetween } from "../state/reach.ts";
+import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { checkAccess, useRefusals } from "../state/use-refusals.ts";
-import { Card, Field, Refusal, StateBadge, Table } from "./parts.tsx";
 
 /** With more columns, a cell is only a mark. */
 const DENSE_ABOVE = 8;
@@ -15,9 +17,14 @@ const SHOWN = 120;
 const CHECKED = DENSE_ABOVE * DENSE_ABOVE;
 
 /** Who reaches whom, and the networks and rules from which that follows. */
-export function AccessPage({ state: { networks, rules, peers } }: { readonly state: State }) {
+export function AccessPage({ state }: { readonly state: State }) {
+  const { networks, rules, peers, services } = state;
+  const mayWrite = hasScope(state, "access.write");
+  const buttons = mayWrite
+    ? [{ head: "Change", cell: (item: Network | Rule) => <PolicyButtons state={state} item={item} /> }]
+    : [];
   const [filter, setFilter] = useState({ from: "", to: "" });
-  const reach = useMemo(() => reachBetween(networks, rules), [networks, rules]);
+  const reach = useMemo(() => reachBetween(networks, rules, services), [networks, rules, services]);
   const matrix = useMemo(
     () => <Matrix rows={matching(networks, filter.from)} columns={matching(networks, filter.to)} reach={reach} />,
     [networks, filter, reach],
@@ -26,6 +33,16 @@ export function AccessPage({ state: { networks, rules, peers } }: { readonly sta
     <>
       <div class="page-head">
         <h1>Access</h1>
+        {mayWrite && (
+          <div class="actions">
+            <a class="button" href="#/access/network">
+              New network
+            </a>
+            <a class="button" href="#/access/rule">
+              New rule
+            </a>
+          </div>
+        )}
       </div>
       {networks.length === 0 ? (
         <p class="empty">
@@ -48,16 +65,13 @@ export function AccessPage({ state: { networks, rules, peers } }: { readonly sta
               </div>
             )}
             {matrix}
-            <p class="hint">
-              Clients in a row may open connections to servers in a column. <a href="#/services">Services</a> can allow
-              more.
-            </p>
+            <p class="hint">Clients in a row may open connections to servers in a column.</p>
           </Card>
           <Card title="Check a connection">
             <Check />
           </Card>
           <Card title="Rules">
-            <Rules rules={rules} />
+            <Rules rules={rules} buttons={buttons} />
           </Card>
           <Card title="Networks">
             <Table
@@ -69,7 +83,8 @@ export function AccessPage({ state: { networks, rules, peers } }: { readonly sta
                 { head: "Addresses", cell: ({ cidr, as }) => (as === undefined ? cidr : `${cidr} as ${as}`) },
                 { head: "Gateways", cell: ({ peer_ids }) => peer_ids.map((id) => nameOf(peers, id)).join(", ") },
                 { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
-                { head: "From this peer", cell: ({ state }) => <StateBadge state={state} /> },
+                { head: "State", cell: (network) => <StateBadge state={network.state} /> },
+                ...buttons,
               ]}
             />
           </Card>
@@ -108,6 +123,12 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
   }, [rows, columns, reach]);
   const isChecked = reachByKey.size <= CHECKED;
   const refusals = useRefusals(isChecked ? reachByKey : NO_CELLS);
+  const [chosen, choose] = useState<readonly [from: string, to: string]>();
+  const explanationOf = (from: string, to: string): string => {
+    const found = reachByKey.get(`${from} ${to}`);
+    if (found === undefined) return `${from} to ${to}: no rule or service allows it`;
+    return refusals.get(`${from} ${to}`) ?? `${from} to ${to}: ${found.text}, by ${found.rules.join(", ")}`;
+  };
   if (rows.length === 0 || columns.length === 0) return <p class="empty">No network matches.</p>;
   const isDense = columns.length > DENSE_ABOVE;
   const shownColumns = columns.slice(0, SHOWN);
@@ -132,16 +153,15 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
                 <th scope="row">{from}</th>
                 {shownColumns.map(({ name: to }) => {
                   const found = reachByKey.get(`${from} ${to}`);
-                  if (found === undefined) return <td key={to}>{isDense || from === to ? "" : "–"}</td>;
-                  const refusal = refusals.get(`${from} ${to}`);
-                  const title = `${from} to ${to}: ${found.text}, by ${found.rules.join(", ")}`;
+                  if (from === to || (isDense && found === undefined)) return <td key={to} />;
+                  const tone = refusals.has(`${from} ${to}`) ? "refused" : found && (found.isWhole ? "whole" : "part");
                   return (
-                    <td
-                      key={to}
-                      class={refusal ? "refused" : found.isWhole ? "whole" : "part"}
-                      title={refusal ?? title}
-                    >
-                      {isDense ? "" : found.text}
+                    <td key={to} class={tone} title={explanationOf(from, to)}>
+                      {!isDense && (
+                        <button type="button" onClick={() => choose([from, to])}>
+                          {found?.text ?? "–"}
+                        </button>
+                      )}
                     </td>
                   );
                 })}
@@ -150,7 +170,8 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
           </tbody>
         </table>
       </div>
-      {refusals.size > 0 && <p class="hint">The gateways refuse what is struck out. Point at a cell to see why.</p>}
+      <p aria-live="polite">{chosen && explanationOf(...chosen)}</p>
+      {refusals.size > 0 && <p class="hint">The gateways refuse what is struck out. Click a cell to see why.</p>}
       {!isChecked && <p class="hint">These are the rules. Filter the networks to see what the gateways refuse.</p>}
       {isDense && (
         <p class="matrix-key">
@@ -196,7 +217,7 @@ function Check() {
   );
 }
 
-function Rules({ rules }: { readonly rules: readonly Rule[] }) {
+function Rules({ rules, buttons }: { readonly rules: readonly Rule[]; readonly buttons: readonly Column<Rule>[] }) {
   if (rules.length === 0)
     return (
       <p class="empty">
@@ -216,6 +237,7 @@ function Rules({ rules }: { readonly rules: readonly Rule[] }) {
           head: "Ports",
           cell: ({ ports, proxy }) => `${ports?.join(", ") ?? "all"}${proxy === false ? " (no proxy)" : ""}`,
         },
+        ...buttons,
       ]}
     />
   );

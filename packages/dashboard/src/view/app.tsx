@@ -1,5 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { DevicesPage } from "../edit/devices.tsx";
+import { NetworkForm, RuleForm } from "../edit/policy.tsx";
 import { signOut } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import { type State, useCluster } from "../state/store.ts";
@@ -18,9 +20,10 @@ import { TracePage } from "./trace.tsx";
 const NAVIGATION: readonly (readonly [string, string, string?])[] = [
   ["#/", "Overview"],
   ["#/access", "Access", "access.read"],
+  ["#/devices", "Devices", "access.read"],
   ["#/services", "Services"],
   ["#/peers", "Peers"],
-  ["#/trace", "Trace", "services.write"],
+  ["#/trace", "Trace", "access.read"],
   ["#/history", "History"],
 ];
 
@@ -95,6 +98,11 @@ function pageAt(path: string, state: State): Page {
     return { title: peer.name, content: <PeerPage key={id} state={state} peer={peer} /> };
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
   if (topic === "peers" && id === "invite") return { title: "Invite a host", content: <Invite state={state} /> };
+  if (topic === "access" && id === "rule")
+    return { title: "Rule", content: <RuleForm key={verb} state={state} name={verb} /> };
+  if (topic === "access" && id === "network")
+    return { title: "Network", content: <NetworkForm key={verb} state={state} name={verb} /> };
+  if (topic === "devices") return { title: "Devices", content: <DevicesPage state={state} /> };
   if (topic === "access") return { title: "Access", content: <AccessPage state={state} /> };
   if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
   if (topic === "history" || topic === "changes") return { title: "History", content: <HistoryPage state={state} /> };

@@ -1,8 +1,12 @@
-import type { Change, History } from "@arctic/agent/client";
+import type { History } from "@arctic/agent/client";
+import { entriesOf, type HistoryEntry } from "@arctic/agent/client/portable";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, request } from "../api/request.ts";
+import { rollbackTo } from "../edit/rollback.ts";
+import { Confirm, Lines } from "../parts/confirm.tsx";
+import { Refusal, Table } from "../parts/parts.tsx";
+import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { Refusal, Table } from "./parts.tsx";
 
 const PAGE = 100;
 /** The most that one request returns. */
@@ -24,6 +28,7 @@ export function HistoryPage({ state }: { readonly state: State }) {
       isLatest = false;
     };
   }, [limit, state.revision]);
+  const mayUndo = hasScope(state, "access.write") && hasScope(state, "services.write");
   return (
     <>
       <div class="page-head">
@@ -32,15 +37,36 @@ export function HistoryPage({ state }: { readonly state: State }) {
       <Refusal error={refusal} />
       {history !== undefined && (
         <>
-          <Table<Change>
+          <Table<HistoryEntry>
             caption="Changes"
-            rows={history.changes}
+            rows={wholeEntriesOf(history)}
             keyOf={({ id }) => id}
             columns={[
               { head: "When", cell: ({ at }) => <time dateTime={at}>{timeText(at)}</time> },
               { head: "Who", cell: ({ by_name }) => by_name },
-              { head: "What", cell: ({ summary }) => summary },
+              {
+                head: "What",
+                cell: ({ summary, steps }) =>
+                  steps.length === 1 ? (
+                    summary
+                  ) : (
+                    <>
+                      {summary}
+                      <Lines lines={steps.map((step) => step.summary)} />
+                    </>
+                  ),
+              },
               { head: "Change", cell: ({ id }) => <code>{id}</code>, isExtra: true },
+              ...(mayUndo
+                ? [
+                    {
+                      head: "Undo",
+                      cell: (entry: HistoryEntry) => (
+                        <Confirm verb="Roll back" ask={() => rollbackTo(entry, history.changes, state)} />
+                      ),
+                    },
+                  ]
+                : []),
             ]}
           />
           {history.next_cursor !== undefined && limit < MAX_SHOWN && (
@@ -50,13 +76,16 @@ export function HistoryPage({ state }: { readonly state: State }) {
               </button>
             </div>
           )}
-          <p class="hint">
-            This peer's history begins on {timeText(history.since)}. To undo changes, run <code>arctic rollback</code>.
-          </p>
+          <p class="hint">This peer's history begins on {timeText(history.since)}.</p>
         </>
       )}
     </>
   );
+}
+
+/** The steps of the oldest entry may go on in the next page. */
+function wholeEntriesOf({ changes, next_cursor }: History): HistoryEntry[] {
+  return entriesOf(changes).slice(0, next_cursor === undefined ? undefined : -1);
 }
 
 function timeText(at: string): string {

@@ -2,9 +2,9 @@ import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable"
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { Card, Field, Refusal } from "./parts.tsx";
 
 /** Creates a ticket. Its secret is drawn in the browser, so the agent never sees it. */
 export function Invite({ state }: { readonly state: State }) {

@@ -1,7 +1,7 @@
 import type { Peer } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { lossText, millisText, rateText } from "../parts/format.ts";
 import { nameOf, type Path, peerState } from "../state/findings.ts";
-import { lossText, millisText, rateText } from "./format.ts";
 
 /** With more peers, only paths that services use are drawn, and names turn with the circle. */
 const DENSE_ABOVE = 12;

@@ -1,8 +1,8 @@
+import { countText, rateText } from "../parts/format.ts";
+import { Card, StateBadge } from "../parts/parts.tsx";
 import { isFaulty, pathsBetween, problemsIn } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
-import { countText, rateText } from "./format.ts";
 import { ClusterMap } from "./map.tsx";
-import { Card, StateBadge } from "./parts.tsx";
 
 const SHOWN_PROBLEMS = 8;
 
@@ -67,7 +67,7 @@ export function Overview({ state }: { readonly state: State }) {
           <ul class="problems">
             {problems.slice(0, SHOWN_PROBLEMS).map((problem) => (
               <li key={`${problem.href} ${problem.text}`} class={problem.severity}>
-                <a href={problem.href}>{problem.where}</a>
+                <a href={problem.href}>{problem.subject.name || "cluster"}</a>
                 <span>{problem.text}</span>
               </li>
             ))}

@@ -1,10 +1,10 @@
 import type { Peer, Report } from "@arctic/agent/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { bytesText, lossText, millisText, rateText } from "../parts/format.ts";
+import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf, peerState, rateOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
-import { bytesText, lossText, millisText, rateText } from "./format.ts";
-import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
 import { ServiceTable } from "./services.tsx";
 
 export function PeerPage({ state, peer }: { readonly state: State; readonly peer: Peer }) {

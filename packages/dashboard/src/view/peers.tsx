@@ -1,9 +1,10 @@
 import type { Peer } from "@arctic/agent/client";
+import { OpenTickets } from "../edit/tickets.tsx";
+import { millisText } from "../parts/format.ts";
+import { StateBadge, Table } from "../parts/parts.tsx";
 import { peerState } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { ReportPair, State } from "../state/store.ts";
-import { millisText } from "./format.ts";
-import { StateBadge, Table } from "./parts.tsx";
 
 export function Peers({ state }: { readonly state: State }) {
   const { peers, services, reportByPeer } = state;
@@ -33,10 +34,17 @@ export function Peers({ state }: { readonly state: State }) {
             cell: ({ id }) => services.filter((one) => one.source_peer_id === id || one.target_peer_id === id).length,
             isNumber: true,
           },
+          {
+            head: "LANs",
+            cell: ({ id }) =>
+              state.networks.flatMap(({ cidr, peer_ids }) => (peer_ids.includes(id) ? cidr : [])).join(", "),
+            isExtra: true,
+          },
           { head: "Address", cell: ({ address, addresses }) => address ?? addresses[0], isExtra: true },
           { head: "Version", cell: ({ agent_version }) => agent_version, isExtra: true },
         ]}
       />
+      <OpenTickets state={state} />
     </>
   );
 }

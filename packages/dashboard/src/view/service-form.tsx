@@ -1,9 +1,10 @@
 import type { Peer, RouteInput, Service } from "@arctic/agent/client";
+import { isUnknownField } from "@arctic/agent/client/portable";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
+import { Card, Field } from "../parts/parts.tsx";
 import { setService } from "../state/live.ts";
 import type { State } from "../state/store.ts";
-import { Card, Field } from "./parts.tsx";
 
 /** The values of the fields. Empty texts stand for absent values. */
 interface Draft {
@@ -182,7 +183,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
       {refusal !== undefined && (
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
-          {refusal.message.includes("Unrecognized key") && ". The source peer does not know this setting: upgrade it."}
+          {isUnknownField(refusal) && ". The source peer does not know this setting: upgrade it."}
           {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit it again."}
         </p>
       )}

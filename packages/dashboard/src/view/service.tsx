@@ -2,13 +2,13 @@ import type { Service } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { bytesText } from "../parts/format.ts";
+import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import { setService } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { type Sample, TrafficChart } from "./chart.tsx";
-import { bytesText } from "./format.ts";
-import { Card, DescriptionList, Refusal, StateBadge, Table } from "./parts.tsx";
 
 const READ_EVERY_MS = 2_000;
 const KEPT_SAMPLES = 150;

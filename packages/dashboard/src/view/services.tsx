@@ -1,10 +1,10 @@
 import type { Service } from "@arctic/agent/client";
 import { useState } from "preact/hooks";
+import { countText } from "../parts/format.ts";
+import { StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { countText } from "./format.ts";
-import { StateBadge, Table } from "./parts.tsx";
 
 /** More rows would only slow the page down. The search finds the others. */
 const SHOWN = 200;

@@ -2,9 +2,9 @@ import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
 import { entryFor, traceBothEnds } from "@arctic/agent/client/portable";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
-import { Card, Field, Refusal, StateBadge, Table } from "./parts.tsx";
 
 interface Traced extends Trace {
   readonly entry: Peer;

@@ -1,0 +1,180 @@
+/** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
+import type { Network, Rule } from "@arctic/agent/client";
+import { previewOf } from "@arctic/agent/client/portable";
+import { readName, readPorts, readSelector } from "@arctic/core/access";
+import { readNetwork } from "@arctic/core/readers";
+import type { ComponentChildren } from "preact";
+import { useRef, useState } from "preact/hooks";
+import { request, unchangedSince } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import { Confirm, Lines } from "../parts/confirm.tsx";
+import { Card, Field, Refusal } from "../parts/parts.tsx";
+import { nameOf } from "../state/findings.ts";
+import type { State } from "../state/store.ts";
+import { type TypedForm, typedForm } from "./typed-form.ts";
+
+type Edit = Parameters<typeof previewOf>[1];
+
+function effectsOf(state: State, edit: Edit): string[] {
+  const { opens, closes, broken } = previewOf(state, edit);
+  const lines = [
+    ...opens.map((way) => `Opens ${way}`),
+    ...closes.map((way) => `Closes ${way}`),
+    ...broken.map((text) => `Warning: ${text}`),
+  ];
+  return lines.length > 0 ? lines : ["It opens and closes nothing."];
+}
+
+const pathOf = (type: "network" | "rule", name: string): string =>
+  `/v1/${type === "rule" ? "access/rules" : "networks"}/${encodeURIComponent(name)}`;
+
+export function PolicyButtons({ state, item }: { readonly state: State; readonly item: Network | Rule }) {
+  const { name, etag } = item;
+  const type = "cidr" in item ? "network" : "rule";
+  const ask = () => ({
+    title: `Delete the ${type} ${name}?`,
+    lines: effectsOf(state, type === "rule" ? { replacedRule: name } : { replacedNetwork: name }),
+    act: () => request("DELETE", pathOf(type, name), { headers: unchangedSince(etag) }),
+  });
+  return (
+    <div class="actions">
+      <a class="button" href={`#/access/${type}/${name}`}>
+        Edit
+      </a>
+      <Confirm verb="Delete" ask={ask} />
+    </div>
+  );
+}
+
+interface Draft {
+  readonly edit: Edit;
+  readonly path: string;
+  readonly body: object;
+}
+
+interface FormProps {
+  readonly state: State;
+  readonly title: string;
+  /** Of the item when the form was opened. Absent for a new one. */
+  readonly etag: string | undefined;
+  read(form: TypedForm): Draft;
+  readonly children: ComponentChildren;
+}
+
+function PolicyForm({ state, title, etag, read, children }: FormProps) {
+  const [draft, setDraft] = useState<Draft>();
+  const { isRunning, refusal, run } = useAction<void>();
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const form = typedForm(event.currentTarget as HTMLFormElement);
+    run(async () => {
+      if (draft === undefined) return setDraft(read(form));
+      await request("PUT", draft.path, { body: draft.body, headers: unchangedSince(etag) });
+      location.hash = "#/access";
+    });
+  };
+  return (
+    <form onSubmit={submit} onInput={() => setDraft(undefined)}>
+      <div class="page-head">
+        <h1>{title}</h1>
+      </div>
+      <Card title="Settings">
+        <div class="fields">{children}</div>
+      </Card>
+      {draft !== undefined && (
+        <Card title="What changes">
+          <Lines lines={effectsOf(state, draft.edit)} />
+        </Card>
+      )}
+      <Refusal error={refusal} />
+      <div class="actions">
+        <button type="submit" class="primary" disabled={isRunning}>
+          {draft === undefined ? "Review" : "Save"}
+        </button>
+        <a class="button" href="#/access">
+          Cancel
+        </a>
+      </div>
+    </form>
+  );
+}
+
+export function RuleForm({ state, name }: { readonly state: State; readonly name: string }) {
+  const old = useRef(state.rules.find((one) => one.name === name)).current;
+  const read = (form: TypedForm): Draft => {
+    const ports = form.list("Ports", readPorts);
+    const [from, to] = [form.list("From", readSelector), form.list("To", readSelector)];
+    const body = {
+      from,
+      to,
+      ...(ports.length > 0 && { ports }),
+      ...(old?.proxy === false && { proxy: false as const }),
+    };
+    const rule = { ...body, name: form.one("Name", readName) };
+    return { edit: { replacedRule: old?.name, rule }, path: pathOf("rule", rule.name), body };
+  };
+  return (
+    <PolicyForm state={state} title={old ? `Edit the rule ${old.name}` : "New rule"} etag={old?.etag} read={read}>
+      <Field label="Name">
+        <input name="Name" required readOnly={old !== undefined} defaultValue={old?.name} />
+      </Field>
+      <Field label="From" hint="Networks, groups, devices or all">
+        <input name="From" required defaultValue={old?.from.join(", ")} />
+      </Field>
+      <Field label="To">
+        <input name="To" required defaultValue={old?.to.join(", ")} />
+      </Field>
+      <Field label="Ports" hint="Empty for every protocol">
+        <input name="Ports" placeholder="tcp/443, icmp" defaultValue={old?.ports?.join(", ")} />
+      </Field>
+    </PolicyForm>
+  );
+}
+
+export function NetworkForm({ state, name }: { readonly state: State; readonly name: string }) {
+  const old = useRef(state.networks.find((one) => one.name === name)).current;
+  const read = (form: TypedForm): Draft => {
+    const [as] = form.list("Known elsewhere as", readNetwork);
+    const first = form.text("Gateway") as Network["peer_ids"][number];
+    const value = {
+      cidr: form.one("Addresses", readNetwork),
+      ...(as !== undefined && { as }),
+      peer_ids: [first, ...(old?.peer_ids.slice(1).filter((id) => id !== first) ?? [])],
+      groups: form.list("Groups", readName),
+      masquerade: form.text("Masquerade") !== "",
+    };
+    const network = { ...value, name: form.one("Name", readName) };
+    const isRenamed = old !== undefined && old.name !== network.name;
+    const path = pathOf("network", old?.name ?? network.name);
+    return { edit: { replacedNetwork: old?.name, network }, path, body: isRenamed ? network : value };
+  };
+  const gateways = [...new Set([...(old?.peer_ids.slice(0, 1) ?? []), ...state.peers.map(({ id }) => id)])];
+  return (
+    <PolicyForm state={state} title={old ? `Edit the network ${old.name}` : "New network"} etag={old?.etag} read={read}>
+      <Field label="Name">
+        <input name="Name" required defaultValue={old?.name} />
+      </Field>
+      <Field label="Addresses">
+        <input name="Addresses" required placeholder="192.168.3.0/24" defaultValue={old?.cidr} />
+      </Field>
+      <Field label="Gateway">
+        <select name="Gateway">
+          {gateways.map((id) => (
+            <option key={id} value={id}>
+              {nameOf(state.peers, id)}
+            </option>
+          ))}
+        </select>
+      </Field>
+      <Field label="Groups">
+        <input name="Groups" defaultValue={old?.groups.join(", ")} />
+      </Field>
+      <Field label="Known elsewhere as" hint="Only if another site has the same addresses">
+        <input name="Known elsewhere as" defaultValue={old?.as} />
+      </Field>
+      <Field label="Masquerade" hint="Its servers see the gateway's address">
+        <input name="Masquerade" type="checkbox" defaultChecked={old?.masquerade} />
+      </Field>
+    </PolicyForm>
+  );
+}

@@ -1,0 +1,45 @@
+import type { ListedTicket } from "@arctic/agent/client";
+import { useEffect, useState } from "preact/hooks";
+import { request } from "../api/request.ts";
+import { Confirm } from "../parts/confirm.tsx";
+import { Card, Table } from "../parts/parts.tsx";
+import { hasScope } from "../state/rights.ts";
+import type { State } from "../state/store.ts";
+
+/** The tickets that nobody has used yet. Nothing if there are none. */
+export function OpenTickets({ state }: { readonly state: State }) {
+  const [tickets, setTickets] = useState<readonly ListedTicket[]>([]);
+  const read = async () => setTickets((await request<{ tickets: ListedTicket[] }>("GET", "/v1/tickets")).tickets);
+  // The page says elsewhere if the agent does not answer.
+  useEffect(() => void read().catch(() => undefined), [state.revision]);
+  const waiting = (id: string) =>
+    state.networks.flatMap(({ name, peer_ids }) => (peer_ids.every((one) => one === id) ? name : []));
+  const purposeOf = ({ type, id, name = id }: ListedTicket) =>
+    type === "client" ? `the login ${name}` : ["a host", ...waiting(id)].join(" with the network ");
+  const question = (ticket: ListedTicket) => ({
+    title: `Withdraw the ticket for ${purposeOf(ticket)}?`,
+    lines: ["It then admits nobody.", ...waiting(ticket.id).map((name) => `Deletes the network ${name}.`)],
+    act: () => request("DELETE", `/v1/tickets/${ticket.id}`).then(read),
+  });
+  if (tickets.length === 0) return null;
+  return (
+    <Card title="Open tickets">
+      <Table
+        caption="Open tickets"
+        rows={tickets}
+        keyOf={({ id }) => id}
+        columns={[
+          { head: "For", cell: purposeOf },
+          { head: "Expires", cell: ({ expires_at }) => new Date(expires_at).toLocaleTimeString() },
+          {
+            head: "Change",
+            cell: (ticket) =>
+              hasScope(state, ticket.type === "peer" ? "peers.write" : "credentials.write") && (
+                <Confirm verb="Withdraw" ask={() => question(ticket)} />
+              ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,61 @@
+import { useRef, useState } from "preact/hooks";
+import { useAction } from "../api/use-action.ts";
+import { Refusal } from "./parts.tsx";
+
+/** A change, as it stood when the operator was asked. */
+export interface Question {
+  readonly title: string;
+  /** Its effects, one in each line. */
+  readonly lines: readonly string[];
+  /** Absent if there is nothing to do. */
+  readonly act: (() => Promise<unknown>) | undefined;
+}
+
+const SHOWN_LINES = 20;
+
+/** A button that shows the effects of a change, and asks before it makes it. */
+export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question | Promise<Question> }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [question, setQuestion] = useState<Question>();
+  const { isRunning, refusal, run } = useAction<void>();
+  const open = async (): Promise<void> => {
+    setQuestion(undefined);
+    dialog.current?.showModal();
+    setQuestion(await ask());
+  };
+  const close = () => dialog.current?.close();
+  const { title = "", lines = [], act } = question ?? {};
+  return (
+    <>
+      <button type="button" class="danger" onClick={() => run(open)}>
+        {verb}
+      </button>
+      <dialog ref={dialog} aria-label={title || verb} onClose={() => setQuestion(undefined)}>
+        {question !== undefined && <h2>{title}</h2>}
+        <Lines lines={lines} />
+        <Refusal error={refusal} />
+        <div class="actions">
+          <button type="button" onClick={close}>
+            Cancel
+          </button>
+          {act !== undefined && (
+            <button type="button" class="danger" disabled={isRunning} onClick={() => run(() => act().then(close))}>
+              {verb}
+            </button>
+          )}
+        </div>
+      </dialog>
+    </>
+  );
+}
+
+export function Lines({ lines }: { readonly lines: readonly string[] }) {
+  return (
+    <ul class="lines">
+      {lines.slice(0, SHOWN_LINES).map((line) => (
+        <li key={line}>{line}</li>
+      ))}
+      {lines.length > SHOWN_LINES && <li>and {lines.length - SHOWN_LINES} more</li>}
+    </ul>
+  );
+}
