@@ -28,7 +28,7 @@ const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 
 /** These files take a minute or more each. If one of them started last, the other workers would have nothing to do. */
 const LONG =
-  /\/(pegasus|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts)\.test/;
+  /\/(pegasus|devices|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts)\.test/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

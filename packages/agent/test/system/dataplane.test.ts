@@ -165,7 +165,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
       expect.stringMatching(/^exit failing: the destination 10\.232\.0\.1 is this host itself/),
     ]);
     expect(await trace(a, { ...client, destination: "10.239.0.1" })).toEqual([
-      expect.stringMatching(/^service failing: no service has a route to 10\.239\.0\.1: arctic services create/),
+      expect.stringMatching(/^service failing: no network or service leads to 10\.239\.0\.1: .* arctic networks add/),
     ]);
   });
 
