@@ -58,9 +58,11 @@ describe.each([
       /this host's clock differs from most neighbours .*60 min.*set it/.test((await clockCheck(2)).reason ?? ""),
     );
     await until("the others say so", async () =>
-      /the clocks of these peers differ from ours: peer_\w+ by [+-]60 min/.test((await clockCheck(0)).reason ?? ""),
+      /the clocks of these peers differ from ours: \S+ by [+-]60 min/.test((await clockCheck(0)).reason ?? ""),
     );
-    expect((await clockCheck(0)).reason).toContain(made[2]?.peer_id);
+    expect((await clockCheck(0)).reason).toContain(
+      (await clients[2]?.allPeers())?.find(({ is_local }) => is_local)?.name,
+    );
     // Half a dozen heartbeats, and longer than any link may be silent.
     await new Promise((resolve) => setTimeout(resolve, 6_000));
     for (const agent of agents)

@@ -3,12 +3,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
 import { checksumOf } from "../addresses/checksum.ts";
 import type { IpAddress } from "../addresses/cidr.ts";
+import { TRACE_PAYLOAD } from "../gateway/host-marks.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../linux/libc.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 
 /**
- * Pings a server in a client's name. The answer goes on to the client, so connection tracking tells whether it came back to this
- * host. A ping from the host's own address would be answered also by a server that has no route to the client.
+ * Pings a server in a client's name. Connection tracking tells whether the answer came back to this host, whose table then drops
+ * it. A ping from the host's own address would be answered also by a server that has no route to the client.
  */
 
 const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
@@ -46,7 +47,7 @@ export async function isEchoAnswered(
 function echoRequest(client: IpAddress, server: IpAddress, id: number): Buffer {
   const addresses = Buffer.concat([bytesOf(client), bytesOf(server)]);
   const isIpv4 = server.family === 4;
-  const echo = Buffer.from([isIpv4 ? 8 : 128, 0, 0, 0, id >> 8, id & 255, 0, 1]);
+  const echo = Buffer.from([isIpv4 ? 8 : 128, 0, 0, 0, id >> 8, id & 255, 0, 1, ...Buffer.from(TRACE_PAYLOAD, "hex")]);
   const pseudoHeader = isIpv4 ? [] : [addresses, Buffer.from([0, echo.length, 0, ICMPV6])];
   echo.writeUInt16BE(checksumOf([...pseudoHeader, echo]), 2);
   const head = isIpv4

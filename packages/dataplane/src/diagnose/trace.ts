@@ -233,7 +233,10 @@ async function echoHop(client: IpAddress | undefined, server: IpAddress, context
   const own = await ownEchoHop(formatAddress(server), context);
   if (client === undefined || context.host.isHostAddress(server)) return own;
   const [from, to] = [formatAddress(client), formatAddress(server)];
-  const isAnswered = await isEchoAnswered(client, server, context.deleteFlows).catch(() => undefined);
+  // Only the host table that comes with the veth drops the answer.
+  const isAnswered = context.hasVeth
+    ? await isEchoAnswered(client, server, context.deleteFlows).catch(() => undefined)
+    : undefined;
   if (isAnswered === true) return ok("destination", `${to} answers echo requests from ${from}`);
   if (own.status === "failing") return own;
   if (isAnswered === undefined)

@@ -21,7 +21,12 @@ export const HOST_MARK = {
 } as const;
 
 /** Bits of conntrack's 128 labels. */
+/** The payload of a trace's ping in a client's name, as hexadecimal digits. */
+export const TRACE_PAYLOAD = "4172637469635472";
+
 export const LABEL = {
+  /** A trace's ping in a client's name. */
+  traced: 126,
   /** The connection came out of the veth, so its replies go back there. */
   fromVeth: 120,
   /** A server answers a client of an exit from another port. The first packet goes into the veth. */

@@ -18,7 +18,7 @@ import type { HostConfig, HostRoute } from "../planning/host-info.ts";
 import { DEVICE_LINK, SERVICE_LINK_PREFIX, VXLAN_PREFIX } from "../planning/names.ts";
 import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
-import { HOST_MARK, LABEL } from "./host-marks.ts";
+import { HOST_MARK, LABEL, TRACE_PAYLOAD } from "./host-marks.ts";
 import { betweenSites, keepSource } from "./own-networks.ts";
 import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK, WAY_BACK_SETS } from "./way-back.ts";
 
@@ -72,6 +72,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
       keepSourceChain(lookups, ruleset),
       ...forwardChains(ruleset),
       ...VETH_CHAINS,
+      ...TRACE_CHAINS,
       ...(ruleset.hasExits ? UDP_ANSWER_CHAINS : []),
     ],
   };
@@ -329,6 +330,21 @@ const VETH_CHAINS: readonly Chain[] = [
       ),
       "tcp flags & rst == rst ct state invalid goto unknown_server",
       "tcp flags & (rst | ack) == rst ct direction reply ct status & assured == 0 goto unknown_server",
+    ],
+  },
+];
+
+const IS_TRACE = `meta l4proto { icmp, ipv6-icmp } @th,64,64 0x${TRACE_PAYLOAD}`;
+
+/** Drops the answers to a trace's ping, which would follow the default route towards the client. A late one has no connection. */
+const TRACE_CHAINS: readonly Chain[] = [
+  { name: "trace_sent", rules: [hook("filter", "output", -190), `${IS_TRACE} ct label set ${LABEL.traced}`] },
+  {
+    name: "trace_answered",
+    rules: [
+      hook("filter", "postrouting", FIRST),
+      `ct direction reply ct label ${LABEL.traced} drop`,
+      `ct state invalid ${IS_TRACE} drop`,
     ],
   },
 ];
