@@ -60,6 +60,7 @@ describe.each([
     await until("the others say so", async () =>
       /the clocks of these peers differ from ours: \S+ by [+-]60 min/.test((await clockCheck(0)).reason ?? ""),
     );
+    const skewed = (await clients[0]?.allPeers())?.find(({ id }) => id === made[2]?.peer_id);
     expect((await clockCheck(0)).reason).toContain(
       (await clients[2]?.allPeers())?.find(({ is_local }) => is_local)?.name,
     );

@@ -12,12 +12,15 @@ export default class ArcticHelp extends Help {
     const daily = DAILY.flatMap((id) => this.config.findCommand(id) ?? []);
     const topics = this.sortedTopics.filter(({ name }) => !name.includes(":"));
     const others = this.sortedCommands.filter(({ id }) => /^\w+$/.test(id) && !DAILY.includes(id));
-    const rows = daily.map((command) => [command.id.replace(":", " "), this.summary(command)]);
+    const list = (commands: typeof daily): string => {
+      const rows = commands.map((command) => [command.id.replace(":", " "), this.summary(command)]);
+      return this.renderList(rows, { indentation: 2, spacer: "\n" });
+    };
     const sections = [
       this.formatRoot(),
-      this.section("DAILY COMMANDS", this.renderList(rows, { indentation: 2, spacer: "\n" })),
+      this.section("DAILY COMMANDS", list(daily)),
       this.formatTopics(topics),
-      this.section("OTHER COMMANDS", this.wrap(others.map(({ id }) => id).join(", "))),
+      this.section("OTHER COMMANDS", list(others)),
     ];
     this.log(`${sections.join("\n\n")}\n`);
   }
