@@ -61,9 +61,7 @@ describe.each([
       /the clocks of these peers differ from ours: \S+ by [+-]60 min/.test((await clockCheck(0)).reason ?? ""),
     );
     const skewed = (await clients[0]?.allPeers())?.find(({ id }) => id === made[2]?.peer_id);
-    expect((await clockCheck(0)).reason).toContain(
-      (await clients[2]?.allPeers())?.find(({ is_local }) => is_local)?.name,
-    );
+    expect((await clockCheck(0)).reason).toContain(`${skewed?.name} by`);
     // Half a dozen heartbeats, and longer than any link may be silent.
     await new Promise((resolve) => setTimeout(resolve, 6_000));
     for (const agent of agents)
