@@ -20,10 +20,10 @@ export const HOST_MARK = {
   device: 0x00c00000,
 } as const;
 
-/** Bits of conntrack's 128 labels. */
 /** The payload of a trace's ping in a client's name, as hexadecimal digits. */
 export const TRACE_PAYLOAD = "4172637469635472";
 
+/** Bits of conntrack's 128 labels. */
 export const LABEL = {
   /** A trace's ping in a client's name. */
   traced: 126,

@@ -1,4 +1,4 @@
-import { contains } from "@arctic/core/match";
+import { contains, ICMPV6 } from "@arctic/core/match";
 import { type Cidr, formatAddress, Prefixes } from "../addresses/cidr.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import {
@@ -334,7 +334,7 @@ const VETH_CHAINS: readonly Chain[] = [
   },
 ];
 
-const IS_TRACE = `meta l4proto { icmp, ipv6-icmp } @th,64,64 0x${TRACE_PAYLOAD}`;
+const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
 
 /** Drops the answers to a trace's ping, which would follow the default route towards the client. A late one has no connection. */
 const TRACE_CHAINS: readonly Chain[] = [
