@@ -1,9 +1,13 @@
 /** Today's code opens what each earlier format version stored. `samples/README.md` says where the samples come from. */
+import { readFileSync } from "node:fs";
+import { base64urlFromBytes } from "@arctic/core";
 import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
+import { clientSecretOf, proofOf } from "../../packages/agent/src/api/client/portable/ticket.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
 import { clientOf, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
+import { loginTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { personWith } from "../../packages/cli/test/support/arctic.ts";
 import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
 import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
@@ -45,6 +49,29 @@ it.each(agentSamples)("an agent opens the $form of version $version", async ({ v
   for (const credential of accepted) expect(await clientOf(agent, credential).allPeers()).toHaveLength(peers.length);
   for (const credential of refused)
     await expect(clientOf(agent, credential).getToken()).rejects.toMatchObject({ code: "UNAUTHORIZED" });
+});
+
+it("an agent opens a history of version 1, and continues it", async () => {
+  const { at, json } = open("history-1");
+  const { now, operator, changes } = json("expected.json");
+  travelTo(now);
+  const agent = await startTestAgent(at("roots.json"), { stateDir: at("state"), allowLoopbackPeers: false });
+  onTestFinished(agent.remove);
+  const client = clientOf(agent, operator);
+  const history = async () => (await client.getHistory()).changes;
+  expect(await history()).toMatchObject(changes);
+  const [web] = await client.allServices();
+  await client.deleteService(web?.id ?? "svc_");
+  await expect.poll(history).toMatchObject([{ action: "deleted", subject_id: web?.id }, ...changes]);
+});
+
+it("the command reads a login ticket of version 1, and derives the same secret from it", () => {
+  const { at, json } = open("login-ticket-1");
+  const expected = json("expected.json");
+  const ticket = loginTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
+  expect(ticket).toMatchObject(expected.ticket);
+  expect(base64urlFromBytes(proofOf(ticket.secret))).toBe(expected.proof);
+  expect(clientSecretOf(ticket.secret, expected.key_half)).toBe(expected.client_secret);
 });
 
 it.each([1, 2])("a team opens a store of version %i", async (version) => {
