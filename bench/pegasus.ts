@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 import { residentMb } from "./dataplane/load.ts";
+import { nebulaPair } from "./dataplane/nebula.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import {
   bulkContender,
@@ -26,7 +27,7 @@ import {
 } from "./dataplane/testbeds.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 
-/** Compares TCP through Pegasus with HAProxy, in network namespaces of a real kernel. */
+/** Compares TCP through Pegasus with HAProxy and Nebula, in network namespaces of a real kernel. */
 
 /** `--part NAME` runs one part and can be repeated. `--rounds N` sets the number of undisturbed rounds. */
 const PARTS = { "one-hop": oneHop, bulk, connections, latency, memory } as const;
@@ -65,10 +66,12 @@ async function oneHop(open: Open): Promise<Row[]> {
 async function bulk(open: Open): Promise<Row[]> {
   const arctic = await open(arcticTestbed(1));
   const rival = await open(haproxyPair());
-  const rounds = await interleave([arctic, rival].map(bulkContender), plan([arctic, rival]));
+  const nebula = await open(nebulaPair());
+  const rounds = await interleave([arctic, rival, nebula].map(bulkContender), plan([arctic, rival, nebula]));
   return [
     bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
+    bulkRow("two hops, beside Nebula", rounds, arctic, nebula, { atLeast: 1 }),
   ];
 }
 

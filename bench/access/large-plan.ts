@@ -47,6 +47,7 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
     for (let count = 0; count < 2; count += 1) hosts.push(await startHost(peers));
     const [small, large] = hosts as [Host, Host];
     const appliedMs = await large.apply(networks, rules);
+    const tenth = role === "hub" ? await startTenth(size, hosts) : undefined;
     const changedMs: number[] = [];
     for (let port = 1; port <= ROUNDS; port += 1) {
       const added = { name: "added", from: ["there"], to: ["here"], ports: [`tcp/${port}`] };
@@ -58,7 +59,8 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
     for (let waitedMs = 0; waitedMs < IDLE_MS; waitedMs += POLL_MS)
       await Promise.all([large.pair.client("a").observe(), sleep(POLL_MS)]);
     const idlePercent = ((processorSeconds(large.pids()) - before) * 100_000) / IDLE_MS;
-    const moreMb = residentMb(large.pids()) - residentMb(small.pids());
+    const baseMb = residentMb(small.pids());
+    const moreMb = residentMb(large.pids()) - baseMb;
     const rates = { small: [] as number[], large: [] as number[] };
     for (let round = 0; round < ROUNDS; round += 1) {
       rates.small.push(await small.mbit(size.seconds));
@@ -71,10 +73,35 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
       limited("the same: more memory of the data plane", "MB", moreMb, TARGETS[role].moreMb),
       limited("the same: processor while idle, without the agent", "% of a core", idlePercent, 5),
       row("the same: one stream", "Mbit/s", median(rates.large), "two sites", median(rates.small), { atLeast: 0.95 }),
+      ...(tenth === undefined
+        ? []
+        : [
+            growthRow("memory", "kB", moreMb * 1024, (residentMb(tenth.pids()) - baseMb) * 1024, size),
+            growthRow("the plan's time", "ms", appliedMs, tenth.appliedMs, size),
+          ]),
     ];
   } finally {
     for (const { pair } of hosts) await pair.destroy();
   }
+}
+
+/** Starts a hub with a tenth of the sites and rules, and adds it to `hosts`. */
+async function startTenth(size: Size, hosts: Host[]) {
+  const { networks, rules, peers } = company("hub", {
+    ...size,
+    sites: tenthOf(size.sites),
+    rules: tenthOf(size.rules),
+  });
+  const host = await startHost(peers);
+  hosts.push(host);
+  return { pids: host.pids, appliedMs: await host.apply(networks, rules) };
+}
+
+const tenthOf = (count: number): number => Math.max(3, Math.round(count / 10));
+
+function growthRow(what: string, unit: string, whole: number, tenth: number, { sites }: Size): Row {
+  const few = tenthOf(sites);
+  return row(`the same: ${what} for each site`, unit, whole / sites, `${few} sites`, tenth / few, { atMost: 1 });
 }
 
 type Host = Awaited<ReturnType<typeof startHost>>;

@@ -147,7 +147,7 @@ export async function tlsPerConnection(): Promise<Testbed> {
 }
 
 /** Prepares a world, and removes it if that fails. */
-async function prepared(prepare: (world: World) => Promise<void>): Promise<World> {
+export async function prepared(prepare: (world: World) => Promise<void>): Promise<World> {
   const world = await makeWorld();
   try {
     await prepare(world);
@@ -159,7 +159,7 @@ async function prepared(prepare: (world: World) => Promise<void>): Promise<World
 }
 
 /** Enough ports for short connections, and the peer's address. */
-async function serve(world: World): Promise<void> {
+export async function serve(world: World): Promise<void> {
   for (const host of ["client", "a", "b", "server"] as const) {
     await world.inside(host, "sysctl", "-qw", "net.ipv4.ip_local_port_range=1024 60000", "net.ipv4.tcp_tw_reuse=1");
   }
@@ -190,7 +190,7 @@ async function tproxyRoutes(world: World, host: "a" | "b"): Promise<void> {
   }
 }
 
-async function forwarding(world: World, host: "a" | "b"): Promise<void> {
+export async function forwarding(world: World, host: "a" | "b"): Promise<void> {
   await world.inside(host, "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
 }
 

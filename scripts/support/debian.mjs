@@ -27,7 +27,7 @@ export const testPackages = [
 /** The rivals that benchmarks run beside Arctic, and the programs that load both. */
 export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
-  pegasus: [...trafficPackages, "haproxy", "iperf3", "openssl"],
+  pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
   dashboard: ["chromium"],
   wan: [...trafficPackages, "kcptun"],
   office: [...trafficPackages, "samba", "smbclient"],
