@@ -2,6 +2,7 @@ import { testPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
+import { withTestFolder } from "./support/test-folder.mjs";
 
 /**
  * `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. With `reports` as its
@@ -9,8 +10,7 @@ import { setup } from "./support/setup.mjs";
  */
 await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
-  process.env.ARCTIC_TEST_BUILT = "1";
   const words = process.argv.slice(2);
   const folder = ["reports"].includes(words[0]) ? words.shift() : "gateway";
-  return runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...words]);
+  return withTestFolder(() => runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...words]));
 });

@@ -1,11 +1,10 @@
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { testPackages } from "./support/debian.mjs";
 import { main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
+import { withTestFolder } from "./support/test-folder.mjs";
 
 /** The projects of `npm run test:fast`. They need no root, and run no long search. */
 const FAST_PROJECTS = ["unit", "architecture"];
@@ -16,27 +15,12 @@ await main(async () => {
   const given = process.argv.slice(isFast ? 3 : 2);
   const args = isFast ? [...FAST_PROJECTS.map((name) => `--project=${name}`), ...given] : given;
   await setup({ debian: process.getuid?.() === 0 && !isFast ? testPackages : [] });
-  const folder = mkdtempSync(join(tmpdir(), "arctic-test-"));
-  // The tests write their temporary files below one folder, which is removed afterwards.
-  process.env.TMPDIR = folder;
-  // Programs are tested as they were just built.
-  process.env.ARCTIC_TEST_BUILT = "1";
-  // Some programs run as another user, who must be able to reach a folder in here.
-  chmodSync(folder, 0o711);
-  // The tests start the same programs hundreds of times, as several users.
-  process.env.NODE_COMPILE_CACHE = join(folder, "code");
-  mkdirSync(process.env.NODE_COMPILE_CACHE);
-  chmodSync(process.env.NODE_COMPILE_CACHE, 0o1777);
-  try {
+  return withTestFolder(async (folder) => {
     const report = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
     const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...args]);
     return conclude(code, read(report));
-  } finally {
-    await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch((cause) =>
-      note(`${folder} stays: ${cause.message}`),
-    );
-  }
+  });
 });
 
 function conclude(code, report) {
