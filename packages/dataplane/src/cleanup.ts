@@ -30,7 +30,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     missingWireguard: undefined,
     leasedCidrs: () => new Map(),
     exitReports: () => new Map(),
-    hasWorkersInPlace: async () => false,
+    hasWorkersInHostNamespace: async () => false,
   });
   for (const name of [UPLINKS_TABLE, REPAIR_TABLE]) await removeTable(access, name);
   await new UserspaceWireguard({ name: DEVICE_LINK, runner, inner: undefined, onLost: () => {} }).down();

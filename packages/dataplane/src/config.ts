@@ -164,7 +164,7 @@ export interface RunSettings {
   readonly tunnelKeyOverlapMs: number;
 }
 
-export interface Config extends RunSettings, Omit<HostConfig, "isInPlace"> {
+export interface Config extends RunSettings, Omit<HostConfig, "hasInnerNamespace"> {
   readonly stateDir: string;
   readonly controlSocket: string;
   readonly uplinkSettings: readonly UplinkSetting[];

@@ -10,7 +10,7 @@ import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
-import { hasWorkersInPlace } from "./pegasus/workers/former-workers.ts";
+import { hasWorkersInHostNamespace } from "./pegasus/workers/former-workers.ts";
 import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { usesDhcp } from "./planning/macvlan.ts";
@@ -95,7 +95,7 @@ export class Dataplane {
       leasedCidrs: () => this.#leases.cidrs,
       exitReports: () => this.exits.reports,
       yieldedNetworks: () => this.#twins.yielded,
-      hasWorkersInPlace: () => hasWorkersInPlace(join(state.path, PEGASUS_FOLDER)),
+      hasWorkersInHostNamespace: () => hasWorkersInHostNamespace(join(state.path, PEGASUS_FOLDER)),
     });
     const { uplinks } = options;
     this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within, tunnel: this.#tunnel });

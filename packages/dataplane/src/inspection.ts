@@ -1,10 +1,11 @@
-import type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
+import { type Impact, type Inspection, impactText, type Trace, type TraceRequest } from "./contract/inspection.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
+import type { Finding } from "./diagnose/conflict-findings.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
-import { circleFindings, loopFindings } from "./diagnose/routing-loops.ts";
+import { connectionLoopFindings, packetLoopFindings } from "./diagnose/routing-loops.ts";
 import { traceHere } from "./diagnose/trace.ts";
 import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
@@ -54,7 +55,7 @@ export async function traceHost(
   };
   const routing = pegasusPlanFrom(plan, allocations, dataplane.exits, options);
   const trace = await traceHere(request, {
-    ...{ plan, links, routes, chains, observation, hasVeth: !options.host.isInPlace },
+    ...{ plan, links, routes, chains, observation, hasVeth: options.host.hasInnerNamespace },
     routing,
     faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
     probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
@@ -76,28 +77,20 @@ export async function inspectHost(
   const { plan } = dataplane;
   const problems = await findingsOf(plan, options);
   const pegasus = await dataplane.pegasusReport();
-  const loops = pegasus.type === "running" ? loopFindings(plan, pegasus.counters.services, Date.now()) : [];
-  loops.push(...(await circleFindings(runner)));
+  const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
+  loops.push(...(await packetLoopFindings(runner)));
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-  const findings = [...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map(
-    ({ part, text }) => ({
-      part,
-      text,
-    }),
-  );
+  const findings = [...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map((finding) => ({
+    part: impactText(finding),
+    text: finding.text,
+  }));
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
   return { findings, texts: [planText, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
 }
 
 /** A problem that blocks services now or soon, and its remedy. */
-export interface HostFinding {
-  /** The affected traffic. `speed`: it only slows TCP down. `nothing`: for information only. */
-  readonly part: ServiceFault["part"] | "speed" | "nothing";
-  /** Absent if it concerns all services. */
-  readonly serviceId?: string;
-  readonly text: string;
-}
+export type HostFinding = Impact & Pick<Finding, "serviceId" | "text">;
 
 /**
  * Finds what prevents the services of the last stored plan from working: their own faults, and other programs' settings on
@@ -105,7 +98,8 @@ export interface HostFinding {
  */
 export async function checkHost(options: DataplaneOptions): Promise<HostFinding[]> {
   const plan = await readPlan(options.state);
-  if (plan === undefined) return [{ part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
+  if (plan === undefined)
+    return [{ severity: "error", part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
   return findingsOf(plan, options);
 }
 
@@ -113,7 +107,7 @@ async function findingsOf(plan: NetworkPlan, options: DataplaneOptions): Promise
   const host = await hostState(plan, options);
   const { site, faults } = host.desired;
   const ofNetworks = site.faults.map(
-    ({ cidr, reason }): HostFinding => ({ part: "exit", text: `network ${cidr}: ${reason}` }),
+    ({ cidr, reason }): HostFinding => ({ severity: "error", part: "exit", text: `network ${cidr}: ${reason}` }),
   );
   const others = faults.filter((fault) => !site.faults.some(({ reason }) => reason === fault.reason));
   return [...ofNetworks, ...others.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
@@ -128,19 +122,24 @@ async function hostState(plan: NetworkPlan, options: DataplaneOptions): Promise<
     exitNetworks: await readExitNetworks(state),
     leasedCidrs: addressesByService(reading.links),
     missingWireguard: (await findWireguard(runner)).missing,
-    ...{ addressOwners: new Map(), exitReports: new Map(), pathMtus: new Map(), hasWorkersInPlace: false },
+    ...{ addressOwners: new Map(), exitReports: new Map(), pathMtus: new Map(), hasWorkersInHostNamespace: false },
   };
   return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };
 }
 
 function findingFrom({ serviceId, part, reason }: ServiceFault, plan: NetworkPlan): HostFinding {
   const name = plan.services.find((service) => service.service_id === serviceId)?.name ?? serviceId;
-  return { part, serviceId, text: `service ${name}: ${reason}` };
+  return { severity: "error", part, serviceId, text: `service ${name}: ${reason}` };
 }
 
 function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tcp" | "tunnel" | "exit"): string[] {
   return findings
-    .filter((one) => ["all", "exit", part].includes(one.part) && (one.serviceId ?? serviceId) === serviceId)
+    .filter(
+      (one) =>
+        one.severity === "error" &&
+        ["all", "exit", part].includes(one.part) &&
+        (one.serviceId ?? serviceId) === serviceId,
+    )
     .map(({ text }) => text);
 }
 

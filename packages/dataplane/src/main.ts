@@ -20,8 +20,8 @@ import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
 import { holdFormerWorkers } from "./pegasus/workers/former-workers.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
+import { returnPathKeeper } from "./reconcile/return-path-keeper.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
-import { wayBackKeeper } from "./reconcile/way-back-keeper.ts";
 import { denialFields, readDenials } from "./report/denials.ts";
 import { Uplinks } from "./uplinks/uplinks.ts";
 
@@ -164,12 +164,12 @@ function withDenialLog(options: DataplaneOptions): DataplaneOptions {
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {
   const state = await openStateDir(config.stateDir);
   const namespace = openInnerNamespace(state.path);
-  const place = { isInPlace: namespace === undefined, namespacePath: namespace?.path };
+  const place = { hasInnerNamespace: namespace !== undefined, namespacePath: namespace?.path };
   return {
     ...config,
     ...kernelAccess(),
     inner: namespace && (await innerAccess(namespace)),
-    wayBack: wayBackKeeper(),
+    returnPath: returnPathKeeper(),
     version: await ownVersion(),
     state,
     startPegasus,

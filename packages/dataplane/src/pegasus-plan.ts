@@ -56,7 +56,7 @@ export function pegasusPlanFrom(
         ? withCapturePort(leg, allocations.capture_ports.taken[leg.serviceId])
         : { ...leg, isOut: exits.lostServiceIds.has(leg.serviceId) },
     ),
-    ...{ access: plan.access, site: exits.site, cannotMap: host.isInPlace },
+    ...{ access: plan.access, site: exits.site, cannotMap: !host.hasInnerNamespace },
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,

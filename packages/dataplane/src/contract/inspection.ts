@@ -44,6 +44,15 @@ export const inspectRequestSchema = z.strictObject({
   with_texts: z.boolean(),
 });
 
+/** What a finding means for traffic. An error stops a part of it, a warning slows it down, and `info` has no effect yet. */
+export type Impact =
+  | { readonly severity: "error"; readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit" }
+  | { readonly severity: "warning" | "info"; readonly part?: undefined };
+
+/** The API and the log have one field for both the severity and the part. */
+export const impactText = ({ severity, part }: Impact): Inspection["findings"][number]["part"] =>
+  part ?? (severity === "warning" ? "speed" : "nothing");
+
 export const inspectionSchema = z.strictObject({
   /** Problems that block the services, and their remedies. */
   findings: z.array(

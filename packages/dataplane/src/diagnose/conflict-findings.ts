@@ -1,6 +1,6 @@
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, moved, networkOf } from "../addresses/cidr.ts";
-import type { HostFault } from "../contract/inspection.ts";
+import type { HostFault, Impact } from "../contract/inspection.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
@@ -14,15 +14,13 @@ import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
 
 /** A conflict with other programs' rules or settings, and how to resolve it. */
-export interface Finding {
+export type Finding = Impact & {
   readonly code: HostFault["code"];
-  /** The affected traffic. `tunnel`: everything except TCP. `speed`: it only slows TCP down. `nothing`: it stops no traffic. */
-  readonly part: "all" | "tcp" | "tunnel" | "route" | "speed" | "nothing";
   /** Absent if it concerns all services. */
   readonly serviceId?: string;
   /** For a person: where the conflict is, what it stops, and the line to change. */
   readonly text: string;
-}
+};
 
 export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   readonly chains: readonly ForeignChain[];
@@ -47,9 +45,9 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
 /** Pure; the same input gives the same findings in the same order. */
 export function findingsFrom(input: ConflictInput): Finding[] {
   const { services, pegasusPort, tunnelPort } = input;
-  const isFiltered = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
+  const hasForeignFirewall = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
   return [
-    ...(isFiltered
+    ...(hasForeignFirewall
       ? [...services.flatMap((service) => forwardFindings(service, input)), ...uplinkFindings(input)]
       : []),
     ...(services.some(({ role }) => role === "exit") ? portFindings(input, "tcp", pegasusPort) : []),
@@ -62,7 +60,7 @@ export function findingsFrom(input: ConflictInput): Finding[] {
 
 const NO_BBR: Finding = {
   code: "no_bbr",
-  part: "speed",
+  severity: "warning",
   text: "TCP over long or lossy paths is slow, because this kernel has no BBR: install a kernel with the module tcp_bbr (Debian's has it) and restart arctic-dataplane",
 };
 
@@ -153,7 +151,7 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
     const what = `the packets of ${service.name} from ${links} to ${formatCidr(probes[0]?.destination ?? everything(4))}`;
     const openings = probes.flatMap((probe) => forwardOpenings(probe, chains));
     const text = dropText(chain, chains, what, openings);
-    return { code: "firewall_drops", part, serviceId: service.service_id, text };
+    return { code: "firewall_drops", severity: "error", part, serviceId: service.service_id, text };
   });
 }
 
@@ -174,7 +172,7 @@ function uplinkFindings(input: ConflictInput): Finding[] {
   });
   return open.map(({ uplink, lan, chain }) => ({
     code: "uplink_open",
-    part: "nothing",
+    severity: "info",
     text: `${chainText(chain)} keeps machines on the uplink ${uplink} out of ${lan}, but lets them into ${VETH.host.name} and so to the far site: in the rule that accepts packets to arx-*, name the incoming link ${lan}`,
   }));
 }
@@ -206,6 +204,7 @@ function portFindings(
   });
   return [...new Set(texts)].map((text) => ({
     code: "port_closed",
+    severity: "error",
     part: protocol === "tcp" ? "tcp" : "tunnel",
     text,
   }));
@@ -216,13 +215,13 @@ function devicePortFindings(input: ConflictInput): Finding[] {
   const { devicePort: port } = input;
   const found =
     port === undefined ? [] : portFindings(input, "udp", port, `the packets of devices on UDP port ${port}`);
-  return found.map(({ text }) => ({ code: "device_port_closed", part: "nothing", text }));
+  return found.map(({ text }) => ({ code: "device_port_closed", severity: "info", text }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
   return peersBehindVpn.map(({ peer, address, link }) => ({
     code: "peer_behind_vpn",
-    part: "nothing",
+    severity: "info",
     text: `the way to ${peer} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   }));
 }

@@ -1,3 +1,4 @@
+import { impactText } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RouteTable } from "../contract/route-table.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";
@@ -66,8 +67,8 @@ export class ConflictMonitor {
     this.#conflicts = await findConflicts(this.#options, host);
     for (const text of known)
       if (last?.nft !== nft || !this.#conflicts.some((one) => one.text === text)) this.#connectedBefore.delete(text);
-    for (const { part, text } of this.#conflicts)
-      if (!known.has(text)) log.warn({ stops: part, reason: text }, "conflict_found");
+    for (const conflict of this.#conflicts)
+      if (!known.has(conflict.text)) log.warn({ stops: impactText(conflict), reason: conflict.text }, "conflict_found");
   }
 }
 
@@ -86,7 +87,7 @@ export async function findConflicts(
     ...{ services, links, routes, devicePort, interfaces: desired.interfaces },
     mapped: new RouteTable({ services: [], access: plan.access }).mapped,
     chains: await readForeignChains(runner),
-    hasVeth: !host.isInPlace,
+    hasVeth: host.hasInnerNamespace,
     pegasusPort: host.pegasusPort,
     tunnelPort: desired.tunnel?.listenPort,
     hasBbr: hasBbr(),

@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
 import type { Runner } from "../linux/runner.ts";
-import { NFT_TABLE, REPAIR_TABLE, UPLINKS_TABLE, WAY_BACK_TABLE } from "../planning/names.ts";
+import { NFT_TABLE, REPAIR_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 import { chainsFromSave, natPriority } from "./iptables-ruleset.ts";
 
-const OWN_TABLES = [NFT_TABLE, WAY_BACK_TABLE, UPLINKS_TABLE, REPAIR_TABLE];
+const OWN_TABLES = [NFT_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE, REPAIR_TABLE];
 
 /** Reads other programs' firewall rules. Never throws: a table that cannot be read may do anything. */
 export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {

@@ -37,14 +37,14 @@ export function healthFindings(health: HostHealth): Finding[] {
       ? [
           {
             code: "disk_low" as const,
-            part: "nothing" as const,
+            severity: "info" as const,
             text: `the disk with the data plane's state has only ${Math.floor(freeBytes / 1024 / 1024)} MiB left, and a restart waits for the agent when it is full: free some space`,
           },
         ]
       : []),
     ...health.missingCapabilities.map(({ name, without }) => ({
       code: "capability_missing" as const,
-      part: "nothing" as const,
+      severity: "info" as const,
       text: `arctic-dataplane lacks ${name}, so ${without}: allow it in the unit's CapabilityBoundingSet or the container's cap_add`,
     })),
   ];
@@ -52,13 +52,14 @@ export function healthFindings(health: HostHealth): Finding[] {
 
 const CLOCK: Finding = {
   code: "clock_not_kept",
-  part: "nothing",
+  severity: "info",
   text: "no time service keeps this host's clock, and a wrong clock makes peers refuse its records: timedatectl set-ntp true, or install chrony",
 };
 
 function tableFinding(what: string, { count, most }: { count: number; most: number }, setting: string): Finding {
   return {
     code: "table_nearly_full",
+    severity: "error",
     part: "tcp",
     text: `this host's ${what} is nearly full (${count} of ${most}), and new connections fail when it is: sysctl -w ${setting}=${most * 4}`,
   };

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
-import { circledSet } from "../gateway/host-table.ts";
+import { routingLoopSet } from "../gateway/host-table.ts";
 import type { Runner } from "../linux/runner.ts";
 import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
@@ -14,22 +14,26 @@ const REPORTED_MS = 10 * 60_000;
 const ADVICE =
   "Narrow the services' routes to the networks that each site has, or give a site's router an unreachable route for the rest";
 
-const circledSchema = z.object({ elem: z.array(z.object({ elem: z.object({ val: z.string() }) })) });
+const loopSetSchema = z.object({ elem: z.array(z.object({ elem: z.object({ val: z.string() }) })) });
 
 /** Names the destinations for which packets of this host's own LANs have come back from another site. */
-export async function circleFindings(runner: Runner): Promise<Finding[]> {
+export async function packetLoopFindings(runner: Runner): Promise<Finding[]> {
   const listings = await Promise.all(
-    FAMILIES.map((family) => runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, circledSet(family)])),
+    FAMILIES.map((family) => runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, routingLoopSet(family)])),
   );
   const destinations = listings
-    .flatMap(({ code, stdout }) => (code === 0 ? nftObjects(nftJsonFrom(stdout), "set", circledSchema) : []))
+    .flatMap(({ code, stdout }) => (code === 0 ? nftObjects(nftJsonFrom(stdout), "set", loopSetSchema) : []))
     .flatMap(({ elem }) => elem.map((one) => one.elem.val));
   const text = `routing loop: packets of this site to ${destinations.join(", ")} went to another site and came back. ${ADVICE}`;
-  return destinations.length === 0 ? [] : [{ code: "routing_loop", part: "route", text }];
+  return destinations.length === 0 ? [] : [{ code: "routing_loop", severity: "error", part: "route", text }];
 }
 
 /** Names the routing loops that this host's entries have seen. Pure. */
-export function loopFindings(plan: NetworkPlan, counters: readonly PegasusServiceCounters[], nowMs: number): Finding[] {
+export function connectionLoopFindings(
+  plan: NetworkPlan,
+  counters: readonly PegasusServiceCounters[],
+  nowMs: number,
+): Finding[] {
   return counters.flatMap(({ serviceId, lastLoop }): Finding[] => {
     const service = plan.services.find(({ service_id }) => service_id === serviceId);
     if (service === undefined || lastLoop === undefined || nowMs - lastLoop.at > REPORTED_MS) return [];
@@ -37,6 +41,6 @@ export function loopFindings(plan: NetworkPlan, counters: readonly PegasusServic
     const text =
       `service ${service.name}: routing loop: at ${new Date(lastLoop.at).toISOString()}, a connection to ${lastLoop.text} ` +
       `went to ${exit} and came back. ${ADVICE}`;
-    return [{ code: "routing_loop", part: "route", serviceId, text }];
+    return [{ code: "routing_loop", severity: "error", part: "route", serviceId, text }];
   });
 }

@@ -129,7 +129,8 @@ async function hopsWithinSite(connection: Connection, table: RouteTable, context
   return [entry, await echoHop(isMasqueraded ? undefined : source, destination, context)];
 }
 
-const IN_PLACE = "this host's routing and firewall were not tested, because the data plane has no namespace of its own";
+const NO_INNER_NAMESPACE =
+  "this host's routing and firewall were not tested, because the data plane has no namespace of its own";
 
 async function entryHops(
   service: PlanService,
@@ -141,7 +142,7 @@ async function entryHops(
   if (service.refuse !== undefined) return [failing("entry", service.refuse)];
   const [fault] = context.faults(service, isProxied ? "tcp" : "tunnel");
   if (fault !== undefined) return [failing("entry", fault)];
-  const captured = context.hasVeth ? await entryHop(connection, client, context) : unknown("entry", IN_PLACE);
+  const captured = context.hasVeth ? await entryHop(connection, client, context) : unknown("entry", NO_INNER_NAMESPACE);
   if (captured.status === "failing") return [captured];
   const tunnel = isProxied ? undefined : tunnelHop(service, context);
   if (tunnel !== undefined && (connection.protocol !== "tcp" || tunnel.status !== "ok")) return [captured, tunnel];
@@ -221,7 +222,7 @@ async function exitHops(
     return [unknown("exit", `not tested: this host's NAT decides which ports of ${formatAddress(server)} it forwards`)];
   const exit = context.hasVeth
     ? await exitHop({ ...connection, destination: server }, context)
-    : unknown("exit", IN_PLACE);
+    : unknown("exit", NO_INNER_NAMESPACE);
   if (exit.status === "failing" || protocol === "tcp") return [exit];
   const client = verdict.legs[0].fullyTransparent ? connection.source : undefined;
   if (protocol === "icmp") return [exit, await echoHop(client, server, context)];

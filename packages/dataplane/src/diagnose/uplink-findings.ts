@@ -1,4 +1,4 @@
-import type { Inspection, Trace } from "../contract/inspection.ts";
+import type { Impact, Trace } from "../contract/inspection.ts";
 import type { UplinkObservation } from "../contract/uplinks.ts";
 
 /** Describes the uplinks in traces and inspections. Pure. */
@@ -14,11 +14,11 @@ export function withUplinks(trace: Trace, uplinks: readonly UplinkObservation[] 
 }
 
 /** The uplinks that do not work. The services go on over the others. */
-export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): Inspection["findings"] {
+export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): (Impact & { readonly text: string })[] {
   return uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(({ name, is_backup, reason }) => ({
-      part: "speed",
+      severity: "warning",
       text: `${is_backup ? "backup " : ""}uplink ${name}: ${reason}`,
     }));
 }

@@ -1,6 +1,6 @@
 import type { Chain } from "../nftables/nft-objects.ts";
 import { type HostLink, isPlainName, vrfsOf } from "../planning/host-links.ts";
-import { FIRST } from "./way-back.ts";
+import { FIRST } from "./return-path.ts";
 
 /**
  * Packets that cross the host's IP hooks, but not its routing: frames between two ports of a bridge, once br_netfilter is loaded,

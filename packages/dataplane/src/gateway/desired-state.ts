@@ -22,17 +22,17 @@ import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
 import { ownNetworkParts } from "./own-networks.ts";
-import { strayChains } from "./strays.ts";
+import { hook } from "./return-path.ts";
+import { untrackedReplyChains } from "./untracked-replies.ts";
 import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
-import { hook } from "./way-back.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
 export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | "markByService" | "faults"> {
   readonly host: DesiredNamespace;
-  /** Undefined if the inner part runs in place. `host` then contains it. */
+  /** Undefined if the inner part runs in the host's namespace. `host` then contains it. */
   readonly inner: DesiredNamespace | undefined;
-  /** Whether open connections depend on the host's NAT and on the way back into the veth. */
-  readonly needsWayBack: boolean;
+  /** Whether open connections depend on the host's NAT and on the return path into the veth. */
+  readonly needsReturnPath: boolean;
   /** To remember for the next time. */
   readonly exitNetworks: readonly string[];
   readonly routes: RouteTable;
@@ -65,7 +65,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     faults: [...kernel.faults, ...losses.ofLegs],
     ...{ routes, site },
     outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
-    needsWayBack: !config.isInPlace && plan.services.some(({ role }) => role === "exit"),
+    needsReturnPath: config.hasInnerNamespace && plan.services.some(({ role }) => role === "exit"),
     exitNetworks: networks.map(formatCidr),
     interfaces: kernel.interfaces.made,
   };
@@ -73,15 +73,17 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const uplinks = uplinkRouting(plan, hostInfo);
   if (!hasTraffic(plan)) {
     const host = { ...merged(uplinks), table: plan.is_relay === true ? () => stun : undefined };
-    return { ...shared, host, inner: config.isInPlace ? undefined : { ...merged(), table: undefined } };
+    return { ...shared, host, inner: config.hasInnerNamespace ? { ...merged(), table: undefined } : undefined };
   }
   const { made: interfaces } = kernel.interfaces;
   const families = usedFamilies(plan, hostInfo);
-  const tunnels = config.isInPlace ? kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name) : [];
+  const tunnels = config.hasInnerNamespace
+    ? []
+    : kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name);
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
-  const hasExits = shared.needsWayBack;
-  const hasDevices = routes.devices.length > 0 && !config.isInPlace;
+  const hasExits = shared.needsReturnPath;
+  const hasDevices = routes.devices.length > 0 && config.hasInnerNamespace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
     hostRouting({ captures, interfaces, openedLinks, hasExits, hasDevices, hostInfo, config, families }),
@@ -94,26 +96,26 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const portForwards = kernel.ruleset.access?.portForwards ?? [];
   const guards = joined(
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
-    { sets: [], chains: [...stun.chains, ...(hasExits ? strayChains(routes.legs, uplinksOf(hostInfo)) : [])] },
+    { sets: [], chains: [...stun.chains, ...(hasExits ? untrackedReplyChains(routes.legs, uplinksOf(hostInfo)) : [])] },
     ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
     ...(hasDevices ? [deviceParts(routes, site, config)] : []),
   );
   const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
-  if (config.isInPlace) {
+  if (!config.hasInnerNamespace) {
     const host = { ...merged(kernel, objects), table: (counts?: Counts) => joined(table, innerTable(counts)) };
     return { ...shared, host, inner: undefined };
   }
   return {
     ...shared,
-    host: hostInfo.hasWorkersInPlace
+    host: hostInfo.hasWorkersInHostNamespace
       ? { ...merged(objects, tproxyParts(hostInfo, true)), table: () => joined(table, DRAINING) }
       : { ...objects, table: () => table },
     inner: { ...merged(innerEnd(interfaces, hostInfo), kernel), table: innerTable },
   };
 }
 
-/** Keeps the open connections of former workers that run in place. */
+/** Keeps the open connections of former workers that run in the host's namespace. */
 const DRAINING: TableParts = {
   sets: [],
   chains: [{ name: "former_workers", rules: [hook("filter", "prerouting", -150), TAKE_OPEN_CONNECTIONS] }],
@@ -154,29 +156,35 @@ function hostEnd(
   hostInfo: HostInfo,
   config: HostConfig,
 ): Partial<DesiredObjects> {
-  const isFiltered = (hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
+  const hasRpFilter = (hostInfo.baseSysctl("net/ipv4/conf/all/rp_filter") ?? "0") !== "0";
   const owner = "host";
   const { name, mac } = VETH.host;
   const setting = (path: string, value: string): DesiredSysctl => ({ path, value, isForeign: false, owner });
   const peer = { ...VETH.inner, namespace: config.namespacePath };
   return {
     links: [{ kind: "veth", name, mac, peer, alias: `${ALIAS_PREFIX}${owner}`, owner }],
-    addresses: isFiltered ? links.map((link) => ({ link, cidr: UNUSED_CIDR, owner })) : [],
+    addresses: hasRpFilter ? links.map((link) => ({ link, cidr: UNUSED_CIDR, owner })) : [],
     sysctls: [
       setting(disableIpv6Path(name), families.includes(6) ? "0" : "1"),
       setting(`net/ipv4/conf/${name}/src_valid_mark`, "1"),
       // The kernel uses the larger value of the link and `all`. 2 accepts any source that has a route.
-      ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, isFiltered ? "2" : "0")),
+      ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, hasRpFilter ? "2" : "0")),
     ],
   };
 }
 
 /** Settings of the whole host. */
-function hostSysctls({ services }: NetworkPlan, { baseSysctl }: HostInfo, { isInPlace }: HostConfig): DesiredSysctl[] {
+function hostSysctls(
+  { services }: NetworkPlan,
+  { baseSysctl }: HostInfo,
+  { hasInnerNamespace }: HostConfig,
+): DesiredSysctl[] {
   // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
-  const switches = [TCP_MTU_PROBING, ...(isInPlace ? [TCP_MIGRATION] : [])].filter((path) => baseSysctl(path) === "0");
+  const switches = [TCP_MTU_PROBING, ...(hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
+    (path) => baseSysctl(path) === "0",
+  );
   // A NAT must remember a silent UDP client for two minutes (RFC 4787), and an exit is one.
-  const isNat = isInPlace || services.some(({ role }) => role === "exit");
+  const isNat = !hasInnerNamespace || services.some(({ role }) => role === "exit");
   const isShort = isNat && Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) < Number(UDP_TIMEOUT_S);
   const settings = [
     ...switches.map((path) => ({ path, value: "1" })),

@@ -13,7 +13,7 @@ import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { ALIAS_PREFIX, DEVICE_LINK, DEVICE_TABLES } from "../planning/names.ts";
 import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
-import { hook, LAST, setMark, VETH_NAME } from "./way-back.ts";
+import { hook, LAST, setMark, VETH_NAME } from "./return-path.ts";
 
 /**
  * The host's link for devices is one more LAN, so their traffic with other sites takes the veth. Their traffic within this site
@@ -32,9 +32,9 @@ const cidrsOf = (texts: readonly string[] = []): Cidr[] => texts.flatMap((text) 
 export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
   { access }: NetworkPlan,
   host: T,
-  { isInPlace }: HostConfig,
+  { hasInnerNamespace }: HostConfig,
 ): T {
-  if (access?.devices === undefined || isInPlace) return host;
+  if (access?.devices === undefined || !hasInnerNamespace) return host;
   const { range, peers } = access.devices;
   const networks = outermost(cidrsOf([range ?? [], ...peers.map(({ cidrs }) => cidrs)].flat()));
   return { ...host, routes: [...host.routes, ...networks.map((network) => ({ network, links: [DEVICE_LINK] }))] };

@@ -218,7 +218,7 @@ function interfaceParts(family: 4 | 6, rule: MakeRule, { interfaces, hostInfo, c
     const gateway = family === 4 ? `169.254.${high}.${low}` : `fe80::${one.capturePort.toString(16)}`;
     const addresses = one.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
     const table = nextHopTable(serviceIndex);
-    const isRouted = !config.isInPlace && familiesOf(hostInfo).includes(family);
+    const isRouted = config.hasInnerNamespace && familiesOf(hostInfo).includes(family);
     return {
       neighbours: isRouted ? [{ link: VETH.host.name, address: gateway, mac: innerMacOf(one), ...of }] : [],
       routes: [

@@ -20,7 +20,7 @@ import type { CapturedRoute, Captures } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 import { HOST_MARK, LABEL, TRACE_PAYLOAD } from "./host-marks.ts";
 import { betweenSites, keepSource } from "./own-networks.ts";
-import { FIRST, hook, LAST, setMark, VETH_NAME, WAY_BACK, WAY_BACK_SETS } from "./way-back.ts";
+import { FIRST, hook, LAST, RETURN_PATH_CHAINS, RETURN_PATH_SETS, setMark, VETH_NAME } from "./return-path.ts";
 
 /** The host's nftables table. It accepts nothing that the host's firewall drops. It drops services' packets that would leave in the clear. */
 
@@ -49,8 +49,8 @@ export const ANSWER_SETS: readonly NftSet[] = [
   setOf(HOST_REQUESTS, `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, []),
 ];
 
-/** The set of the destinations whose packets have lately run in a circle. */
-export const circledSet = (family: 4 | 6): string => `circled${family}`;
+/** The set of the destinations whose packets have lately been in a routing loop. */
+export const routingLoopSet = (family: 4 | 6): string => `routing_loop${family}`;
 
 /** Pure. */
 export function hostTable(ruleset: HostRuleset): TableParts {
@@ -58,15 +58,15 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   return {
     sets: [
       ...lookups.map(({ set }) => set),
-      ...WAY_BACK_SETS,
+      ...RETURN_PATH_SETS,
       ...(ruleset.hasExits ? ANSWER_SETS : []),
       ...FAMILIES.map((family) =>
-        setOf(circledSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
+        setOf(routingLoopSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
       ),
       ...FAMILIES.map((family) => setOf(`servers${family}`, `${FAMILY[family].type}; ${SERVER_EXPIRY}`, [])),
     ],
     chains: [
-      ...WAY_BACK,
+      ...RETURN_PATH_CHAINS,
       ...leakChains(lookups, ruleset),
       ...outsideChains(ruleset.captures),
       keepSourceChain(lookups, ruleset),
@@ -257,17 +257,17 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
   });
   return [
     {
-      name: "circled",
+      name: "routing_loop",
       rules: [
-        ...FAMILIES.map((family) => `update @${circledSet(family)} { ${FAMILY[family].ip} daddr }`),
+        ...FAMILIES.map((family) => `update @${routingLoopSet(family)} { ${FAMILY[family].ip} daddr }`),
         "meta l4proto tcp reject with tcp reset",
         "reject with icmpx type host-unreachable",
       ],
     },
     {
-      // A packet of the host's own LAN that returns from a service and would enter one again runs in a circle.
-      name: "circle",
-      rules: addressIn("saddr", lans).map((match) => `${match} goto circled`),
+      // A packet of the host's own LAN that returns from a service and would enter one again is in a routing loop.
+      name: "loop_check",
+      rules: addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
     },
     // An error to a server in that network would follow the default route, too, and quotes the packet.
     { name: "lost_network", rules: [`iifname ${OUR_LINKS} reject with icmpx type host-unreachable`, "drop"] },
@@ -279,7 +279,7 @@ function forwardChains({ serviceLinks, openedLinks, exitNetworks, routes, lans }
       name: "forwarded",
       rules: [
         hook("filter", "forward", FIRST + 1),
-        `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto circle`,
+        `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto loop_check`,
         `oifname ${OUR_LINKS} return`,
         `iifname ${OUR_LINKS} goto to_exit_networks`,
         ...(serviceLinks.length === 0 ? [] : [`iifname ${names(serviceLinks)} drop`]),

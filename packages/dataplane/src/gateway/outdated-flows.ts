@@ -26,8 +26,8 @@ export interface FlowContext {
 
 export type FlowTest = (entry: TrackedFlow) => boolean;
 
-/** Pure. `inPlace` is for the host's namespace if the inner part runs there, too. */
-export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "host" | "inPlace", FlowTest>> {
+/** Pure. `combined` is for the host's namespace if the inner part runs there, too. */
+export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "host" | "combined", FlowTest>> {
   const legByMark = new Map(context.table.legs.map((leg) => [context.markByService.get(leg.serviceId), leg]));
   const host = outdatedOnHost(context);
   return {
@@ -36,7 +36,7 @@ export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "
       const leg = legByMark.get(entry.mark);
       return leg === undefined ? (entry.mark & (ENTRY_ROLE | EXIT_ROLE)) !== 0 : !isCurrent(entry, leg, context, true);
     },
-    inPlace: (entry) => {
+    combined: (entry) => {
       const leg = legByMark.get(entry.mark);
       if (leg === undefined) return host(entry);
       const isOlder = leg.role === "entry" && !entry.hasLabel(LABEL.captured) && !entry.hasLabel(LABEL.ofInterface);

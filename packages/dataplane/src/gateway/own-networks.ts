@@ -8,7 +8,7 @@ import { addressIn, FAMILIES, FAMILY, intervalSet } from "../nftables/nft-object
 import type { HostConfig } from "../planning/host-info.ts";
 import { addressesOn, type HostLink } from "../planning/host-links.ts";
 import type { Captures } from "./captures.ts";
-import { hook, LAST, VETH_NAME } from "./way-back.ts";
+import { hook, LAST, VETH_NAME } from "./return-path.ts";
 
 /** The host's chains for the networks whose gateway it is. Rules need a client's real address, so this NAT precedes that of other programs. */
 

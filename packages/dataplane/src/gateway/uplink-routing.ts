@@ -4,7 +4,7 @@ import type { Chain } from "../nftables/nft-objects.ts";
 import { LINE_PROBE_PORT } from "../planning/allocation.ts";
 import type { DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desired.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
-import { hook } from "./way-back.ts";
+import { hook } from "./return-path.ts";
 
 /**
  * Policy routing for a host with several uplinks. The host's own packets leave by the uplink whose address they have. If they have

@@ -49,7 +49,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     ...refusalChains(ruleset),
     {
       name: "exit_masqueraded",
-      // The mark tells the host across the veth. The label does so if this part runs in place.
+      // The mark tells the host across the veth. The label does so if this part runs in the host's namespace.
       rules: [`${IS_FIRST} ct label set ${MASQUERADE_LABEL}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
     },
     {

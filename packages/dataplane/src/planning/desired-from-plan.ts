@@ -30,7 +30,7 @@ import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
 /** Computes the inner part of the kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
 export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredKernel {
-  const table = routeTableOf(plan, hostInfo.exitReports, config.isInPlace);
+  const table = routeTableOf(plan, hostInfo.exitReports, !config.hasInnerNamespace);
   const site = siteOf(table, hostInfo, config);
   const numbered = numberServices(plan, hostInfo.allocations);
   const services = numbered.services;
@@ -38,7 +38,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   const interfaces = interfacesFrom(services, hostInfo);
   const tunnel = tunnelParts(plan.peer_id, tunnelled.peers, hostInfo, config);
   // An exit's connections also need the route back to Pegasus.
-  const tproxy = services.length > 0 ? tproxyParts(hostInfo, config.isInPlace) : {};
+  const tproxy = services.length > 0 ? tproxyParts(hostInfo, !config.hasInnerNamespace) : {};
   return {
     ...merged(tproxy, refusingParts(plan, hostInfo), tunnel, { limits: limitsFrom(services, tunnelled.peers) }),
     tunnel: tunnel.tunnel,
@@ -195,13 +195,13 @@ function rulesetFrom(
     exitPolicy: { ...config.exitPolicy, allowHost },
     access: plan.access === undefined && !table.legs.some(({ byRules }) => byRules) ? undefined : accessOf(table, site),
     ruleMarks: marksWhere(({ byRules }) => byRules),
-    mapped: config.isInPlace ? [] : table.mapped,
+    mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
     denialLogGroup: config.denialLogGroup,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
     tunnelInterface: config.tunnelInterface,
-    hidesHop: !config.isInPlace && config.cannotRewritePorts !== true,
+    hidesHop: config.hasInnerNamespace && config.cannotRewritePorts !== true,
   };
 }
 

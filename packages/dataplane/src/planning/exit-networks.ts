@@ -69,7 +69,7 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     return { code: "no_route", reason };
   };
   const faultOf = ({ real, seen }: OwnNetwork): Loss | undefined => {
-    if (config.isInPlace && real !== seen) return NO_NAMESPACE;
+    if (!config.hasInnerNamespace && real !== seen) return NO_NAMESPACE;
     return lossOf(real) ?? (host.yieldedNetworks?.has(formatCidr(real)) ? YIELDED : undefined);
   };
   const faults = new Map(table.networks.map((network) => [formatCidr(network.real), faultOf(network)]));

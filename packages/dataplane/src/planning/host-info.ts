@@ -12,8 +12,8 @@ export interface HostConfig {
   readonly devicePort?: number | undefined;
   readonly pegasusPort: number;
   readonly capturePort: number;
-  /** Whether the inner part runs in the host's namespace, because the data plane may not have one of its own. */
-  readonly isInPlace: boolean;
+  /** False if the data plane may not create a network namespace. The inner part then runs in the host's. */
+  readonly hasInnerNamespace: boolean;
   /** A file that names the inner namespace. */
   readonly namespacePath?: string | undefined;
   readonly exitPolicy: ExitPolicy;
@@ -43,7 +43,7 @@ export interface HostInfo {
   /** The host's networks that exits have led into before. */
   readonly exitNetworks: readonly string[];
   /** Whether former workers have connections in the host's namespace. */
-  readonly hasWorkersInPlace: boolean;
+  readonly hasWorkersInHostNamespace: boolean;
   /** The largest packets that pass the tunnel whole, by peer id, if they were found to be smaller than usual. */
   readonly pathMtus: ReadonlyMap<string, number>;
   readonly allocations: Allocations;

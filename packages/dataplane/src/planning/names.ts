@@ -4,7 +4,8 @@
 export const NFT_TABLE = "arctic";
 
 /** The table that `nft flush ruleset` spares. */
-export const WAY_BACK_TABLE = "arctic_way_back";
+/** The table outlives an upgrade, so it keeps its released name. */
+export const RETURN_PATH_TABLE = "arctic_way_back";
 
 /** The table that moves the tunnel between uplinks. */
 export const UPLINKS_TABLE = "arctic_uplinks";

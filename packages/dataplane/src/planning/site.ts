@@ -13,8 +13,8 @@ type Networks = Pick<RouteTable, "networks">;
 
 /** The links that have a default route, and no address in one of the host's networks. A one-armed host has none. */
 export function outwardLinks({ networks }: Networks, host: Host): ReadonlySet<string> {
-  const isInside = (address: IpAddress): boolean => networks.some(({ real }) => isInCidr(real, address));
-  const inward = new Set(host.links.filter((link) => addressesOn(link).some(isInside)).map(({ name }) => name));
+  const isAtSite = (address: IpAddress): boolean => networks.some(({ real }) => isInCidr(real, address));
+  const inward = new Set(host.links.filter((link) => addressesOn(link).some(isAtSite)).map(({ name }) => name));
   return new Set([...uplinksOf(host)].filter((name) => !inward.has(name)));
 }
 
@@ -40,7 +40,7 @@ export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
 }
 
 /** Pure. */
-export function siteOf(table: Networks, host: Host, { isInPlace }: HostConfig): Omit<Site, "faults"> {
+export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostConfig): Omit<Site, "faults"> {
   const outward = outwardLinks(table, host);
   const links = host.links.filter((link) => addressesOn(link).length > 0 && !link.isLoopback);
   const isLan = (link: string): boolean => !outward.has(link) && link !== DEVICE_LINK;
@@ -55,12 +55,12 @@ export function siteOf(table: Networks, host: Host, { isInPlace }: HostConfig): 
       addresses: addresses.map(({ cidr }) => cidr).filter((cidr) => !cidr.startsWith("fe80:")),
     })),
     lans: outermost(lans.filter((lan) => !overlaps(LINK_LOCAL, lan))).map(formatCidr),
-    port_forwards: isInPlace
-      ? []
-      : links
+    port_forwards: hasInnerNamespace
+      ? links
           .filter(({ name }) => outward.has(name))
           .flatMap(addressesOn)
-          .map(formatAddress),
+          .map(formatAddress)
+      : [],
   };
 }
 

@@ -115,7 +115,7 @@ function tunnelledPeer(
   if (hostInfo.missingWireguard !== undefined) return hostInfo.missingWireguard;
   if (!familiesOf(hostInfo).includes(6)) return MISSING_IPV6;
   const link = vxlanName(peerId);
-  for (const name of [config.tunnelInterface, ...(config.isInPlace ? [link] : [])]) {
+  for (const name of [config.tunnelInterface, ...(config.hasInnerNamespace ? [] : [link])]) {
     if (hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found, config))) {
       return `a link named ${name} already exists and belongs to another program: remove it or give it another name`;
     }

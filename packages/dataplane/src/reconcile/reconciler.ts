@@ -19,6 +19,7 @@ import { announceAddresses, findAddressOwners } from "./address-owners.ts";
 import { classChanges } from "./changes.ts";
 import { hasHostChanged, isSameHostInfo, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
+import type { ReturnPathKeeper } from "./return-path-keeper.ts";
 import {
   ALLOCATIONS_FILE,
   EXIT_NETWORKS_FILE,
@@ -28,13 +29,12 @@ import {
   SYSCTLS_FILE,
   saveForBoot,
 } from "./state-files.ts";
-import type { WayBackKeeper } from "./way-back-keeper.ts";
 
 /** Access to the host's kernel objects, the disk and the log, and the settings of this host. Tests replace these. */
 export interface HostAccess extends KernelAccess {
-  /** Undefined if the inner part runs in place. */
+  /** Undefined if the inner part runs in the host's namespace. */
   readonly inner: (KernelAccess & InnerNamespace) | undefined;
-  readonly wayBack: WayBackKeeper;
+  readonly returnPath: ReturnPathKeeper;
   readonly state: StateDir;
   readonly log: Log;
   readonly host: HostConfig;
@@ -50,7 +50,7 @@ export interface ReconcilerOptions extends HostAccess {
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
   readonly yieldedNetworks?: () => ReadonlySet<string>;
-  readonly hasWorkersInPlace: () => Promise<boolean>;
+  readonly hasWorkersInHostNamespace: () => Promise<boolean>;
   /** The names of the uplinks, the best one first. */
   readonly uplinks?: { readonly ranking: readonly string[] };
 }
@@ -86,7 +86,7 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #journal: JournalStore;
   readonly #host: NamespaceWriter;
-  /** The same as the host's if the inner part runs in place. */
+  /** The same as the host's if the inner part runs in the host's namespace. */
   readonly #inner: NamespaceWriter;
   #allocations: Allocations | undefined;
   #last: { readonly plan: NetworkPlan; readonly desired: DesiredState; readonly hostInfo: HostInfo } | undefined;
@@ -120,14 +120,14 @@ export class Reconciler {
    * @param onProtected runs when the host has its safeguards. Until the inner namespace follows, clients wait.
    */
   async apply(plan: NetworkPlan, onProtected?: (desired: DesiredState) => Promise<void>): Promise<KernelReport> {
-    const { runner, state, inner, wayBack, tunnel } = this.#options;
+    const { runner, state, inner, returnPath, tunnel } = this.#options;
     const before = this.#last;
     inner?.keep();
     const { desired, hostInfo } = await this.#desiredFor(plan);
     this.#last = { plan, desired, hostInfo };
     await state.save(EXIT_NETWORKS_FILE, JSON.stringify(desired.exitNetworks));
-    if (desired.needsWayBack) await wayBack.set(true);
-    await this.#removeStrayVeth(hostInfo);
+    if (desired.needsReturnPath) await returnPath.set(true);
+    await this.#removeOrphanedVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
     await this.#options.devices?.follow(plan.access?.devices);
     const applied = [await this.#host.apply(this.#withClassRates(desired.host))];
@@ -142,7 +142,7 @@ export class Reconciler {
     }
     await this.#enableGro(desired.inner ?? desired.host);
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
-    if (!desired.needsWayBack) await wayBack.set(false);
+    if (!desired.needsReturnPath) await returnPath.set(false);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
     if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
       // From that map, a server's next answer would restore its outdated entry.
@@ -201,7 +201,7 @@ export class Reconciler {
       ...(await readHost(plan, await this.#host.observe(), this.#journal.journal, options)),
       allocations: await this.allocationsFor(plan),
       exitNetworks: this.#last?.desired.exitNetworks ?? (await readExitNetworks(state)),
-      hasWorkersInPlace: await options.hasWorkersInPlace(),
+      hasWorkersInHostNamespace: await options.hasWorkersInHostNamespace(),
       pathMtus: options.tunnel.pathMtus,
       missingWireguard: options.missingWireguard,
       leasedCidrs: new Map(options.leasedCidrs()),
@@ -233,7 +233,7 @@ export class Reconciler {
     const tests = desired.outdatedFlows();
     try {
       const count =
-        ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.inPlace));
+        ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.combined));
       if (count > 0) log.info({ count }, "outdated_flows_deleted");
       return count;
     } catch (error) {
@@ -243,7 +243,7 @@ export class Reconciler {
   }
 
   /** Deletes a veth whose other end is in a namespace that this data plane could not take over. */
-  async #removeStrayVeth({ links }: HostInfo): Promise<void> {
+  async #removeOrphanedVeth({ links }: HostInfo): Promise<void> {
     if (!links.some(({ name, isOurs }) => isOurs && name === VETH.host.name)) return;
     if ((await this.#inner.observe()).links.some(({ name }) => name === VETH.inner.name)) return;
     await this.#options.runner.run(["ip", "link", "delete", "dev", VETH.host.name]);

@@ -2,7 +2,7 @@ import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { hook } from "../gateway/way-back.ts";
+import { hook } from "../gateway/return-path.ts";
 import type { Within } from "../linux/namespace.ts";
 import { openPacketLog, type PacketLog, receivePackets } from "../linux/netlink/packet-log.ts";
 import type { HostConfig } from "../planning/host-info.ts";

@@ -3,7 +3,7 @@ import type { NetworkPlan, Observation } from "../contract/plan.ts";
 import type { Finding } from "../diagnose/conflict-findings.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
-import { circleFindings, loopFindings } from "../diagnose/routing-loops.ts";
+import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
 import type { HostAccess, KernelReport } from "../reconcile/reconciler.ts";
 import { faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
@@ -40,7 +40,9 @@ export class Observer {
     const last = this.#last;
     if (last === undefined) return [];
     const loops =
-      last.pegasus.type === "running" ? loopFindings(last.plan, last.pegasus.counters.services, last.now) : [];
+      last.pegasus.type === "running"
+        ? connectionLoopFindings(last.plan, last.pegasus.counters.services, last.now)
+        : [];
     const others = [...loops, ...(await this.#healthFindings())];
     return [...faultsFrom(last), ...others.map(({ code, text }) => ({ code, detail: text }))];
   }
@@ -48,7 +50,7 @@ export class Observer {
   #healthFindings(): Promise<Finding[]> {
     const { runner, sysctls, state } = this.#options;
     const read = async () => [
-      ...(await circleFindings(runner)),
+      ...(await packetLoopFindings(runner)),
       ...healthFindings(await readHostHealth(runner, sysctls, state.path)),
     ];
     if (this.#health === undefined || performance.now() - this.#health.atMs > HEALTH_EVERY_MS)

@@ -31,10 +31,11 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
     conflicts.filter(({ code }) => code !== "port_closed"),
     ({ serviceId }) => serviceId,
   );
-  const stops = (serviceId: string, ...parts: Finding["part"][]): string[] =>
+  const conflictTexts = (serviceId: string, isWanted: (conflict: Finding) => boolean): string[] =>
     [...(conflictsByService.get(undefined) ?? []), ...(conflictsByService.get(serviceId) ?? [])]
-      .filter(({ part }) => parts.includes(part))
+      .filter(isWanted)
       .map(({ text }) => text);
+  const stops = (serviceId: string, part: Finding["part"]) => conflictTexts(serviceId, (one) => one.part === part);
   const faultsByService = Map.groupBy(kernel.desired.faults, ({ serviceId }) => serviceId);
   const withClosedPorts = (faults: readonly string[], part: "tcp" | "tunnel"): string[] =>
     faults.length === 0 ? [] : [...faults, ...closedPorts(observed, part)];
@@ -66,7 +67,7 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
       ...stops(serviceId, "route"),
       ...paths.pending(serviceId),
     ];
-    const slow = stops(serviceId, "speed");
+    const slow = conflictTexts(serviceId, ({ severity }) => severity === "warning");
     if (reasons.length === 0)
       return slow.length === 0 ? { state: "active" } : { state: "active", reason: slow.join("; ") };
     return { state: tcp.length > 0 && tunnel.length > 0 ? "inactive" : "degraded", reason: reasons.join("; ") };

@@ -1,5 +1,5 @@
+import { hook } from "../gateway/return-path.ts";
 import { familyOf } from "../gateway/uplink-routing.ts";
-import { hook } from "../gateway/way-back.ts";
 import { FAMILY } from "../nftables/nft-objects.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";

@@ -65,7 +65,7 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
     async (nobody) => {
       const before = await entered();
       await pair.ping(nobody);
-      // Three requests, each let out once, and led back into the tunnel at most once more: then it has come round.
+      // Three requests, each let out once, and led back into the tunnel at most once more: then the loop is detected.
       expect((await entered()) - before).toBeLessThanOrEqual(6);
     },
   );

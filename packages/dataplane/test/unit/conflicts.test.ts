@@ -120,13 +120,13 @@ describe("a rule set that rejects at its end", () => {
         [link("iifname", "wan0"), link("oifname", "arx-0"), accept],
       ]),
     );
-    expect(found.filter((text) => !text.startsWith("nothing"))).toEqual([]);
+    expect(found.filter((text) => !text.startsWith("info"))).toEqual([]);
   });
 
   test("that accepts the veth without an incoming link lets the uplink in", () => {
     expect(find(rejecting(OUR_INPUT, [[link("oifname", "arx-*"), accept]]))).toEqual([
       expect.stringMatching(
-        /^nothing: .* uplink wan0 out of lan0, but lets them into arx-0 .* name the incoming link lan0$/,
+        /^info: .* uplink wan0 out of lan0, but lets them into arx-0 .* name the incoming link lan0$/,
       ),
     ]);
   });
@@ -140,5 +140,5 @@ test("tables of other families, other hooks and NAT are ignored", () => {
 
 test("a peer behind another program's tunnel is reported for information only", () => {
   const peersBehindVpn = [{ peer: "b", address: "10.71.2.2", link: "vpn0" }];
-  expect(find(undefined, { peersBehindVpn })).toEqual([expect.stringMatching(/^nothing: the way to b .* vpn0/)]);
+  expect(find(undefined, { peersBehindVpn })).toEqual([expect.stringMatching(/^info: the way to b .* vpn0/)]);
 });

@@ -78,7 +78,7 @@ test("a service is active if all its parts are in the kernel, and the report con
 });
 
 test("a service that is carried slowly is active and says why", () => {
-  const slow = [{ code: "no_bbr", part: "speed", text: "this kernel has no BBR" }] as const;
+  const slow = [{ code: "no_bbr", severity: "warning", text: "this kernel has no BBR" }] as const;
   expect(observationFrom(PLAN, kernel(), running(), NOW, slow).services[0]).toMatchObject({
     state: "active",
     reason: "this kernel has no BBR",
@@ -136,7 +136,7 @@ test("a setting that could not be written is reported with its command", () => {
 
 test("a closed port of this host is a reason only while nothing crosses to the peer", () => {
   const closed = (["tcp", "tunnel"] as const).map(
-    (part) => ({ part, code: "port_closed", text: `${part} is closed` }) as const,
+    (part) => ({ severity: "error", part, code: "port_closed", text: `${part} is closed` }) as const,
   );
   const observed = (report: KernelReport, pegasus: PegasusReport, own = PLAN) =>
     observationFrom(own, report, pegasus, NOW, closed).services[0];

@@ -5,7 +5,7 @@ import type { PegasusService } from "../contract.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
-import { hasComeRound } from "./loop-detector.ts";
+import { isLoopedPacket } from "./loop-detector.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
 /**
@@ -176,7 +176,7 @@ class PendingConnection {
   /** Takes a further first packet with the same addresses and ports. */
   repeat(packet: FirstPacket): void {
     if (this.#isAnswered || this.#exit === undefined) return;
-    if (hasComeRound(this.#client.packet.header, packet.header)) {
+    if (isLoopedPacket(this.#client.packet.header, packet.header)) {
       this.#options.looped(this.#exit.service, packet);
       this.abandon("connect_unreachable");
       sendPacket(unreachableError(this.#client.packet), 0);

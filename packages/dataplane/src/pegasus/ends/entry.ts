@@ -33,7 +33,7 @@ export interface EntryOptions {
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
   /** Whether it is in the inner namespace, so that the host has forwarded the clients' packets and counted a hop. */
-  readonly isInside: boolean;
+  readonly hasInnerNamespace: boolean;
   readonly metrics: FlowMetrics;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
@@ -257,12 +257,12 @@ export class Entry {
     const { serviceId, fullyTransparent: transparent } = service;
     const isMapping = this.#table.mappingLegs.has(service);
     const source = isMapping ? { ...client, address: atOtherSites(this.#table, client.address) } : client;
-    const { capturePort, isInside, metrics } = this.#options;
+    const { capturePort, hasInnerNamespace, metrics } = this.#options;
     const request = { serviceId, source, destination, transparent, byInterface: port !== capturePort };
     if (header === undefined) return request;
     if (this.#loops.isLastRound(destination, header.hopLimit, performance.now()))
       metrics.reportLoop(service, formatEndpoint(destination));
-    return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (isInside ? 0 : 1)) };
+    return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (hasInnerNamespace ? 0 : 1)) };
   }
 
   /** Returns the services in the order to use them, or the reason why there is none. */

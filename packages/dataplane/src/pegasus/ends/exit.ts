@@ -19,7 +19,7 @@ import type { HostAddresses } from "./host-addresses.ts";
 
 export interface ExitOptions {
   /** Whether its connections begin in the inner namespace, so that the host forwards them. */
-  readonly isInside: boolean;
+  readonly hasInnerNamespace: boolean;
   readonly metrics: FlowMetrics;
   readonly host: HostAddresses;
   limitOf(service: ServiceEnd): Limiter;
@@ -105,7 +105,7 @@ export class Exit {
     }
     let open: ExitFlow | undefined;
     const splice = new Splice({
-      end: dialFor({ ...request, destination: server }, this.#options.isInside),
+      end: dialFor({ ...request, destination: server }, this.#options.hasInnerNamespace),
       flow: server.port === FTP_PORT ? mappingFtp(flow, server.address, request.destination.address) : flow,
       limit: this.#options.limitOf(service),
       watcher: this.#options.metrics.countFlow(service, {
@@ -141,16 +141,16 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
  * Connects from the client's own address, and from its port unless that is taken. So the host's firewall sees the client. The
  * host then masquerades the connection, unless it is transparent.
  */
-function dialFor(request: OpenRequest, isInside: boolean): SpliceEnd {
+function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
   const { source, destination, transparent, dscp, hopLimit } = request;
   const { family } = destination.address;
   const mark = transparent ? 0 : MASQUERADE_MARK;
   const sources: readonly DialSource[] =
-    transparent || isInside
+    transparent || hasInnerNamespace
       ? [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take))
       : [(take) => takeInnerSocket(family, take)];
   // The host counts a hop when it forwards the packets of the inner namespace.
-  const header = { dscp, hopLimit: hopLimit === undefined || isInside ? hopLimit : hopLimit - 1 };
+  const header = { dscp, hopLimit: hopLimit === undefined || hasInnerNamespace ? hopLimit : hopLimit - 1 };
   return {
     type: "dial",
     host: formatAddress(destination.address),

@@ -35,8 +35,8 @@ export class LoopDetector {
   }
 }
 
-/** Whether a packet with the addresses and ports of a waiting one is that connection's own, back from a round. */
-export function hasComeRound(
+/** Whether a packet with the addresses and ports of a waiting one is that connection's own, returned by a routing loop. */
+export function isLoopedPacket(
   first: { readonly hopLimit: number; readonly sequence: number },
   next: typeof first,
 ): boolean {

@@ -27,7 +27,7 @@ export interface DataPathOptions {
   readonly capturePort: number;
   readonly flowLog: boolean;
   /** Whether the connections of clients and servers are in the inner namespace. */
-  readonly isInside: boolean;
+  readonly hasInnerNamespace: boolean;
   /** The number of this worker, from 0, and the number of all workers. */
   readonly worker: number;
   readonly workers: number;
@@ -70,14 +70,14 @@ export class DataPath {
     this.#entry = new Entry({
       capturePort: options.capturePort,
       packetLog: options.packetLog,
-      isInside: options.isInside,
+      hasInnerNamespace: options.hasInnerNamespace,
       metrics: this.#metrics,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#network?.linksTo(peerId),
       limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
-      isInside: options.isInside,
+      hasInnerNamespace: options.hasInnerNamespace,
       metrics: this.#metrics,
       host: createHostAddresses(() => performance.now()),
       limitOf: (service) => this.#limitOf(service),

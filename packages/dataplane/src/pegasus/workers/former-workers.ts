@@ -16,16 +16,16 @@ import type { ToFormerWorker } from "./successor.ts";
  * resets no flow. Each of them exits after its last flow.
  */
 
-/** The name says where the worker's connections are: in the inner namespace, or in place on the host. */
+/** The name says where the worker's connections are: in the inner namespace, or in the host's. */
 const SOCKET_NAME = /^(inside|worker)-[0-9a-f]{8}\.sock$/;
 
 /** A new path for the socket through which a worker can be found later. */
-export function newSocketPath(folder: string, isInside: boolean): string {
-  return join(folder, `${isInside ? "inside" : "worker"}-${randomBytes(4).toString("hex")}.sock`);
+export function newSocketPath(folder: string, hasInnerNamespace: boolean): string {
+  return join(folder, `${hasInnerNamespace ? "inside" : "worker"}-${randomBytes(4).toString("hex")}.sock`);
 }
 
 /** Whether workers may have connections in the host's own namespace, as those of version 0.2 do. */
-export async function hasWorkersInPlace(folder: string): Promise<boolean> {
+export async function hasWorkersInHostNamespace(folder: string): Promise<boolean> {
   const names = await readdir(folder).catch(() => []);
   return names.some((name) => SOCKET_NAME.exec(name)?.[1] === "worker");
 }

@@ -6,7 +6,7 @@ export interface WorkerCommand {
   readonly command: string;
   readonly args: readonly string[];
   /** Whether the worker starts in the inner namespace. */
-  readonly isInside: boolean;
+  readonly hasInnerNamespace: boolean;
 }
 
 /**
@@ -18,7 +18,7 @@ export function workerCommand(execPath: string, workerPath: string, namespacePat
   const isSource = workerPath.endsWith(".ts");
   const node = [execPath, ...(isSource ? ["--conditions=arctic-source", "--no-warnings"] : []), workerPath];
   const inside = namespacePath === undefined ? [] : ["nsenter", `--net=${namespacePath}`];
-  return { command: "setpriv", args: ["--no-new-privs", ...inside, ...node], isInside: inside.length > 0 };
+  return { command: "setpriv", args: ["--no-new-privs", ...inside, ...node], hasInnerNamespace: inside.length > 0 };
 }
 
 /**

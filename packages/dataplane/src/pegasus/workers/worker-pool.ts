@@ -168,7 +168,7 @@ export class WorkerPool {
   async #startWorker(slot: WorkerSlot): Promise<void> {
     const { command, folder } = this.#options;
     const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
-    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.isInside), packetLogFd);
+    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.hasInnerNamespace), packetLogFd);
     if (this.#state === "stopping") worker.kill();
     else await this.#adopt(slot, worker);
   }
@@ -252,7 +252,7 @@ export class WorkerPool {
 
 async function firstWorker({ command, folder, packetLog, log }: WorkerPoolOptions): Promise<WorkerProcess> {
   try {
-    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.isInside), packetLog?.fd);
+    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.hasInnerNamespace), packetLog?.fd);
     if (worker.keepsRights !== undefined)
       log.warn({ rights: "parent", reason: worker.keepsRights }, "pegasus_worker_has_more_rights");
     return worker;

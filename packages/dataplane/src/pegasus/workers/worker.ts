@@ -34,7 +34,7 @@ const V8_FLAGS = [
 ] as const;
 const TUNE_AFTER_FLOWS = 20;
 
-const IS_INSIDE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
+const HAS_INNER_NAMESPACE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
 const USE_EVERY_MS = 100;
 
 let path: DataPath | undefined;
@@ -71,7 +71,7 @@ async function sayHello(): Promise<void> {
     reserveCallMemory();
     openRawSockets();
     await startPool();
-    if (IS_INSIDE) enterNamespace(HOST_NAMESPACE_FD);
+    if (HAS_INNER_NAMESPACE) enterNamespace(HOST_NAMESPACE_FD);
     libc().close(HOST_NAMESPACE_FD);
     const keepsRights = dropRights();
     checkTransparent();
@@ -146,7 +146,13 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
     const { packetLogGroup: group } = message;
     const packetLog = group === undefined ? undefined : { fd: PACKET_LOG_FD, group };
     const started = await DataPath.start(
-      { ...options, onExits, packetLog, isInside: IS_INSIDE, hasFormerWorkers: () => hasFormerWorkers },
+      {
+        ...options,
+        onExits,
+        packetLog,
+        hasInnerNamespace: HAS_INNER_NAMESPACE,
+        hasFormerWorkers: () => hasFormerWorkers,
+      },
       plan,
     );
     path = started;

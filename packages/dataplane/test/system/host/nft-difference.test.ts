@@ -10,8 +10,8 @@ import { missingForWorld } from "../support/world.ts";
 
 const rulesetFor = (...services: PlanService[]) => {
   const of = plan(services);
-  // In place, one table has the chains of the host and of the inner part.
-  const { table } = desiredState(of, hostInfoFor(of), { ...CONFIG, isInPlace: true }).host;
+  // Without an inner namespace, one table has the chains of the host and of the inner part.
+  const { table } = desiredState(of, hostInfoFor(of), { ...CONFIG, hasInnerNamespace: false }).host;
   return table?.() ?? { sets: [], chains: [{ name: "none", rules: [] }] };
 };
 const rulesets = {

@@ -16,10 +16,10 @@ function ask(
   text: string,
   host: Partial<HostInfo> = {},
   policy: Partial<ExitPolicy> = {},
-  isInPlace = false,
+  hasInnerNamespace = true,
 ) {
   const [side, source = "", destination = "", port = "443"] = text.split(" ");
-  const { routes, site } = stateOf(plan, host, { isInPlace });
+  const { routes, site } = stateOf(plan, host, { hasInnerNamespace });
   const facts = hostFactsOf({ ...site, exit_policy: { allowHost: [], allow: [], sources: [], ...policy } });
   const flow = { source: ip(source), destination: ip(destination), protocol: 6, port: Number(port) };
   const verdict = decide(routes, side === "exit" ? { ...flow, from: { peerId: PEER_B } } : flow, facts);
@@ -57,7 +57,7 @@ describe("a mapped network", () => {
 
   test("is refused in both directions without a namespace", () => {
     for (const flow of ["entry 10.1.0.7 10.2.0.9", "exit 10.2.0.9 10.201.0.7"])
-      expect(ask(gatewayPlan(MAPPED), flow, {}, {}, true)).toMatch(/^refused: .* no network namespace/);
+      expect(ask(gatewayPlan(MAPPED), flow, {}, {}, false)).toMatch(/^refused: .* no network namespace/);
   });
 });
 

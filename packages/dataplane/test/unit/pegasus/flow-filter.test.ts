@@ -261,7 +261,7 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   onTestFinished(() => spy.mockRestore());
   const { plan, host } = context([exit(), exit({ peerId: OTHER_PEER, serviceId: OTHER })]);
   const own = new Exit({
-    isInside: true,
+    hasInnerNamespace: true,
     metrics: new FlowMetrics(),
     host,
     limitOf: () => undefined as unknown as Limiter,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasComeRound, LoopDetector } from "../../../src/pegasus/ends/loop-detector.ts";
+import { isLoopedPacket, LoopDetector } from "../../../src/pegasus/ends/loop-detector.ts";
 
 const DESTINATION = { address: { family: 4, value: 0x0a470909n }, port: 80 } as const;
 
@@ -22,12 +22,12 @@ test("traceroute and clients at different distances are no loop", () => {
   expect(isReported([63, 61, 59, 48, 46, 44, 42, 40])).toBe(false);
 });
 
-test("a packet has come round if it is another one with a lower hop limit, not if the client repeats it or begins anew", () => {
+test("a packet has looped if it is another one with a lower hop limit, not if the client repeats it or begins anew", () => {
   const first = { sequence: 1, hopLimit: 63 };
   const next = [
     { sequence: 2, hopLimit: 57 },
     { sequence: 1, hopLimit: 60 },
     { sequence: 2, hopLimit: 63 },
   ];
-  expect(next.map((one) => hasComeRound(first, one))).toEqual([true, false, false]);
+  expect(next.map((one) => isLoopedPacket(first, one))).toEqual([true, false, false]);
 });

@@ -17,7 +17,7 @@ describe("a worker", () => {
     expect(workerCommand("/node", "/x/pegasus-worker.js", undefined)).toEqual({
       command: "setpriv",
       args: ["--no-new-privs", "/node", "/x/pegasus-worker.js"],
-      isInside: false,
+      hasInnerNamespace: false,
     });
   });
 

@@ -21,5 +21,5 @@ export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<Confli
     hasBbr: true,
     peersBehindVpn: [],
     ...input,
-  }).map(({ part, text }) => `${part}: ${text}`);
+  }).map((finding) => `${finding.part ?? finding.severity}: ${finding.text}`);
 }

@@ -4,7 +4,7 @@ import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
 
 /**
- * The host's chains that return the replies of a connection into the veth, if the connection came from there. So an exit needs no
+ * The return path: the host's chains that send a connection's replies into the veth, if it came from there. So an exit needs no
  * routes to its clients, and its firewall sees their real addresses. These chains do not depend on the plan.
  */
 
@@ -45,7 +45,7 @@ const ZONE_RULES = [
   `ct original zone set ${VETH_ZONE}`,
 ];
 
-export const WAY_BACK_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
+export const RETURN_PATH_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
   const pair = `${FAMILY[family].type} . ${FAMILY[family].type}`;
   const expiring = "size 65535; flags dynamic,timeout; timeout";
   return [
@@ -54,7 +54,7 @@ export const WAY_BACK_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
   ];
 });
 
-export const WAY_BACK: readonly Chain[] = [
+export const RETURN_PATH_CHAINS: readonly Chain[] = [
   {
     name: "veth_arrived",
     rules: [hook("filter", "prerouting", FIRST), `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`],

@@ -1,13 +1,13 @@
 import { formatCidr, parseCidr } from "../addresses/cidr.ts";
 import type { Leg } from "../contract/legs.ts";
 import { type Chain, FAMILY } from "../nftables/nft-objects.ts";
-import { FIRST, hook, VETH_NAME } from "./way-back.ts";
+import { FIRST, hook, VETH_NAME } from "./return-path.ts";
 
 /**
- * Replies find their way back into the veth by connection tracking. One that it no longer knows would take the default route with
- * the far client's address. That can happen at a hub and in Transparent Mode, so these chains drop such packets there.
+ * The return path into the veth relies on connection tracking. A reply without an entry there would take the default route with
+ * the far client's address. That can happen at a hub and in Transparent Mode, so these chains drop untracked replies there.
  */
-export function strayChains(legs: readonly Leg[], uplinks: ReadonlySet<string>): Chain[] {
+export function untrackedReplyChains(legs: readonly Leg[], uplinks: ReadonlySet<string>): Chain[] {
   const exits = legs.filter(({ role }) => role === "exit");
   const isHub = exits.length > 0 && exits.length < legs.length;
   const replies = [
@@ -17,14 +17,14 @@ export function strayChains(legs: readonly Leg[], uplinks: ReadonlySet<string>):
   ];
   if (replies.length === 0 || uplinks.size === 0) return [];
   return [
-    { name: "stray", rules: [...new Set(replies)].map((match) => `${match} drop`) },
+    { name: "untracked_reply", rules: [...new Set(replies)].map((match) => `${match} drop`) },
     {
-      name: "strays",
+      name: "untracked_replies",
       rules: [
         hook("filter", "forward", FIRST + 2),
         `oifname != { ${[...uplinks].map((link) => `"${link}"`).join(", ")} } return`,
-        "ct state invalid goto stray",
-        "ct state new tcp flags & syn == 0 goto stray",
+        "ct state invalid goto untracked_reply",
+        "ct state new tcp flags & syn == 0 goto untracked_reply",
       ],
     },
   ];

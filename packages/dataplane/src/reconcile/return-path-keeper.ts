@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
-import { WAY_BACK, WAY_BACK_SETS } from "../gateway/way-back.ts";
+import { RETURN_PATH_CHAINS, RETURN_PATH_SETS } from "../gateway/return-path.ts";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
 import { openPipe } from "../linux/runner.ts";
 import { setText } from "../nftables/nft-objects.ts";
-import { WAY_BACK_TABLE } from "../planning/names.ts";
+import { RETURN_PATH_TABLE } from "../planning/names.ts";
 
 /**
  * Keeps a copy of the chains that an exit's open connections need, in a table with the flag `owner`. `nft flush ruleset` spares
@@ -12,21 +12,22 @@ import { WAY_BACK_TABLE } from "../planning/names.ts";
  * connections, or send their replies by its default route, until the data plane has restored its own table. Linux before 5.13
  * refuses the flag.
  */
-export interface WayBackKeeper {
+export interface ReturnPathKeeper {
   set(isWanted: boolean): Promise<void>;
 }
 
-const SETS = WAY_BACK_SETS.map((set) => `${setText(set)};`);
-const CHAINS = WAY_BACK.map(
+const SETS = RETURN_PATH_SETS.map((set) => `${setText(set)};`);
+const CHAINS = RETURN_PATH_CHAINS.map(
   ({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`,
 );
 /** `nft -i` reads one command from each line. */
-const COMMAND = `table inet ${WAY_BACK_TABLE} { flags owner; ${[...SETS, ...CHAINS].join(" ")} }\n`;
+const COMMAND = `table inet ${RETURN_PATH_TABLE} { flags owner; ${[...SETS, ...CHAINS].join(" ")} }\n`;
+/** Every release finds the keepers of the others by this prefix. */
 const PREFIX = "way-back";
 /** A release with other chains replaces the keeper. */
 const LABEL = `${PREFIX} ${createHash("sha256").update(COMMAND).digest("hex").slice(0, 16)}`;
 
-export function wayBackKeeper(): WayBackKeeper {
+export function returnPathKeeper(): ReturnPathKeeper {
   let keepers: readonly Keeper[] | undefined;
   return {
     set: async (isWanted) => {
