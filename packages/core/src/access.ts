@@ -10,7 +10,9 @@
 
 export {
   Access,
-  type Connection,
+  type AllowedConnection,
+  /** @deprecated Use `AllowedConnection`. */
+  type AllowedConnection as Connection,
   isCarried,
   type ResolvedRule,
   type Selection,

@@ -167,7 +167,7 @@ export class WebSocketTransport implements Transport {
     return offered.includes(SUBPROTOCOL) ? undefined : "400 Bad Request";
   }
 
-  async #open(request: DialRequest, stopped: AbortSignal): Promise<Dialled> {
+  async #open(request: DialRequest, stopped: AbortSignal): Promise<DialledSocket> {
     const target = parseHostPort(request.address);
     if (target === undefined) throw new Error(`${request.address} is not host:port`);
     const hosts = await resolvePermitted(target.host, this.#options.allowLoopback);
@@ -183,7 +183,7 @@ export class WebSocketTransport implements Transport {
     throw failure;
   }
 
-  #adoptDialled({ socket, tls }: Dialled, request: DialRequest): void {
+  #adoptDialled({ socket, tls }: DialledSocket, request: DialRequest): void {
     if (this.#listener === undefined) {
       socket.terminate();
       return;
@@ -263,12 +263,12 @@ function channelBinding(socket: TLSSocket): Uint8Array {
 /** Shared by all dials, because creating one is expensive. */
 const DIALLING = createSecureContext({ minVersion: "TLSv1.3" });
 
-interface Dialled {
+interface DialledSocket {
   readonly socket: WebSocket;
   readonly tls: TLSSocket;
 }
 
-function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): Promise<Dialled> {
+function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): Promise<DialledSocket> {
   const options: ClientOptions & { readonly secureContext: SecureContext } = {
     ...WIRE_LIMITS,
     handshakeTimeout: DIAL_TIMEOUT_MS,

@@ -39,7 +39,7 @@ export interface ResolvedRule {
 }
 
 /** Clients in one network, or in a part of it, may connect to servers in another. */
-export interface Connection {
+export interface AllowedConnection {
   readonly from: string;
   readonly to: string;
   /** Absent: every protocol. */
@@ -111,7 +111,7 @@ export class Access {
   }
 
   /** Each pair of networks that some rule connects, or those whose clients' network passes the test. */
-  connections(isWanted: (from: Site) => boolean = () => true): Connection[] {
+  connections(isWanted: (from: Site) => boolean = () => true): AllowedConnection[] {
     const byPair = new Map<string, { from: string; to: string; rules: Set<ResolvedRule> }>();
     for (const rule of this.rules)
       for (const from of rule.from.flatMap(({ networks }) => networks).filter(isWanted))

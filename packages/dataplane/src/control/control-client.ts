@@ -38,7 +38,7 @@ const ANSWER_LIMIT_MS = 6 * 60_000;
 /** Connects to a running data plane. Rejects if none answers at the path. */
 export async function connectDataplane(path: string): Promise<DataplaneClient> {
   const socket = await open(path);
-  const connection = new Connection(socket, path);
+  const connection = new ControlConnection(socket, path);
   return {
     ping: async () => void (await connection.call("ping")),
     identity: () => connection.call("identity"),
@@ -64,7 +64,7 @@ interface Waiting {
 }
 
 /** Sends requests, and assigns the replies to them by id. */
-class Connection {
+class ControlConnection {
   readonly #socket: Socket;
   readonly #path: string;
   readonly #waitingById = new Map<number, Waiting>();

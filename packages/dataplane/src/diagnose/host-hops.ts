@@ -8,7 +8,7 @@ import type { ForeignChain } from "./foreign-chain.ts";
 
 /** The part of a trace between a host's LAN and its veth: the kernel's choice of a route, and the host's firewall. */
 
-export interface Connection extends Pick<TraceRequest, "protocol"> {
+export interface TracedConnection extends Pick<TraceRequest, "protocol"> {
   readonly source: IpAddress;
   readonly destination: IpAddress;
   readonly port: number | undefined;
@@ -27,7 +27,7 @@ export interface Client {
   readonly network?: Cidr | undefined;
 }
 
-export async function entryHop(connection: Connection, client: Client, context: HostContext): Promise<Hop> {
+export async function entryHop(connection: TracedConnection, client: Client, context: HostContext): Promise<Hop> {
   const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
   const back = await routeOf(context.runner, [from]);
   const link = client.link ?? back.link;
@@ -48,7 +48,7 @@ export async function entryHop(connection: Connection, client: Client, context: 
   return { name: "entry", status: "unknown", text: "this host's routing was not tested: give the client's address" };
 }
 
-export async function exitHop(connection: Connection, context: HostContext): Promise<Hop> {
+export async function exitHop(connection: TracedConnection, context: HostContext): Promise<Hop> {
   const to = formatAddress(connection.destination);
   const route = await routeOf(context.runner, [to]);
   if (route.link === undefined) return failing("exit", `this host has no route to ${to}: ${route.error}`);
@@ -61,7 +61,7 @@ export async function exitHop(connection: Connection, context: HostContext): Pro
 }
 
 /** The way between a device and its own site, which does not cross the veth. */
-export async function siteHop(connection: Connection, context: HostContext): Promise<Hop> {
+export async function siteHop(connection: TracedConnection, context: HostContext): Promise<Hop> {
   const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
   const [back, route] = await Promise.all([routeOf(context.runner, [from]), routeOf(context.runner, [to])]);
   if (back.link === undefined || route.link === undefined)
@@ -76,7 +76,7 @@ export async function siteHop(connection: Connection, context: HostContext): Pro
 function firewallHop(
   name: "entry" | "exit",
   links: Pick<Probe, "inLink" | "outLink">,
-  { source, destination, protocol, port }: Connection,
+  { source, destination, protocol, port }: TracedConnection,
   { chains }: HostContext,
   clients: Cidr = single(source),
 ): Hop {

@@ -19,7 +19,15 @@ import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
 import { isEchoAnswered } from "./echo.ts";
-import { type Client, type Connection, entryHop, exitHop, failing, type HostContext, siteHop } from "./host-hops.ts";
+import {
+  type Client,
+  entryHop,
+  exitHop,
+  failing,
+  type HostContext,
+  siteHop,
+  type TracedConnection,
+} from "./host-hops.ts";
 
 /** The host's state and the probes that a trace uses. */
 export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "routes"> {
@@ -120,7 +128,7 @@ function clientsFor(
     );
 }
 
-async function hopsWithinSite(connection: Connection, table: RouteTable, context: TraceContext): Promise<Hop[]> {
+async function hopsWithinSite(connection: TracedConnection, table: RouteTable, context: TraceContext): Promise<Hop[]> {
   const { source, destination, protocol } = connection;
   const entry = await siteHop(connection, context);
   if (entry.status === "failing") return [entry];
@@ -134,7 +142,7 @@ const NO_INNER_NAMESPACE =
 
 async function entryHops(
   service: PlanService,
-  connection: Connection,
+  connection: TracedConnection,
   client: Client,
   { source, route, isProxied }: Pick<Carried, "source" | "route" | "isProxied">,
   context: TraceContext,
@@ -159,7 +167,7 @@ async function entryHops(
 }
 
 /** The result of a probe flow for each hop after the entry. Pure. */
-export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Connection, exit: string): Hop[] {
+export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: TracedConnection, exit: string): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
   if (outcome.type === "no_link")
     return [
@@ -208,7 +216,7 @@ function tunnelHop(service: PlanService, { plan, observation }: TraceContext): H
 
 async function exitHops(
   service: PlanService,
-  connection: Connection,
+  connection: TracedConnection,
   verdict: Verdict,
   context: TraceContext,
 ): Promise<Hop[]> {

@@ -8,7 +8,7 @@ import { encodeSegmentHeader } from "../../src/pegasus/flows/channel.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import { PROTOCOLS } from "../../src/pegasus/link/connection.ts";
+import { PROTOCOLS } from "../../src/pegasus/link/handshake.ts";
 import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
 import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
 import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/peers/preface.ts";

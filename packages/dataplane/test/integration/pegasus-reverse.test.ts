@@ -3,7 +3,7 @@ import type { PegasusPeer } from "../../src/pegasus/contract.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
-import type { Connection } from "../../src/pegasus/peers/network.ts";
+import type { AuthenticatedSocket } from "../../src/pegasus/peers/network.ts";
 import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
 import { ReverseDialer } from "../../src/pegasus/peers/reverse-dialer.ts";
 import { serveLinks } from "./pegasus/served.ts";
@@ -21,7 +21,7 @@ function peerOf({ tlsFingerprint }: TlsIdentity, port: number, addresses: readon
 }
 
 interface Events {
-  readonly onReverse?: (connection: Connection) => void;
+  readonly onReverse?: (connection: AuthenticatedSocket) => void;
   readonly onLost?: () => void;
 }
 
@@ -38,7 +38,7 @@ test("an exit that cannot be dialled opens the links itself, and again after it 
   const links = new PeerLinks(peerOf(exit, 1, []), { ...common, network: systemNetwork(entry) });
   cleanUps.push(() => links.close("the test is over"));
   let offered = 0;
-  const onReverse = (connection: Connection) => {
+  const onReverse = (connection: AuthenticatedSocket) => {
     offered++;
     links.offer(connection);
   };

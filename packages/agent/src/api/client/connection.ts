@@ -44,7 +44,7 @@ const MAX_REPLY_BYTES = 32 * 1024 * 1024;
  * Connections to one agent. Each is checked against `trust` between the TLS handshake and the first byte of a request, so
  * that no secret reaches another server.
  */
-export class Connection {
+export class ConnectionPool {
   readonly endpoint: Endpoint;
   readonly #kept: Agent;
   readonly #single: Agent;

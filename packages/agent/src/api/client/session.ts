@@ -7,7 +7,7 @@ import type { LicenseReply } from "../schema/license.ts";
 import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
-import { Connection, type WireReply } from "./connection.ts";
+import { ConnectionPool, type WireReply } from "./connection.ts";
 import type { TokenStore } from "./deprecated.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
@@ -70,7 +70,7 @@ function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "crede
 export class Session {
   readonly #options: ClientOptions;
   readonly #timeoutMs: number;
-  #connections: Connection[];
+  #connections: ConnectionPool[];
   #working: Endpoint | undefined;
   readonly #signer: Signer | undefined;
   #customerId: CustomerId | undefined;
@@ -82,7 +82,7 @@ export class Session {
     const { auth } = options;
     this.#signer = auth?.type === "credentials" ? signerOf(auth, options.batch) : undefined;
     this.#connections = options.endpoints.map(
-      (text) => new Connection(parseEndpoint(text), options.trust, this.#timeoutMs),
+      (text) => new ConnectionPool(parseEndpoint(text), options.trust, this.#timeoutMs),
     );
   }
 
@@ -296,7 +296,7 @@ export class Session {
   }
 
   /** Removes and returns the connection to try next: the one that worked last, or else one whose host is there. */
-  async #takeNext(left: Map<Endpoint, Connection>, failures: Error[]): Promise<Connection | undefined> {
+  async #takeNext(left: Map<Endpoint, ConnectionPool>, failures: Error[]): Promise<ConnectionPool | undefined> {
     const [first, ...others] = left.keys();
     if (first === undefined) return undefined;
     const { acceptTimeoutMs } = this.#options;

@@ -1,7 +1,7 @@
 import { parseAddress } from "@arctic/core";
 
 /** An open connection of the API port. */
-export interface Connection {
+export interface CountedConnection {
   /** The source of the connection, see `sourceOf`. */
   readonly source: string;
   /** True once its caller has sent a valid token, or once it has become a link. */
@@ -16,7 +16,7 @@ const PROVEN_SLOTS = 200;
  * Chooses the connection to close if too many are open: the oldest one of the source that has the most. A full port still
  * accepts newcomers, and a source that opens many connections loses its own. `open` lists the oldest first.
  */
-export function connectionToEvict<C extends Connection>(open: ReadonlySet<C>): C | undefined {
+export function connectionToEvict<C extends CountedConnection>(open: ReadonlySet<C>): C | undefined {
   if (open.size <= MAX_CONNECTIONS) return undefined;
   const staying = new Set([...open].filter(({ isProven }) => isProven).slice(0, PROVEN_SLOTS));
   const others = [...open].filter((connection) => !staying.has(connection));

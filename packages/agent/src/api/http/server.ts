@@ -12,7 +12,7 @@ import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
 import { firstRecordBytes, offeredProtocols } from "./client-hello.ts";
-import { type Connection, connectionToEvict, sourceOf } from "./connection-limit.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "./connection-limit.ts";
 
 export interface ServerOptions {
   readonly clock: Clock;
@@ -95,7 +95,7 @@ export function markProven(socket: Socket): void {
   if (connection !== undefined) connection.isProven = true;
 }
 
-interface OpenConnection extends Connection {
+interface OpenConnection extends CountedConnection {
   readonly socket: Socket;
   isProven: boolean;
   isLink: boolean;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { type Connection, connectionToEvict, sourceOf } from "../../../src/api/http/connection-limit.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "../../../src/api/http/connection-limit.ts";
 
-const connections = (count: number, source: (index: number) => string, isProven = false): Connection[] =>
+const connections = (count: number, source: (index: number) => string, isProven = false): CountedConnection[] =>
   Array.from({ length: count }, (_, index) => ({ source: source(index), isProven }));
-const placeToEnd = (open: readonly Connection[]) => {
+const placeToEnd = (open: readonly CountedConnection[]) => {
   const ending = connectionToEvict(new Set(open));
   return ending === undefined ? undefined : open.indexOf(ending);
 };

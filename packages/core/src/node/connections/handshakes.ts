@@ -39,7 +39,7 @@ type Phase =
   | { readonly type: "awaiting_license"; readonly theirs: Greeting; readonly publicKey: Uint8Array };
 
 /** A connection whose handshake is not finished. */
-interface Connection {
+interface UnprovenConnection {
   readonly id: LinkId;
   readonly origin: Origin;
   readonly binding: Uint8Array;
@@ -67,7 +67,7 @@ export class Handshakes {
   readonly #links: LinkLifecycle;
   readonly #extras: Participants | undefined;
   readonly #events: HandshakeEvents;
-  readonly #connectionById = new Map<LinkId, Connection>();
+  readonly #connectionById = new Map<LinkId, UnprovenConnection>();
 
   constructor(state: NodeState, links: LinkLifecycle, extras: Participants | undefined, events: HandshakeEvents) {
     this.#state = state;
@@ -83,7 +83,7 @@ export class Handshakes {
       outbox.close(id, refused);
       return refused;
     }
-    const connection: Connection = { id, origin, binding, openedAt: now.monotonic, phase: { type: "waiting" } };
+    const connection: UnprovenConnection = { id, origin, binding, openedAt: now.monotonic, phase: { type: "waiting" } };
     this.#connectionById.set(id, connection);
     timers.set(`${id} handshake`, LIMITS.handshakeMs, () => this.#end(connection, rejectionOf("handshake_expired")));
     if (origin.direction === "out") {
@@ -123,7 +123,7 @@ export class Handshakes {
   /** If too many inbound connections are pending, closes the oldest one of the address with the most. */
   #makeRoom(origin: Origin): Rejection | undefined {
     if (origin.direction === "out" || this.#connectionById.size < LIMITS.pendingHandshakes) return undefined;
-    const hostOf = ({ origin }: Connection) => (origin.direction === "in" ? origin.remoteHost : undefined);
+    const hostOf = ({ origin }: UnprovenConnection) => (origin.direction === "in" ? origin.remoteHost : undefined);
     const inbound = [...this.#connectionById.values()].filter((connection) => hostOf(connection) !== undefined);
     const [busiest] = [...groupBy(inbound, hostOf).values()].toSorted((a, b) => b.length - a.length);
     const [oldest] = busiest ?? [];
@@ -132,7 +132,7 @@ export class Handshakes {
     return undefined;
   }
 
-  #step(connection: Connection, message: Message): Rejection | undefined {
+  #step(connection: UnprovenConnection, message: Message): Rejection | undefined {
     const { phase, origin } = connection;
     if (message.type === "refusal" && origin.direction === "out") {
       if (phase.type === "awaiting_license") this.#extras?.takeover.refusedBy(phase.theirs.peer_id);
@@ -151,7 +151,7 @@ export class Handshakes {
     return checkGreeting(this.#state.crypto, own, theirs, this.#state.isKeyOf(theirs.peer_id, theirs.public_key));
   }
 
-  #answerHello(connection: Connection, theirs: MessageOf<"hello">): Rejection | undefined {
+  #answerHello(connection: UnprovenConnection, theirs: MessageOf<"hello">): Rejection | undefined {
     const own = this.#greeting();
     const checked = this.#check(own, theirs);
     if (!checked.ok) return checked.rejection;
@@ -164,7 +164,7 @@ export class Handshakes {
 
   /** Checks the peer that answered. Shows the license only to the intended one. */
   #answerWelcome(
-    connection: Connection,
+    connection: UnprovenConnection,
     dial: Dial,
     own: Greeting,
     theirs: MessageOf<"welcome">,
@@ -194,7 +194,7 @@ export class Handshakes {
   }
 
   #handleProof(
-    connection: Connection,
+    connection: UnprovenConnection,
     { own, theirs, publicKey }: Phase & { readonly type: "proving" },
     proof: MessageOf<"proof">,
   ): Rejection | undefined {
@@ -224,7 +224,7 @@ export class Handshakes {
   }
 
   #handleLicense(
-    connection: Connection,
+    connection: UnprovenConnection,
     dial: Dial,
     { theirs, publicKey }: Phase & { readonly type: "awaiting_license" },
     { document, boot }: MessageOf<"license">,
@@ -240,7 +240,7 @@ export class Handshakes {
   }
 
   #finish(
-    connection: Connection,
+    connection: UnprovenConnection,
     theirs: Greeting,
     publicKey: Uint8Array,
     isFirstContact: boolean,
@@ -266,7 +266,7 @@ export class Handshakes {
     return this.#links.add(link, isFirstContact);
   }
 
-  #end(connection: Connection, rejection: Rejection): void {
+  #end(connection: UnprovenConnection, rejection: Rejection): void {
     const { outbox } = this.#state;
     // Before its welcome this peer gives no reason for a refusal: the reason would tell strangers about it.
     const code = connection.phase.type === "proving" ? rejection.code : "handshake_refused";
@@ -275,7 +275,7 @@ export class Handshakes {
     this.#forget(connection, rejection);
   }
 
-  #forget({ id, origin }: Connection, rejection: Rejection): void {
+  #forget({ id, origin }: UnprovenConnection, rejection: Rejection): void {
     this.#remove(id);
     if (origin.direction === "out") this.#events.onFailed(origin.dial, rejection);
   }

@@ -8,8 +8,8 @@ import type { MemoryBudget } from "./memory-budget.ts";
  * has not acknowledged, and sends them again over the next link. The receiver drops what it has already.
  */
 
-/** What carries a channel's bytes, in order. */
-export interface Link {
+/** Takes a channel's bytes in order: the channel's own link, or its share of another channel's. */
+export interface ByteSink {
   /** Calls `written` when the link takes the next write, and not synchronously. The bytes must not change before. */
   write(bytes: Buffer, written: () => void): void;
   close(reason: string): void;
@@ -44,7 +44,7 @@ export class Channel {
   number: number | undefined;
   readonly #options: ChannelOptions;
   #decoder = new FrameDecoder();
-  #link: Link | undefined;
+  #link: ByteSink | undefined;
   /** Written and not yet freed, in order. */
   #kept: Sent[] = [];
   /** Index in `#kept` of the next write to give to the link. */
@@ -79,7 +79,7 @@ export class Channel {
     return this.#acknowledged;
   }
 
-  get link(): Link | undefined {
+  get link(): ByteSink | undefined {
     return this.#link;
   }
 
@@ -111,7 +111,7 @@ export class Channel {
    * Continues over another link, after the bytes that the other side has received. @throws ProtocolError if it cannot
    * have received that many, or that few.
    */
-  join(link: Link, received: number): void {
+  join(link: ByteSink, received: number): void {
     if (received < this.#acknowledged || received > this.#written)
       throw new ProtocolError("it resumes a channel at an impossible offset");
     this.leave("another link took its place");

@@ -1,10 +1,18 @@
-import { Channel, type ChannelOptions, type Link } from "./channel.ts";
+import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { encodeReturn } from "./frame.ts";
 import type { ChannelRole, MuxChannel } from "./scheduler.ts";
 
-/** A link between two hosts, as a session sees it. */
-export interface SessionLink extends Link {
+/** An open link to a worker of another host. */
+export interface PeerLink extends ByteSink {
+  /** Of the certificate that the other side proved. */
+  readonly fingerprint: string;
+  /** The addresses of both ends. Undefined if the link runs over a relay. */
+  readonly localAddress: string | undefined;
+  readonly remoteAddress: string | undefined;
+  readonly isRelayed: boolean;
+  /** The segments that it has sent, and how many of them again. */
+  readonly segments: { readonly sent: number; readonly resent: number };
   /** Of the link protocol. */
   readonly version: 2 | 3 | 4;
   /** Whether it has lost a packet in either direction. */
@@ -14,6 +22,9 @@ export interface SessionLink extends Link {
   readonly writeBytes: number;
   /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
+  write(bytes: Buffer, written?: () => void): void;
+  /** Ends this side's direction after the written bytes. */
+  end(): void;
 }
 
 /** Receives bytes from a link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
@@ -43,7 +54,7 @@ export class Lane implements MuxChannel {
   readonly channel: Channel;
   readonly role: ChannelRole;
   readonly #clock: Clock;
-  link: SessionLink | undefined;
+  link: PeerLink | undefined;
   carrier: Lane | undefined;
   /** The last round-trip time of the link, and its least one. */
   roundTripMs = 0;
@@ -100,7 +111,7 @@ export class Lane implements MuxChannel {
   }
 
   /** @throws ProtocolError if the other side cannot have received that many bytes. */
-  join(link: SessionLink, received: number): void {
+  join(link: PeerLink, received: number): void {
     this.leave("another link took its place");
     this.link = link;
     if (this.role !== "bulk") link.carrySmallFlows?.();
@@ -112,9 +123,9 @@ export class Lane implements MuxChannel {
   }
 
   /** Sends what is not acknowledged, and all further bytes, over another lane's link. */
-  carryBy(carrier: Lane, link: SessionLink): void {
+  carryBy(carrier: Lane, link: PeerLink): void {
     this.carrier = carrier;
-    const shared: Link = { write: (bytes, written) => link.write(bytes, written), close: () => {} };
+    const shared: ByteSink = { write: (bytes, written) => link.write(bytes, written), close: () => {} };
     this.channel.join(shared, this.channel.acknowledged);
   }
 

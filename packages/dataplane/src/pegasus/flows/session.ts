@@ -1,7 +1,7 @@
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { ProtocolError } from "./frame.ts";
-import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type Receiver, type SessionLink } from "./lane.ts";
+import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type PeerLink, type Receiver } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
 
 /**
@@ -45,7 +45,7 @@ export class Session {
   readonly #laneByNumber = new Map<number, Lane>();
   #lanes: readonly Lane[] = [];
   readonly #first: Lane;
-  #version: SessionLink["version"] | undefined;
+  #version: PeerLink["version"] | undefined;
   /** From when on silent links are closed. Undefined if the session has never had a second line. */
   #watchedFrom: number | undefined;
   #cancelEnd: (() => void) | undefined;
@@ -102,7 +102,7 @@ export class Session {
   }
 
   /** Undefined before the first link. */
-  get version(): SessionLink["version"] | undefined {
+  get version(): PeerLink["version"] | undefined {
     return this.#version;
   }
 
@@ -117,7 +117,7 @@ export class Session {
    * Connects a channel to a link. Returns the function that receives the link's bytes. @throws ProtocolError if the
    * other side cannot have received that many bytes, or that few.
    */
-  join(at: number, link: SessionLink, received: number): Receiver {
+  join(at: number, link: PeerLink, received: number): Receiver {
     if (this.#version === undefined) this.#begin(link.version);
     const lane = this.#lane(at);
     this.leave(at);
@@ -138,7 +138,7 @@ export class Session {
   }
 
   /** Disconnects a lost link from its channel, which then waits for the next one. */
-  lose(link: SessionLink): void {
+  lose(link: PeerLink): void {
     const lane = this.#lanes.find((one) => one.link === link);
     if (lane !== undefined) this.#drop(lane, "it was lost");
   }
@@ -156,7 +156,7 @@ export class Session {
     this.#options.onClosed(reason);
   }
 
-  #begin(version: SessionLink["version"]): void {
+  #begin(version: PeerLink["version"]): void {
     this.#version = version;
     if (version === 2) return;
     for (const [at, { channel }] of this.#laneByNumber) channel.number = at;

@@ -3,9 +3,9 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
-import type { Connection } from "../peers/network.ts";
+import type { AuthenticatedSocket } from "../peers/network.ts";
 import type { TlsIdentity } from "./certificate.ts";
-import { connectionOf, LINK_TLS, PROTOCOLS } from "./connection.ts";
+import { authenticatedSocketOf, LINK_TLS, PROTOCOLS } from "./handshake.ts";
 import { HandshakeLimit } from "./handshake-limit.ts";
 import { enlargeBuffers } from "./link-socket.ts";
 
@@ -17,7 +17,7 @@ export interface LinkServerOptions {
   /** Whether a peer in the plan lists this address. */
   isPeerAddress(address: IpAddress): boolean;
   /** The other side has proven a certificate, which need not be a peer's. */
-  onConnection(connection: Connection): void;
+  onConnection(connection: AuthenticatedSocket): void;
 }
 
 const HANDSHAKE_MS = 5000;
@@ -97,7 +97,7 @@ export class LinkServer {
 
   #receive(socket: TLSSocket): void {
     this.#free(endpointOf(socket));
-    const connection = connectionOf(socket, `a link from ${socket.remoteAddress}`);
+    const connection = authenticatedSocketOf(socket, `a link from ${socket.remoteAddress}`);
     if (connection === undefined) socket.on("error", () => {}).destroy();
     else this.#options.onConnection(connection);
   }

@@ -3,10 +3,10 @@ import { isIP, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import type { Clock } from "../flows/clock.ts";
-import type { Connection, DialError, Network, Target } from "../peers/network.ts";
+import type { AuthenticatedSocket, DialError, Network, Target } from "../peers/network.ts";
 import { RetryQueue } from "../peers/retry-queue.ts";
 import type { TlsIdentity } from "./certificate.ts";
-import { connectionOf, LINK_TLS, PROTOCOLS } from "./connection.ts";
+import { authenticatedSocketOf, LINK_TLS, PROTOCOLS } from "./handshake.ts";
 import { linkSocket } from "./link-socket.ts";
 
 /** Node's clock, timers and TLS client, for the code that chooses paths. */
@@ -58,7 +58,7 @@ interface HandshakeOptions extends Pick<Target, "kind" | "fingerprint"> {
 export function handshake(
   stream: Duplex,
   { identity, kind, fingerprint, where }: HandshakeOptions,
-  done: (result: Connection | DialError) => void,
+  done: (result: AuthenticatedSocket | DialError) => void,
 ): () => void {
   let socket: TLSSocket | undefined;
   let isDone = false;
@@ -80,7 +80,7 @@ export function handshake(
     secured.on("error", (error) => fail(error.message));
     secured.on("close", () => fail("the connection was closed during the handshake"));
     secured.once("secureConnect", () => {
-      const connection = connectionOf(secured, where);
+      const connection = authenticatedSocketOf(secured, where);
       if (connection?.fingerprint !== fingerprint) fail("its certificate is not the one in its peer record");
       else if (!isDone) {
         isDone = true;

@@ -65,7 +65,7 @@ export class RelayClient {
           const stream = this.#keep(mux.open({ type: "relay_connect", fingerprint }), () => {
             stream.off("close", fail);
             dial.cancel = handshake(stream, { identity, kind: "link", fingerprint, where }, (result) =>
-              done(isDialError(result) ? result : { connection: result, relayId: relay.peerId }),
+              done(isDialError(result) ? result : { ...result, relayId: relay.peerId }),
             );
           });
           stream.once("close", fail);

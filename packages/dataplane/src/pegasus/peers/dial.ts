@@ -1,7 +1,7 @@
 import { sourceAmong } from "../../addresses/source-address.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
-import { type Connection, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
+import { type AuthenticatedSocket, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
 
 /** Tries the ways to a peer in their order: its addresses, the port of its agent, and relays. */
 
@@ -12,17 +12,6 @@ export const ROUTED: PegasusUplink = { name: "", addresses: [] };
 const NEXT_ADDRESS_MS = 250;
 /** The link port gets this head start, because a link through the agent is slower. */
 const SHARED_PORT_MS = 600;
-
-/** A connection to a peer, and the way that it took. */
-export interface Dialled {
-  readonly connection: Connection;
-  /** The address that answered, if this host dialled it. */
-  readonly address?: string;
-  /** The peer that relays the connection. Undefined if it is direct. */
-  readonly relayId?: string;
-  /** Whether it leads through the peer's agent. */
-  readonly isShared?: boolean;
-}
 
 export interface DialOptions {
   readonly network: Network;
@@ -40,14 +29,14 @@ export interface Attempt {
   /** How long to wait for the attempts before this one, unless they all fail sooner. */
   readonly afterMs: number;
   /** Calls `done` once, and not synchronously. Returns a function that cancels the attempt; `done` is then not called. */
-  readonly begin: (done: (result: Dialled | DialError) => void) => () => void;
+  readonly begin: (done: (result: AuthenticatedSocket | DialError) => void) => () => void;
 }
 
 /** Dials a peer's addresses in their order until one answers. Calls `done` once, unless the returned function cancels the dial. */
 export function dialPeer(
   peer: Pick<PegasusPeer, "addresses" | "port" | "sharedPorts" | "tlsFingerprint">,
   { network, kind = "link", uplinks = [ROUTED], viaRelays = [], isRelayFirst = false }: DialOptions,
-  done: (result: Dialled | DialError) => void,
+  done: (result: AuthenticatedSocket | DialError) => void,
 ): () => void {
   const targets = [
     ...peer.addresses.map((address) => ({ address, port: peer.port, isShared: false })),
@@ -59,7 +48,7 @@ export function dialPeer(
         afterMs: isShared ? SHARED_PORT_MS : NEXT_ADDRESS_MS,
         begin: (dialled) =>
           network.connect({ host: address, port, ...source, kind, fingerprint: peer.tlsFingerprint }, (result) =>
-            dialled(isDialError(result) ? result : { connection: result, address, isShared }),
+            dialled(isDialError(result) ? result : { ...result, address, isShared }),
           ),
       }),
     ),
@@ -83,7 +72,7 @@ function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { r
 function raceAttempts(
   clock: Clock,
   attempts: readonly Attempt[],
-  done: (result: Dialled | DialError) => void,
+  done: (result: AuthenticatedSocket | DialError) => void,
 ): () => void {
   const errors: string[] = [];
   const cancels = new Set<() => void>();

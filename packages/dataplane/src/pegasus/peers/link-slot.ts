@@ -1,28 +1,27 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
-import { FIRST_MESSAGE_CHANNEL, roleOf } from "../flows/lane.ts";
-import type { Dialled } from "./dial.ts";
-import type { PeerLink } from "./network.ts";
+import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
+import type { AuthenticatedSocket } from "./network.ts";
 
 /** The state of one channel's link on the side that dials, and the choice of a channel for each line. */
 
-export type Slot =
+export type LinkSlot =
   | { state: "unused" }
   | { state: "sleeping"; cancel: () => void; wakesAt: number }
   | { state: "dialling"; cancel: () => void }
   /** The peer has not answered the preface yet. */
   | { state: "joining"; link: PeerLink }
-  | { state: "up"; link: PeerLink; dialled: Dialled; isOutdated: boolean };
+  | { state: "up"; link: PeerLink; socket: AuthenticatedSocket; isOutdated: boolean };
 
 export const isSameUplink = (one: PegasusUplink | undefined, other: PegasusUplink | undefined): boolean =>
   one?.name === other?.name && one?.addresses.join() === other?.addresses.join();
 
 /** Whether a better link may replace this one. */
-export const isReplaceable = (slot: Slot): boolean =>
-  slot.state === "up" && (slot.isOutdated || slot.dialled.relayId !== undefined || slot.dialled.isShared === true);
+export const isReplaceable = (slot: LinkSlot): boolean =>
+  slot.state === "up" && (slot.isOutdated || slot.socket.relayId !== undefined || slot.socket.isShared === true);
 
-export const isDown = (slot: Slot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
+export const isDown = (slot: LinkSlot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
 
-export const hasLink = (slot: Slot | undefined, link: PeerLink): boolean =>
+export const hasLink = (slot: LinkSlot | undefined, link: PeerLink): boolean =>
   (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
 
 /** The peer, with the address that answered last in front. */
@@ -31,7 +30,7 @@ export function withAddressFirst(peer: PegasusPeer, first: string | undefined): 
   return { ...peer, addresses: [first, ...peer.addresses.filter((address) => address !== first)] };
 }
 
-export function endSlot(slot: Slot | undefined, reason: string): void {
+export function endSlot(slot: LinkSlot | undefined, reason: string): void {
   if (slot?.state === "sleeping" || slot?.state === "dialling") slot.cancel();
   else if (slot?.state === "joining" || slot?.state === "up") slot.link.close(reason);
 }
@@ -69,10 +68,10 @@ export function assignUplinks(
  */
 export function twinsOf(
   fresh: number,
-  slots: readonly Slot[],
+  slots: readonly LinkSlot[],
   uplinkBySlot: readonly (PegasusUplink | undefined)[],
 ): number[] {
-  const remoteOf = (slot: Slot | undefined) => (slot?.state === "up" ? slot.link.remoteAddress : undefined);
+  const remoteOf = (slot: LinkSlot | undefined) => (slot?.state === "up" ? slot.link.remoteAddress : undefined);
   const remote = remoteOf(slots[fresh]);
   const twins = [...slots.keys()].filter(
     (at) => roleOf(at) === "bulk" && remote !== undefined && remoteOf(slots[at]) === remote,
@@ -81,7 +80,7 @@ export function twinsOf(
   return roleOf(fresh) !== "bulk" ? [] : offered.filter((at) => at !== fresh || twins.length > offered.length);
 }
 
-export function pathOf(slots: readonly Slot[]): PegasusCounters["links"][number]["path"] {
+export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][number]["path"] {
   const up = slots.flatMap((slot) => (slot.state === "up" ? [slot.link] : []));
   const [first] = up;
   if (first === undefined) return undefined;

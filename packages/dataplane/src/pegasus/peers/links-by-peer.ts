@@ -1,5 +1,5 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
-import type { Connection } from "./network.ts";
+import type { AuthenticatedSocket } from "./network.ts";
 import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
 /**
@@ -65,7 +65,7 @@ export class LinksByPeer {
   }
 
   /** Takes a reverse link. A session that has lost all its links needs it most. */
-  offer(connection: Connection): void {
+  offer(connection: AuthenticatedSocket): void {
     const { fingerprint } = connection;
     const links = [...this.#leaving, ...this.#currentByPeer.values()].filter(
       ({ peer }) => peer.tlsFingerprint === fingerprint,

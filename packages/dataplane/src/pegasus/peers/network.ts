@@ -1,5 +1,5 @@
 import type { Clock } from "../flows/clock.ts";
-import type { Receiver, SessionLink } from "../flows/lane.ts";
+import type { PeerLink, Receiver } from "../flows/lane.ts";
 import type { RetryQueue } from "./retry-queue.ts";
 
 /** All that the code of this folder knows of time, randomness and sockets. */
@@ -13,7 +13,7 @@ export interface Network {
   /** In hexadecimal, and not guessable. */
   randomId(bytes: number): string;
   /** Calls `done` once and not synchronously, unless the returned function cancels the connection. */
-  connect(target: Target, done: (result: Connection | DialError) => void): () => void;
+  connect(target: Target, done: (result: AuthenticatedSocket | DialError) => void): () => void;
 }
 
 /**
@@ -42,13 +42,19 @@ export function isDialError(result: object): result is DialError {
   return "error" in result;
 }
 
-/** An authenticated connection that nothing has read from yet. */
-export interface Connection {
+/** A connection to a peer after the TLS handshake. Nothing reads from it until {@link open} makes it a link. */
+export interface AuthenticatedSocket {
   readonly kind: LinkKind;
   /** Of the certificate that the other side proved. */
   readonly fingerprint: string;
   /** The other end, for people. */
   readonly where: string;
+  /** The address that answered, if this host dialled it. */
+  readonly address?: string;
+  /** The peer that relays the connection. Undefined if it is direct. */
+  readonly relayId?: string;
+  /** Whether it leads through the peer's agent. */
+  readonly isShared?: boolean;
   /** Begins to read. */
   open(handlers: LinkHandlers): PeerLink;
   /** Keeps it alive for a later {@link open}. */
@@ -62,17 +68,4 @@ export interface LinkHandlers {
   /** Returns the function that receives the bytes after the preface. @throws ProtocolError */
   readonly onPreface: (preface: Buffer) => Receiver;
   readonly onClosed: (reason: string) => void;
-}
-
-export interface PeerLink extends SessionLink {
-  readonly fingerprint: string;
-  /** The addresses of both ends. Undefined if the link runs over a relay. */
-  readonly localAddress: string | undefined;
-  readonly remoteAddress: string | undefined;
-  readonly isRelayed: boolean;
-  /** The segments that it has sent, and how many of them again. */
-  readonly segments: { readonly sent: number; readonly resent: number };
-  write(bytes: Buffer, written?: () => void): void;
-  /** Ends this side's direction after the written bytes. */
-  end(): void;
 }

@@ -1,11 +1,11 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import { ProtocolError } from "../flows/frame.ts";
-import { MAX_CHANNELS, type Receiver, roleOf } from "../flows/lane.ts";
+import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
-import { type Attempt, type Dialled, dialPeer, ROUTED } from "./dial.ts";
+import { type Attempt, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
   endSlot,
@@ -13,14 +13,14 @@ import {
   isDown,
   isReplaceable,
   isSameUplink,
+  type LinkSlot,
   pathOf,
   redialDelayMs,
-  type Slot,
   twinsOf,
   withAddressFirst,
 } from "./link-slot.ts";
 import { MuxWaiters } from "./mux-waiters.ts";
-import { type Connection, type DialError, isDialError, type Network, type PeerLink } from "./network.ts";
+import { type AuthenticatedSocket, type DialError, isDialError, type Network } from "./network.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
 
@@ -64,7 +64,7 @@ export class PeerLinks {
   /** Whether the peer has joined the current session. */
   #hasJoined = false;
   /** One for each channel. */
-  readonly #slots: Slot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
+  readonly #slots: LinkSlot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
   /** The best line first. */
   #uplinks: readonly PegasusUplink[] = [];
   /** The line that each channel dials from. A channel without one takes only links from the peer's own uplinks. */
@@ -74,7 +74,7 @@ export class PeerLinks {
   #messageChannels = 0;
   readonly #waiting: MuxWaiters;
   /** A reverse link that no channel needs yet. */
-  #reserve: Connection | undefined;
+  #reserve: AuthenticatedSocket | undefined;
   /** The address that answered last. */
   #address: string | undefined;
   /** Whether the last answer came over a relay. */
@@ -93,7 +93,7 @@ export class PeerLinks {
     this.#renewal = new Renewal({
       clock: this.#clock,
       dial: (done) => this.#dialBetter(done),
-      onFound: (dialled) => this.#replace(dialled),
+      onFound: (socket) => this.#replace(socket),
     });
     this.#session = this.#newSession();
     this.useUplinks(uplinks);
@@ -119,7 +119,7 @@ export class PeerLinks {
 
   /** The relay that carries a link; undefined if all are direct or down. */
   get relayId(): string | undefined {
-    return this.#slots.flatMap((slot) => (slot.state === "up" ? (slot.dialled.relayId ?? []) : []))[0];
+    return this.#slots.flatMap((slot) => (slot.state === "up" ? (slot.socket.relayId ?? []) : []))[0];
   }
 
   /**
@@ -154,8 +154,8 @@ export class PeerLinks {
   }
 
   /** Takes a reverse link. Closes it if there is one in reserve already. */
-  offer(connection: Connection): void {
-    if (this.#use({ connection })) return;
+  offer(connection: AuthenticatedSocket): void {
+    if (this.#use(connection)) return;
     if (this.#reserve !== undefined || this.#isClosed || connection.kind === "line") {
       connection.close();
       return;
@@ -178,7 +178,7 @@ export class PeerLinks {
 
   /** Whether no flow needs the links, and this host can open them again by itself. Version 2 would dial back at once. */
   get isIdle(): boolean {
-    const isOwn = (slot: Slot) => slot.state === "up" && slot.dialled.address !== undefined;
+    const isOwn = (slot: LinkSlot) => slot.state === "up" && slot.socket.address !== undefined;
     return this.#session.version !== 2 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
   }
 
@@ -246,7 +246,7 @@ export class PeerLinks {
     const reserve = this.#reserve;
     if (reserve !== undefined && this.#isOnBestLine(at)) {
       this.#reserve = undefined;
-      this.#sendPreface(at, { connection: reserve });
+      this.#sendPreface(at, reserve);
       return;
     }
     const { network, viaRelays } = this.#options;
@@ -269,50 +269,50 @@ export class PeerLinks {
   }
 
   /** Uses a connection for the channel that needs it most. Returns false if none does. */
-  #use(dialled: Dialled): boolean {
+  #use(socket: AuthenticatedSocket): boolean {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
-    const isFree = ({ state }: Slot, at: number) =>
+    const isFree = ({ state }: LinkSlot, at: number) =>
       state === "unused" && !this.#uplinkBySlot[at] && roleOf(at) === "bulk";
-    const isLine = dialled.connection.kind === "line" && this.#hasJoined && this.#session.version !== 2;
+    const isLine = socket.kind === "line" && this.#hasJoined && this.#session.version !== 2;
     const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
     if (isDown(slot)) endSlot(slot, "");
-    this.#sendPreface(at, dialled);
+    this.#sendPreface(at, socket);
     return true;
   }
 
-  #dialBetter(done: (result: Dialled | DialError) => void): (() => void) | undefined {
+  #dialBetter(done: (result: AuthenticatedSocket | DialError) => void): (() => void) | undefined {
     if (this.#isClosed || !this.#slots.some(isReplaceable)) return undefined;
-    const isShared = this.#slots.some((slot) => slot.state === "up" && slot.dialled.isShared && !slot.isOutdated);
+    const isShared = this.#slots.some((slot) => slot.state === "up" && slot.socket.isShared && !slot.isOutdated);
     const peer = withAddressFirst(isShared ? { ...this.#peer, sharedPorts: [] } : this.#peer, this.#address);
     const uplink = this.#uplinkBySlot[this.#slots.findIndex(isReplaceable)] ?? ROUTED;
     return dialPeer(peer, { network: this.#options.network, uplinks: [...new Set([uplink, ROUTED])] }, done);
   }
 
   /** Moves a channel to a new direct link. Links to the same address are as good as that one, and stay. */
-  #replace(dialled: Dialled): void {
+  #replace(socket: AuthenticatedSocket): void {
     for (const slot of this.#slots)
-      if (slot.state === "up" && slot.dialled.connection.where === dialled.connection.where) slot.isOutdated = false;
-    if (!this.#use(dialled)) dialled.connection.close();
+      if (slot.state === "up" && slot.socket.where === socket.where) slot.isOutdated = false;
+    if (!this.#use(socket)) socket.close();
   }
 
   /** Sends the preface for a channel. If the channel has a link, the new one takes its place. */
-  #sendPreface(at: number, dialled: Dialled): void {
+  #sendPreface(at: number, socket: AuthenticatedSocket): void {
     const session = this.#session;
     let hasReplied = false;
-    const link: PeerLink = dialled.connection.open({
+    const link: PeerLink = socket.open({
       prefaceBytes: REPLY_BYTES,
       onPreface: (bytes) => {
         hasReplied = true;
         cancelTimeout();
-        return this.#receiveReply(at, link, dialled, session, bytes);
+        return this.#receiveReply(at, link, socket, session, bytes);
       },
       onClosed: (reason) => {
         cancelTimeout();
         session.lose(link);
         const meaning = hasReplied ? reason : "it closed the link; it does not know this host's certificate (yet)";
-        if (hasLink(this.#slots[at], link)) this.#sleep(at, `${dialled.connection.where}: ${meaning}`);
+        if (hasLink(this.#slots[at], link)) this.#sleep(at, `${socket.where}: ${meaning}`);
       },
     });
     const cancelTimeout = this.#clock.after(REPLY_TIMEOUT_MS, () => link.close("no reply to the preface"));
@@ -323,14 +323,14 @@ export class PeerLinks {
   }
 
   /** @throws ProtocolError */
-  #receiveReply(at: number, link: PeerLink, dialled: Dialled, session: Session, bytes: Buffer): Receiver {
+  #receiveReply(at: number, link: PeerLink, socket: AuthenticatedSocket, session: Session, bytes: Buffer): Receiver {
     const reply = decodeReply(bytes);
     this.#failuresBySlot[at] = 0;
-    this.#isRelayed = dialled.relayId !== undefined;
+    this.#isRelayed = socket.relayId !== undefined;
     if (reply.type === "joined") {
       const receive = session.join(at, link, reply.received);
-      this.#slots[at] = { state: "up", link, dialled, isOutdated: false };
-      this.#address = dialled.address ?? this.#address;
+      this.#slots[at] = { state: "up", link, socket, isOutdated: false };
+      this.#address = socket.address ?? this.#address;
       for (const twin of twinsOf(at, this.#slots, this.#uplinkBySlot))
         this.#closeSlot(twin, "its line has another link");
       this.#joined();

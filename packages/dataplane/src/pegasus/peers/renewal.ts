@@ -1,14 +1,13 @@
 import type { Clock } from "../flows/clock.ts";
-import type { Dialled } from "./dial.ts";
-import { type DialError, isDialError } from "./network.ts";
+import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 
 /** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
 
 export interface RenewalOptions {
   readonly clock: Clock;
   /** Begins a dial and returns the function that cancels it. Undefined if no link needs a better way. */
-  readonly dial: (done: (result: Dialled | DialError) => void) => (() => void) | undefined;
-  readonly onFound: (dialled: Dialled) => void;
+  readonly dial: (done: (result: AuthenticatedSocket | DialError) => void) => (() => void) | undefined;
+  readonly onFound: (socket: AuthenticatedSocket) => void;
 }
 
 const RENEW_EVERY_MS = 20_000;

@@ -1,6 +1,6 @@
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import { dialPeer } from "./dial.ts";
-import { type Connection, isDialError, type Network } from "./network.ts";
+import { type AuthenticatedSocket, isDialError, type Network } from "./network.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
@@ -14,7 +14,7 @@ export interface ReverseDialerOptions {
   /** Whether the peer has a direct link that it dialled itself, or one on the line. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
-  serve(connection: Connection, used: () => void): void;
+  serve(connection: AuthenticatedSocket, used: () => void): void;
 }
 
 /** The peer's own dial usually succeeds within this time. */
@@ -93,7 +93,7 @@ export class ReverseDialer {
     this.#cancelDial = dialPeer(peer, { network, ...way }, (result) => {
       this.#cancelDial = undefined;
       if (isDialError(result)) return this.#retry();
-      serve(result.connection, () => {
+      serve(result, () => {
         this.#failures = 0;
         if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
       });

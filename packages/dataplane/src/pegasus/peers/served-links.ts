@@ -1,9 +1,9 @@
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
-import { MAX_CHANNELS, type Receiver, roleOf } from "../flows/lane.ts";
+import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import { Session } from "../flows/session.ts";
-import type { Connection, PeerLink } from "./network.ts";
+import type { AuthenticatedSocket } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
 
 /**
@@ -26,7 +26,7 @@ export interface ServedLinksOptions {
   /** @param fingerprint of the certificate of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has dialled a reverse link: this host may use it as if it had dialled the peer. */
-  onReverse(connection: Connection): void;
+  onReverse(connection: AuthenticatedSocket): void;
   /** A link that a peer used has ended. */
   onLost(fingerprint: string): void;
   /** The services of this peer whose networks this host cannot reach. */
@@ -80,7 +80,7 @@ export class ServedLinks {
   }
 
   /** Takes a connection that another host has dialled. */
-  accept(connection: Connection): void {
+  accept(connection: AuthenticatedSocket): void {
     const { fingerprint, kind } = connection;
     if (!this.#options.isKnown(fingerprint) || this.#countOf(fingerprint) >= MAX_LINKS_PER_PEER) connection.close();
     else if (kind !== "link") this.#options.onReverse(connection);
@@ -122,7 +122,7 @@ export class ServedLinks {
    * Serves an authenticated connection, also one that this host has dialled. Calls `used` when the peer's preface has
    * arrived.
    */
-  serve(connection: Connection, used = (): void => {}): PeerLink {
+  serve(connection: AuthenticatedSocket, used = (): void => {}): PeerLink {
     let isUsed = false;
     const link: PeerLink = connection.open({
       prefaceBytes: PREFACE_BYTES,

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { buffers } from "../../../src/pegasus/flows/buffer-pool.ts";
-import { Channel, type Link, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
+import { type ByteSink, Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 /** A link that records its writes. `take` tells the channel that the kernel has accepted them. */
-function linkThat(): { link: Link; sent: Buffer[]; take: () => void; isClosed: () => boolean } {
+function linkThat(): { link: ByteSink; sent: Buffer[]; take: () => void; isClosed: () => boolean } {
   const sent: Buffer[] = [];
   let written: (() => void) | undefined;
   let isClosed = false;
@@ -24,7 +24,7 @@ function linkThat(): { link: Link; sent: Buffer[]; take: () => void; isClosed: (
     written = undefined;
     done?.();
   };
-  return { link: link as unknown as Link, sent, take, isClosed: () => isClosed };
+  return { link: link as unknown as ByteSink, sent, take, isClosed: () => isClosed };
 }
 
 function createChannel(memory = new MemoryBudget()) {
@@ -65,7 +65,7 @@ describe("a channel", () => {
     const { channel } = createChannel();
     const pending: Buffer[] = [];
     const link = { write: (bytes: Buffer) => void pending.push(bytes), close: () => {} };
-    channel.join(link as unknown as Link, 0);
+    channel.join(link as unknown as ByteSink, 0);
     channel.write([Buffer.alloc(50_000, "mine")], 50_000);
     channel.receive(encodeAck(50_000));
     buffers.copy(Buffer.alloc(50_000, "somebody else's"));

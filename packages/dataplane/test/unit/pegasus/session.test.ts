@@ -4,9 +4,9 @@ import { parseAddress } from "../../../src/addresses/cidr.ts";
 import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
+import type { PeerLink } from "../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/flows/session.ts";
-import type { PegasusLink } from "../../../src/pegasus/link/link.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 afterEach(() => void vi.useRealTimers());
@@ -20,7 +20,7 @@ test("a session without a link ends after 10 minutes", () => {
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  const link = { version: 2, write: () => {}, close: () => {} } as unknown as PegasusLink;
+  const link = { version: 2, write: () => {}, close: () => {} } as unknown as PeerLink;
   session.join(0, link, 0);
   vi.advanceTimersByTime(2 * RESUME_TIMEOUT_MS);
   expect([session.isUp, reasons]).toEqual([true, []]);
@@ -49,7 +49,7 @@ test("links that open and end again do not keep an unused session alive", () => 
 
 test("a new link counts as an answer", () => {
   const session = new Session({ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} });
-  session.join(0, { version: 2, write: () => {}, close: () => {} } as unknown as PegasusLink, 0);
+  session.join(0, { version: 2, write: () => {}, close: () => {} } as unknown as PeerLink, 0);
   expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });
@@ -75,7 +75,7 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
     queueMicrotask(written);
   };
   const link = { writeBytes: 256 * 1024, version: 2, roundTripMs: 1, write, close: () => {} };
-  const [receive] = Array.from({ length: 2 }, (_, at) => session.join(at, { ...link } as unknown as PegasusLink, 0));
+  const [receive] = Array.from({ length: 2 }, (_, at) => session.join(at, { ...link } as unknown as PeerLink, 0));
   const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
   receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));
   const piece = Buffer.alloc(256 * 1024);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
 import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
+import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../../src/pegasus/flows/session.ts";
 import { IDLE_MS, KEPT_PEERS } from "../../../../src/pegasus/peers/links-by-peer.ts";
@@ -182,7 +183,13 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       onOpen: () => {},
       onClosed: () => {},
     });
-    const link = { version: 3, roundTripMs: 1, writeBytes: 1000, write: () => {}, close: () => {} } as const;
+    const link = {
+      version: 3,
+      roundTripMs: 1,
+      writeBytes: 1000,
+      write: () => {},
+      close: () => {},
+    } as unknown as PeerLink;
     const receive = exit.join(0, link, 0);
     const frames = Array.from({ length: 4 }, () => {
       const length = sizes[random(sizes.length)] ?? 0;

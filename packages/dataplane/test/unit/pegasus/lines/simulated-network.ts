@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
-import type { Receiver } from "../../../../src/pegasus/flows/lane.ts";
-import type { Connection, LinkHandlers, LinkKind, PeerLink } from "../../../../src/pegasus/peers/network.ts";
+import type { PeerLink, Receiver } from "../../../../src/pegasus/flows/lane.ts";
+import type { AuthenticatedSocket, LinkHandlers, LinkKind } from "../../../../src/pegasus/peers/network.ts";
 
 /** Time, randomness, and TCP connections over lines that can die. */
 
@@ -110,7 +110,7 @@ export function connectionPair(wire: Wire) {
       end: () => send(() => other().close("the other side closed it")),
       close,
     };
-    const connection: Connection = {
+    const connection: AuthenticatedSocket = {
       ...{ kind: wire.kind, fingerprint, where: String(remoteAddress) },
       open: (handlers) => {
         onClosed = handlers.onClosed;
@@ -132,7 +132,7 @@ export function connectionPair(wire: Wire) {
 }
 
 interface End {
-  readonly connection: Connection;
+  readonly connection: AuthenticatedSocket;
   /** Runs the task when a packet that leaves now has arrived. */
   send(task: () => void): void;
   close(reason: string): void;

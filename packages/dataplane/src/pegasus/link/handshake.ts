@@ -1,7 +1,7 @@
 import type { TLSSocket } from "node:tls";
-import type { Connection, LinkKind } from "../peers/network.ts";
+import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
-import { KEEP_ALIVE_MS, PegasusLink } from "./link.ts";
+import { KEEP_ALIVE_MS, TlsLink } from "./tls-link.ts";
 
 /** The TLS handshake of a link: its settings, and what it proves. */
 
@@ -21,7 +21,7 @@ export const LINK_TLS = {
 } as const;
 
 /** Undefined if the other side proved no certificate in this handshake, or speaks none of our protocols. */
-export function connectionOf(socket: TLSSocket, where: string): Connection | undefined {
+export function authenticatedSocketOf(socket: TLSSocket, where: string): AuthenticatedSocket | undefined {
   const kind = (["link", "reverse", "line"] as const).find((one) =>
     PROTOCOLS[one].includes(String(socket.alpnProtocol)),
   );
@@ -33,7 +33,7 @@ export function connectionOf(socket: TLSSocket, where: string): Connection | und
     kind,
     fingerprint,
     where,
-    open: (handlers) => new PegasusLink({ ...handlers, socket, fingerprint }),
+    open: (handlers) => new TlsLink({ ...handlers, socket, fingerprint }),
     hold: (onClosed) => void socket.setKeepAlive(true, KEEP_ALIVE_MS).once("close", onClosed),
     close: () => void socket.destroy(),
   };

@@ -2,9 +2,9 @@ import type { TLSSocket } from "node:tls";
 import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
 import { ProtocolError } from "../flows/frame.ts";
-import type { Receiver } from "../flows/lane.ts";
+import type { PeerLink, Receiver } from "../flows/lane.ts";
 import { RateLimit } from "../flows/rate-limit.ts";
-import type { LinkHandlers, PeerLink } from "../peers/network.ts";
+import type { LinkHandlers } from "../peers/network.ts";
 import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import {
@@ -39,7 +39,7 @@ const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 const INDIRECT_ROUND_TRIP_MS = 100;
 
 /** The direct links that have written since their last sample, or still wait for acknowledgements. */
-const busyLinks = new Set<PegasusLink>();
+const busyLinks = new Set<TlsLink>();
 
 export function takeLinkSamples(): LinkSample[] {
   return [...busyLinks].flatMap((link) => link.takeSample() ?? []);
@@ -51,7 +51,7 @@ export interface LinkOptions extends LinkHandlers {
   readonly fingerprint: string;
 }
 
-export class PegasusLink implements PeerLink {
+export class TlsLink implements PeerLink {
   readonly fingerprint: string;
   readonly version: PeerLink["version"];
   readonly localAddress: string | undefined;
