@@ -201,7 +201,12 @@ export async function arcticJoin(
       for (const gateway of ENDS) clientOf(gateway).close();
       await Promise.all(ENDS.map((gateway) => running.get(gateway)?.child.end("SIGKILL")));
     },
-    cleanUp: async () => void (await Promise.all(ENDS.map((gateway) => launch(gateway, "--cleanup").ended))),
+    cleanUp: async () => {
+      for (const child of ENDS.map((gateway) => launch(gateway, "--cleanup"))) {
+        await child.ended;
+        if (child.process.exitCode !== 0) throw new Error(`the clean-up failed: ${child.output()}`);
+      }
+    },
     close: () => {
       for (const { client } of running.values()) client.close();
     },

@@ -79,7 +79,8 @@ export class FormerWorkers {
 
   /** Resets all flows. Resolves when the workers have exited. */
   async end(): Promise<void> {
-    const closed = [...this.#sockets].map((socket) => once(socket, "close"));
+    // A worker that exits by itself at this moment resets its socket, which `once` would take for a failure.
+    const closed = [...this.#sockets].map((socket) => new Promise((resolve) => socket.once("close", resolve)));
     this.#send({ type: "end" });
     await Promise.all(closed);
   }
