@@ -94,6 +94,8 @@ export const comparedEveryMs = 500;
 // Failure detection.
 /** How often a peer pings the one that it watches. */
 export const pingEveryMs = 3 * SECOND_MS;
+/** How often it pings one that another member should notice first. */
+export const backupPingEveryMs = 15 * SECOND_MS;
 /** An unanswered ping is repeated after this time. The failure detector gives up after `pingTries` pings. */
 export const pingTimeoutMs = 500;
 export const pingTries = 4;

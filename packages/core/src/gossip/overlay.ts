@@ -54,7 +54,7 @@ function ringCount(members: number): number {
   return members <= LIMITS.fullMeshPeers ? 2 : Math.ceil(Math.log2(members)) + 3;
 }
 
-const PING_EVERY_MS = [LIMITS.pingEveryMs, 5 * LIMITS.pingEveryMs];
+const PING_EVERY_MS = [LIMITS.pingEveryMs, LIMITS.backupPingEveryMs];
 
 /** The ring's number and how often it was redrawn. The rings are redrawn one after the other. */
 function saltOf(ring: number, rings: number, now: Millis): number {

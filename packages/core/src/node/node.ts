@@ -114,9 +114,7 @@ export class Node implements ClusterNode {
         state.outbox.notify({ type: "peer_reachability", peer, isReachable: !isDead, reportedBy });
       },
     });
-    this.#failureDetector = new FailureDetector(state, this.#links, this.#activeView, (peer, lastSeenAt) =>
-      this.#reports.lost(peer, lastSeenAt),
-    );
+    this.#failureDetector = new FailureDetector(state, this.#links, this.#activeView, this.#reports);
     this.#heartbeats = new Heartbeats(state, this.#reports);
     const compareSoon = (link: Link) => this.#heartbeats.sendSoon(link);
     this.#flowControl = new FlowControl(state, compareSoon);

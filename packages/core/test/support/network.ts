@@ -38,6 +38,7 @@ export class Network {
   readonly #peerByAddress = new Map<string, TestPeer>();
   readonly #otherEndByLink = new Map<LinkId, End>();
   readonly #cuts = new Set<string>();
+  readonly #silences = new Set<string>();
   #queue: Delivery[] = [];
   #links = 0;
 
@@ -55,8 +56,14 @@ export class Network {
     this.run();
   }
 
+  /** Loses everything between two peers, as a pulled cable does. Neither of them is told. */
+  silence(a: TestPeer, b: TestPeer): void {
+    this.#silences.add(pairOf(a, b));
+  }
+
   heal(a: TestPeer, b: TestPeer): void {
     this.#cuts.delete(pairOf(a, b));
+    this.#silences.delete(pairOf(a, b));
   }
 
   /** Feeds one input and everything that follows from it at this instant. */
@@ -158,7 +165,7 @@ export class Network {
     this.transcript.push(
       `${peer.name} dials ${effect.address}${effect.voucher === undefined ? "" : " with a voucher"}`,
     );
-    if (other === undefined || this.#cuts.has(pairOf(peer, other))) {
+    if (other === undefined || this.#cuts.has(pairOf(peer, other)) || this.#silences.has(pairOf(peer, other))) {
       this.#queue.push({ to: peer, input: { type: "dial_failed", dial: effect.dial, reason: "no answer" } });
       return;
     }
@@ -182,7 +189,7 @@ export class Network {
 
   #send(from: TestPeer, link: LinkId, text: string): void {
     const far = this.#otherEndByLink.get(link);
-    if (far === undefined) return;
+    if (far === undefined || this.#silences.has(pairOf(from, far.peer))) return;
     this.transcript.push(`${from.name} → ${far.peer.name} ${summaryOf(text)}`);
     const frame = { from, to: far.peer, text };
     this.frames.push(frame);
@@ -196,6 +203,7 @@ export class Network {
     this.#otherEndByLink.delete(link);
     if (far === undefined) return;
     this.#otherEndByLink.delete(far.link);
+    if (this.#silences.has(pairOf(from, far.peer))) return;
     if (this.#cuts.has(pairOf(from, far.peer))) this.#queue.push({ to: from, input: { type: "closed", link } });
     this.#queue.push({ to: far.peer, input: { type: "closed", link: far.link } });
   }

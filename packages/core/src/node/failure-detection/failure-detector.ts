@@ -7,6 +7,7 @@ import type { ActiveView } from "../connections/active-view.ts";
 import type { LinkLifecycle } from "../connections/link-lifecycle.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
+import type { ReachabilityReports } from "./reachability-reports.ts";
 
 interface Ping {
   readonly nonce: string;
@@ -33,7 +34,7 @@ export class FailureDetector {
   readonly #state: NodeState;
   readonly #links: LinkLifecycle;
   readonly #activeView: ActiveView;
-  readonly #onLost: (peer: PeerId, lastSeenAt: Millis) => void;
+  readonly #reports: ReachabilityReports;
   readonly #health = new PerLink(
     (link): Health => ({
       heardAt: this.#state.now.monotonic,
@@ -43,17 +44,11 @@ export class FailureDetector {
     }),
   );
 
-  /** @param onLost called when a member's link is closed because it does not answer; with the wall-clock time */
-  constructor(
-    state: NodeState,
-    links: LinkLifecycle,
-    activeView: ActiveView,
-    onLost: (peer: PeerId, lastSeenAt: Millis) => void,
-  ) {
+  constructor(state: NodeState, links: LinkLifecycle, activeView: ActiveView, reports: ReachabilityReports) {
     this.#state = state;
     this.#links = links;
     this.#activeView = activeView;
-    this.#onLost = onLost;
+    this.#reports = reports;
   }
 
   /** When the last message arrived, by the wall clock. */
@@ -101,7 +96,13 @@ export class FailureDetector {
     // Measured from the last repetition, because earlier ones may be lost (Karn and Partridge, 1987).
     health.answerMs = now - ping.lastAt;
     health.ping = undefined;
-    this.#checkAfter(link, this.#activeView.neighbours.pingEveryMs.get(link.peer) ?? this.#silenceMs());
+    this.#checkAfter(link, this.#pingEveryMs(link) ?? this.#silenceMs());
+  }
+
+  /** `undefined` if this peer does not watch the other. It stands in for a member that has lost it, which may be its only watcher. */
+  #pingEveryMs({ peer }: Link): number | undefined {
+    const assigned = this.#activeView.neighbours.pingEveryMs.get(peer);
+    return assigned ?? (this.#reports.isMissed(peer) ? LIMITS.backupPingEveryMs : undefined);
   }
 
   #checkAfter(link: Link, delayMs: number): void {
@@ -116,7 +117,7 @@ export class FailureDetector {
   #check(link: Link, lateMs: number): void {
     const { heardAt, ping, rttMs } = this.#health.of(link);
     const quietMs = this.#state.now.monotonic - heardAt;
-    const isWatched = this.#activeView.neighbours.pingEveryMs.has(link.peer) || rttMs === undefined;
+    const isWatched = this.#pingEveryMs(link) !== undefined || rttMs === undefined;
     // If this node runs late, replies may still be queued.
     const isSilent = ping !== undefined && ping.tries >= LIMITS.pingTries && heardAt <= ping.lastAt;
     if (isSilent && lateMs <= LIMITS.pingTimeoutMs) this.#end(link);
@@ -128,7 +129,7 @@ export class FailureDetector {
   #end(link: Link): void {
     const lastSeenAt = this.lastSeenAt(link);
     this.#links.end(link, rejectionOf("link_silent"));
-    if (this.#state.isMember(link.peer)) this.#onLost(link.peer, lastSeenAt);
+    if (this.#state.isMember(link.peer)) this.#reports.lost(link.peer, lastSeenAt);
   }
 
   #ping(link: Link): void {

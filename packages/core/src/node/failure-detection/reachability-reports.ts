@@ -20,6 +20,8 @@ import type { SerializedRecord } from "../state/outbox.ts";
 import type { NodeState } from "../state/state.ts";
 import { ReportRelay } from "./report-relay.ts";
 
+const REPORT_TIMER = "report";
+
 /** This peer's report about a neighbour. */
 interface OwnReport {
   reachable: boolean;
@@ -90,6 +92,13 @@ export class ReachabilityReports {
     return this.#suspicionOf(peer) > 0;
   }
 
+  /** True if a member's latest report calls the peer unreachable, even if another member has refuted that. */
+  isMissed(peer: PeerId): boolean {
+    for (const [owner, { entryByPeer }] of this.#receivedByOwner)
+      if (entryByPeer.get(peer)?.reachable === false && this.#state.isMember(owner)) return true;
+    return false;
+  }
+
   /** Handles a connectivity record from a link. */
   receive(value: unknown, from: LinkId): Rejection | undefined {
     const shaped = checkRecordShape(value);
@@ -147,7 +156,8 @@ export class ReachabilityReports {
   /** This peer's own record for a heartbeat, unless it was sent on the link before. */
   forHeartbeat(link: Link): SerializedRecord[] {
     const isOld = this.#own === undefined || this.#state.now.monotonic >= this.#own.madeAt + 5 * SECOND_MS;
-    if (isOld && this.#isOutdated) this.#issue();
+    // A new record would take the changes that wait for `#publish`, and only this link would hear of them.
+    if (isOld && this.#isOutdated && !this.#state.timers.has(REPORT_TIMER)) this.#issue();
     const sent = this.#sentVersion.of(link);
     if (this.#own === undefined || sent.version === this.#own.version) return [];
     sent.version = this.#own.version;
@@ -236,7 +246,7 @@ export class ReachabilityReports {
     // Links have different delays. Receivers drop two records of one owner that arrive too close together.
     const sinceLastMs = now.monotonic - (this.#own?.madeAt ?? Number.NEGATIVE_INFINITY);
     const leastMs = Math.max(0, delayMs, 2 * LIMITS.connectivityEveryMs - sinceLastMs);
-    timers.setSooner("report", leastMs + this.#state.random() * LIMITS.reportSpreadMs, () => this.#publish());
+    timers.setSooner(REPORT_TIMER, leastMs + this.#state.random() * LIMITS.reportSpreadMs, () => this.#publish());
   }
 
   #publish(): void {
