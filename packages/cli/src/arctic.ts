@@ -24,9 +24,7 @@ export async function arctic(argv: string[]): Promise<void> {
 
 /** Turns any error into a Failure. `failureFromClient` has already translated errors of the API client. */
 function failureFromError(error: unknown): Failure {
-  // oclif wraps the message of what a flag's parser throws.
-  if (error instanceof Failure)
-    return error.message.startsWith("Parsing --") ? usageFailure(parseErrorText(error.message)) : error;
+  if (error instanceof Failure) return error;
   if (!(error instanceof Error)) return new Failure(EXIT.general, "INTERNAL", `internal error: ${String(error)}`);
   if (isParseError(error)) return usageFailure(parseErrorText(error.message), "Add --help to see the usage.");
   const stack = environmentOf().isDebugging ? error.stack : undefined;
@@ -40,9 +38,9 @@ function isParseError(error: Error): boolean {
   return "oclif" in error;
 }
 
-/** Removes what oclif puts around a message, such as `Parsing --timeout`. */
+/** Removes the advice that oclif appends. Its errors have no field without it. */
 function parseErrorText(message: string): string {
-  return lowerFirst(message.replace(/^Parsing --\S+|\nSee more help with --help$/g, "").trim());
+  return lowerFirst(message.replace(/\nSee more help with --help$/, "").trim());
 }
 
 function lowerFirst(text: string): string {
@@ -51,11 +49,11 @@ function lowerFirst(text: string): string {
 
 /** The text for stderr. */
 function failureText(failure: Failure): string {
-  return failure.next === undefined ? `arctic: ${failure.message}` : `arctic: ${failure.message}\n  ${failure.next}`;
+  return failure.next === undefined ? `arctic: ${failure.text}` : `arctic: ${failure.text}\n  ${failure.next}`;
 }
 
 /** The JSON for stderr. */
 function failureJson(failure: Failure): string {
-  const { message, code, next, details } = failure;
-  return JSON.stringify({ error: message, code, next, details });
+  const { text, code, next, details } = failure;
+  return JSON.stringify({ error: text, code, next, details });
 }

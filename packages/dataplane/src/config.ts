@@ -262,8 +262,10 @@ function parseFlags(argv: readonly string[]) {
   try {
     return parseArgs({ args: [...argv], strict: true, allowPositionals: true, options });
   } catch (error) {
-    // Node's second sentence is about arguments that begin with a dash. There are none here.
-    const [reason] = (error as Error).message.split(". ");
+    // For an unknown option, Node advises on arguments that begin with a dash. There are none here.
+    const { tokens } = parseArgs({ args: [...argv], strict: false, tokens: true, options });
+    const unknown = tokens.find((token) => token.kind === "option" && !Object.hasOwn(options, token.name));
+    const reason = unknown?.kind === "option" ? `Unknown option '${unknown.rawName}'` : (error as Error).message;
     throw new Error(`${reason}: see arctic-dataplane --help`);
   }
 }

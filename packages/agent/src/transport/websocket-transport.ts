@@ -278,8 +278,17 @@ function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): 
     rejectUnauthorized: false,
     headers: headersFromVoucher(request.voucher),
   };
-  const socket = new WebSocket(`wss://${hostPort}${GOSSIP_PATH}`, SUBPROTOCOL, options);
   return new Promise((resolve, reject) => {
+    // The errors of ws have no codes for these two cases, so they are taken from its events.
+    const socket = new WebSocket(`wss://${hostPort}${GOSSIP_PATH}`, SUBPROTOCOL, {
+      ...options,
+      finishRequest: (upgrade) =>
+        upgrade.prependListener("timeout", () => reject(new Error("no answer in time"))).end(),
+    });
+    socket.once("unexpected-response", () => {
+      reject(new Error("the server there does not accept links of Arctic agents"));
+      socket.terminate();
+    });
     const onStop = () => socket.terminate();
     stopped.addEventListener("abort", onStop, { once: true });
     let tls: TLSSocket | undefined;
@@ -305,9 +314,6 @@ function reasonOf(error: unknown): string {
   if (code === "ECONNREFUSED") return "nothing listens there (connection refused)";
   if (code === "ETIMEDOUT" || code === "EHOSTUNREACH" || code === "ENETUNREACH") return "the address cannot be reached";
   if (code === "ECONNRESET") return "the connection was reset";
-  if (/^Unexpected server response/.test(error.message))
-    return "the server there does not accept links of Arctic agents";
-  if (/handshake has timed out/.test(error.message)) return "no answer in time";
   return code === undefined ? error.message : `the connection failed (${code})`;
 }
 

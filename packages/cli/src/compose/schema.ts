@@ -9,7 +9,7 @@ import {
 import { LIMITS, parseCidr } from "@arctic/core";
 import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers";
 import * as z from "zod";
-import type { Issue } from "../config/yaml-issue.ts";
+import { type Issue, predicateOf } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
 import { accessIssues, deviceSchema, networkSchema, ruleSchema } from "./access-schema.ts";
 
@@ -99,7 +99,7 @@ export type ComposeService = Compose["services"][number];
 
 /** Checks a parsed compose file. Returns all issues if there are any. */
 export function checkCompose(value: unknown): { compose: Compose } | { issues: readonly Issue[] } {
-  const parsed = fileSchema.safeParse(value);
+  const parsed = fileSchema.safeParse(value, { error: predicateOf });
   if (!parsed.success) {
     return { issues: parsed.error.issues };
   }

@@ -5,7 +5,7 @@ import { readPrivate, replacePrivate } from "../host/files.ts";
 import { type Config, EMPTY_CONFIG } from "./config.ts";
 import { configSchema } from "./schema.ts";
 import { parseYaml, YamlError } from "./yaml-file.ts";
-import { issueText, positionOf } from "./yaml-issue.ts";
+import { issueText, positionOf, predicateOf } from "./yaml-issue.ts";
 
 /** The file that `--config` or the environment names. */
 export function configPathOf(flags: { readonly config?: string | undefined }): string {
@@ -36,7 +36,7 @@ export function requireWritable(path: string): void {
 
 export function parseConfig(text: string, path: string): Config {
   const { document, lines, value } = yamlIn(text, path);
-  const checked = configSchema.safeParse(value);
+  const checked = configSchema.safeParse(value, { error: predicateOf });
   // Not the parsed data, which has the fields in another order.
   if (checked.success)
     return {

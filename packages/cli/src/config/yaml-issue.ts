@@ -1,5 +1,6 @@
 import { foldedWord } from "@arctic/core/readers";
 import { type Document, isCollection, isMap, isNode, isPair, isScalar, isSeq, type LineCounter, type Node } from "yaml";
+import type * as z from "zod";
 
 export interface Position {
   readonly line: number;
@@ -17,16 +18,17 @@ export function issueText({ path, message }: Issue): string {
     (text, step) => (typeof step === "number" ? `${text}[${step}]` : `${text}${text === "" ? "" : "."}${String(step)}`),
     "",
   );
-  return `${field === "" ? "the file" : field} ${predicateOf(message)}`;
+  return `${field === "" ? "the file" : field} ${message.charAt(0).toLowerCase()}${message.slice(1)}`;
 }
 
-function predicateOf(message: string): string {
-  const unknownKey = /^Unrecognized keys?: (.*)$/.exec(message)?.[1];
-  if (unknownKey !== undefined) return `has an unknown field: ${unknownKey}`;
-  const [, expected, received] = /^Invalid input: expected (\w+), received (\w+)$/.exec(message) ?? [];
-  if (received === "undefined") return "is missing";
-  if (received !== undefined) return `must be of type ${expected}, not ${received}`;
-  return message.charAt(0).toLowerCase() + message.slice(1);
+/** Words zod's own issues so that they can follow a field's name. Pass it to `safeParse` as `error`. */
+export function predicateOf(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code === "unrecognized_keys")
+    return `has an unknown field: ${issue.keys.map((key) => `"${key}"`).join(", ")}`;
+  if (issue.code !== "invalid_type") return undefined;
+  const { input, expected } = issue;
+  if (input === undefined) return "is missing";
+  return `must be of type ${expected}, not ${input === null ? "null" : Array.isArray(input) ? "array" : typeof input}`;
 }
 
 /** The line and column of a field, from 1. If the field is missing, those of the deepest parent that exists. */

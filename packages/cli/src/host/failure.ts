@@ -18,6 +18,8 @@ export class Failure extends Error {
   readonly exitCode: ExitCode;
   /** In upper snake case, like the codes of the API. */
   readonly code: string;
+  /** The message as it was given. oclif rewrites `message` if a flag's parser throws. */
+  readonly text: string;
   readonly next: string | undefined;
   readonly details: unknown;
 
@@ -31,6 +33,7 @@ export class Failure extends Error {
     this.name = "Failure";
     this.exitCode = exitCode;
     this.code = code;
+    this.text = message;
     this.next = more.next;
     this.details = more.details;
   }

@@ -44,8 +44,11 @@ export function interfaceAddressReader(family: 4 | 6): Reader<string> {
 
 /** Reads an IP address or a host name. A name becomes lower case, and an IPv6 address loses its brackets. */
 export function readHost(given: unknown): Reading<string> {
+  return hostFrom(given, "is not a host name or an IP address");
+}
+
+function hostFrom(given: unknown, problem: string): Reading<string> {
   const text = plainText(given).toLowerCase();
-  const problem = "is not a host name or an IP address";
   // Resolvers take `127.1`, `0x7f.0.0.1` and `2130706433` for addresses, so these are no names.
   if (!/:|(^|\.)(\d+|0x[0-9a-f]*)\.?$/.test(text))
     return text.length <= 254 && /^([a-z0-9-]+\.)*[a-z0-9-]+\.?$/.test(text) ? accepted(text) : refused(problem);
@@ -58,8 +61,8 @@ export function hostPortReader(defaultPort?: number): Reader<string> {
   return (given) => {
     const text = plainText(given).replace(/^https:\/\/(.*?)\/?$/i, "$1");
     const [, hostText = text, portText] = /^(\[.*\]|[^:]*):(\d+)$/.exec(text) ?? [];
-    const host = readHost(hostText);
-    if (!host.ok) return host.problem.startsWith("can mean") ? host : refused(NOT_HOST_PORT);
+    const host = hostFrom(hostText, NOT_HOST_PORT);
+    if (!host.ok) return host;
     const [, shorter = "", last] = /^(.*):([1-9]\d*)$/.exec(hostText) ?? [];
     if (defaultPort !== undefined && parseAnyAddress(shorter)?.family === 6)
       return ambiguous(`[${shorter}]:${last}`, `[${host.value}]:${defaultPort}`);

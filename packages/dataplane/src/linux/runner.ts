@@ -11,7 +11,12 @@ export interface RunResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
+  /** Present if the program was ended because it printed too much. */
+  readonly isCutOff?: true;
 }
+
+/** A program was ended because it printed too much. */
+export class TooMuchOutput extends Error {}
 
 /** Runs a program until it ends. Does not throw if the program fails, so check the code. */
 export interface Runner {
@@ -88,18 +93,18 @@ function runProgram(command: string, args: string[], stdin: string | undefined, 
   }
   return new Promise((resolve) => {
     const output = { stdout: "", stderr: "" };
-    const finish = (code: number, note = ""): void => {
+    const finish = (code: number, note = "", more: Pick<RunResult, "isCutOff"> = {}): void => {
       clearTimeout(timer);
       endWatch();
       child.kill("SIGKILL");
-      resolve({ code, stdout: output.stdout, stderr: output.stderr + note });
+      resolve({ code, stdout: output.stdout, stderr: output.stderr + note, ...more });
     };
     const timer = setTimeout(() => finish(124, `ended after ${limitMs} ms`), limitMs);
     const endWatch = watchForHang(makesProgress(child.pid), () => finish(124, `ended: ${HUNG}`));
     for (const name of ["stdout", "stderr"] as const)
       child[name]?.setEncoding("utf8").on("data", (text: string) => {
         output[name] += text;
-        if (output[name].length > MAX_OUTPUT_BYTES) finish(124, "ended: too much output");
+        if (output[name].length > MAX_OUTPUT_BYTES) finish(124, "ended: too much output", { isCutOff: true });
       });
     child.on("error", (error) => finish(127, error.message));
     child.on("close", (code) => finish(code ?? 1));
@@ -110,7 +115,8 @@ function runProgram(command: string, args: string[], stdin: string | undefined, 
 export async function runOrThrow(runner: Runner, argv: readonly string[], stdin?: string): Promise<string> {
   const result = await runner.run(argv, stdin);
   if (result.code === 0) return result.stdout;
-  throw new Error(`${argv.join(" ")} failed with code ${result.code}: ${result.stderr.trim() || "no message"}`);
+  const Failure = result.isCutOff ? TooMuchOutput : Error;
+  throw new Failure(`${argv.join(" ")} failed with code ${result.code}: ${result.stderr.trim() || "no message"}`);
 }
 
 function stdioWithIpc(stdio: StdioOptions, ipc: boolean): StdioOptions {

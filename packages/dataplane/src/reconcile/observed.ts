@@ -1,9 +1,11 @@
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import * as z from "zod";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json.ts";
+import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
-import { type Runner, runOrThrow } from "../linux/runner.ts";
+import { type Runner, runOrThrow, TooMuchOutput } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";
 import type { HostInfo, HostRoute, RuleSelector } from "../planning/host-info.ts";
@@ -106,8 +108,8 @@ async function observeRouting(runner: Runner, family: 4 | 6): Promise<Routing> {
     return routingFromIp(family, rules, routes);
   } catch (error) {
     // A kernel that was booted with `ipv6.disable=1` refuses to list IPv6 rules.
-    if (/family not supported/i.test(String(error))) return routingFromIp(family, "", "");
-    if (!/too much output/.test(String(error))) throw error;
+    if (family === 6 && !existsSync("/proc/sys/net/ipv6")) return routingFromIp(family, "", "");
+    if (!(error instanceof TooMuchOutput)) throw error;
     // The host has the routes of the whole internet. Those of routing daemons are left out.
     const protocols = [PROTOCOL, "kernel", "boot", "static", "dhcp", "ra"];
     const parts = await Promise.all(protocols.map((protocol) => lists(`proto ${protocol}`)));
@@ -132,12 +134,12 @@ async function listsFrom(
   return [first, second];
 }
 
-export async function observeTable(runner: Runner): Promise<TableReading> {
+/** nft fails with the same code for a missing table as for any other reason, so `kernel` tells them apart. */
+export async function observeTable(runner: Runner, kernel: Pick<NftGeneration, "hasTable">): Promise<TableReading> {
   const { code, stdout, stderr } = await runner.run(["nft", "-j", "list", "table", "inet", NFT_TABLE]);
-  if (code === 0) return tableFromNft(stdout);
-  if (/No such file or directory/.test(stderr)) {
-    return NO_READING;
-  }
+  // nft 1.0.6 stops in the middle of a table with flags. Only another program sets one, so the table has to be written again.
+  if (code === 0) return stdout.trimEnd().endsWith("}") ? tableFromNft(stdout) : NO_READING;
+  if (kernel.hasTable(NFT_TABLE) !== true) return NO_READING;
   throw new Error(`nft cannot list table inet ${NFT_TABLE}: ${stderr.trim()}`);
 }
 

@@ -6,7 +6,7 @@ import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nf
 import { nftDifference } from "../nftables/nft-difference.ts";
 import type { NftSet } from "../nftables/nft-objects.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-import { NO_READING, observeCounts, observeTable } from "./observed.ts";
+import { NO_READING, observeCounts, observeTable, type TableReading } from "./observed.ts";
 
 export interface TableWriterOptions {
   readonly runner: Runner;
@@ -109,7 +109,7 @@ export class TableWriter {
     const written = this.#written;
     if (written === undefined || written.digest !== undefined) return;
     const { runner, generation } = this.#options;
-    const { tableDigest } = await observeTable(runner);
+    const { tableDigest } = await observeTable(runner, generation);
     if (generation.read() === written.generation && this.#written === written)
       this.#written = { ...written, digest: tableDigest };
   }
@@ -120,7 +120,7 @@ export class TableWriter {
     if (written === undefined) return undefined;
     const generation = this.#options.generation.read();
     if (generation !== undefined && generation === written.generation) return written;
-    const { tableDigest } = await observeTable(this.#options.runner);
+    const { tableDigest } = await this.#observe();
     // Without a digest, a changed table cannot be detected, so it counts as changed.
     if (tableDigest === undefined || tableDigest !== written.digest) return undefined;
     this.#written = { ...written, generation };
@@ -129,9 +129,13 @@ export class TableWriter {
 
   async #replace(partsOf: (counts?: Counts) => TableParts, parts: TableParts): Promise<void> {
     this.#written = undefined;
-    const { table } = this.#isAbsent() ? NO_READING : await observeTable(this.#options.runner);
+    const { table } = this.#isAbsent() ? NO_READING : await this.#observe();
     const counts = observeCounts(this.#options.setCounters);
     await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
+  }
+
+  #observe(): Promise<TableReading> {
+    return observeTable(this.#options.runner, this.#options.generation);
   }
 
   /** No table has changed since ours was removed. */
@@ -144,7 +148,7 @@ export class TableWriter {
     const generation = this.#options.generation.read();
     // If the counter advanced by more than one, another program wrote too. Then only a listing can detect changes.
     const isOursAlone = generation !== undefined && generation === nextOf(generationBefore);
-    const digest = isOursAlone ? undefined : (await observeTable(this.#options.runner)).tableDigest;
+    const digest = isOursAlone ? undefined : (await this.#observe()).tableDigest;
     this.#written = { parts, generation: isOursAlone ? generation : undefined, digest };
   }
 
@@ -153,8 +157,15 @@ export class TableWriter {
     this.writes += 1;
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
     logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
-    if (code !== 0) throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${stderr.trim()}`);
+    if (code !== 0)
+      throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${firstError(stderr)}`);
   }
+}
+
+/** nft prints three lines for each error: the message, the rule, and marks below the rule. The log has all of them. */
+function firstError(stderr: string): string {
+  const [message = "", rule = ""] = stderr.trim().split("\n", 2);
+  return rule.trim() === "" ? message : `${message}, in: ${rule.trim().slice(0, 200)}`;
 }
 
 /** The counter has 32 bits and skips 0. */

@@ -139,7 +139,7 @@ test("only the data plane's own rules and routes are observed", async () => {
   expect(observed.limits).toEqual([
     { link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000, hasQueue: false },
   ]);
-  expect((await observeTable(runner)).tableDigest).toBeUndefined();
+  expect((await observeTable(runner, { hasTable: () => undefined })).tableDigest).toBeUndefined();
 });
 
 test("a tool that fails is an error, not an empty kernel", async () => {

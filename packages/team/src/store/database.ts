@@ -36,7 +36,23 @@ export function inTransaction(database: Database, change: () => void): void {
 
 /** True for SQLite's error that another connection holds the file. */
 export function isBusy(error: unknown): boolean {
-  return /database is (locked|busy)/.test(String(error));
+  return resultCodeOf(error) === SQLITE.busy;
+}
+
+/** True if SQLite cannot read the file as a store. The statements are fixed, so a plain error means that a table or a column is missing. */
+export function isDamaged(error: unknown): boolean {
+  const code = resultCodeOf(error);
+  return code === SQLITE.corrupt || code === SQLITE.notADatabase || code === SQLITE.error;
+}
+
+/** https://sqlite.org/rescode.html */
+const SQLITE = { error: 1, busy: 5, corrupt: 11, notADatabase: 26 } as const;
+
+/** The primary result code. node:sqlite has it in `errcode`, bun:sqlite in `errno`. */
+function resultCodeOf(error: unknown): number | undefined {
+  const { name, errcode, errno } = (error ?? {}) as { name?: string; errcode?: number; errno?: number };
+  const code = name === "SQLiteError" ? errno : errcode;
+  return code === undefined ? undefined : code & 0xff;
 }
 
 export function inUseError(path: string): TeamError {

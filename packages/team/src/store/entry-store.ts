@@ -124,8 +124,7 @@ export class EntryStore implements Store {
       await this.#backend.write(new Map(texts) as Map<string, string | undefined>);
     } catch (error) {
       this.#hasFailed = true;
-      const reason = reasonOf(error);
-      throw new StoreError(/quota|full|space/i.test(reason) ? "full" : "failed", reason);
+      throw error instanceof StoreError ? error : new StoreError("failed", reasonOf(error));
     }
     for (const [key, value] of entries)
       if (value === undefined) this.#saved.delete(key);

@@ -1,3 +1,4 @@
+import { StoreError } from "@arctic/core/host";
 import { lockPage } from "../base/page-lock.ts";
 import { reasonOf, TeamError } from "../base/team-error.ts";
 import type { Backend } from "./backend.ts";
@@ -31,7 +32,8 @@ export async function indexedDbBackend(name: string): Promise<Backend> {
         transaction.oncomplete = () => resolve();
         transaction.onabort = () => {
           const { error } = transaction;
-          if (error?.name === "QuotaExceededError") reject(new Error("the disk, or this site's quota of it, is full"));
+          if (error?.name === "QuotaExceededError")
+            reject(new StoreError("full", "the disk, or this site's quota of it, is full"));
           else reject(error ?? new Error("the browser refused to save"));
         };
       }),

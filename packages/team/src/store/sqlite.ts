@@ -2,9 +2,10 @@ import * as fs from "node:fs";
 import { dirname, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
+import { StoreError } from "@arctic/core/host";
 import { damagedError, reasonOf, TeamError } from "../base/team-error.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
-import { type Database, databaseOpener, inTransaction, inUseError, isBusy } from "./database.ts";
+import { type Database, databaseOpener, inTransaction, inUseError, isBusy, isDamaged } from "./database.ts";
 import { lockFile } from "./file-lock.ts";
 
 type Open = (path: string) => Database;
@@ -44,7 +45,7 @@ export async function sqliteBackend(name: string): Promise<Backend> {
     if (error instanceof TeamError) throw error;
     if (isBusy(error)) throw inUseError(name);
     const reason = reasonOf(error);
-    if (/malformed|not a database|no such (table|column)/.test(reason)) throw damagedError(name, reason);
+    if (isDamaged(error)) throw damagedError(name, reason);
     throw new TeamError("store_failed", `${name} cannot be opened: ${isDiskFull(name) ? "the disk is full" : reason}`);
   }
 }
@@ -101,7 +102,7 @@ class StoreFile {
         sum = writeEntries(database, entries, sum);
       });
     } catch (error) {
-      throw isDiskFull(this.#path) ? new Error("the disk is full", { cause: error }) : error;
+      throw isDiskFull(this.#path) ? new StoreError("full", "the disk is full") : error;
     }
     this.#sum = sum;
     this.#checked = undefined;
