@@ -75,6 +75,8 @@ export class Dataplane {
   readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
+  /** Rejected if the kernel refused the last change. Observations then fail too, so the agent learns of a failed repair. */
+  #lastApply: Promise<unknown> | undefined;
   #isSilenced = false;
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
@@ -258,13 +260,15 @@ export class Dataplane {
   }
 
   async #applyKernel(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<KernelReport> {
-    const report = await this.#reconciler.apply(this.#twins.shared.amend(plan), async ({ site, faults }) => {
+    const applying = this.#reconciler.apply(this.#twins.shared.amend(plan), async ({ site, faults }) => {
       const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
       const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
       Object.assign(this.exits, { site, lostServiceIds });
       await startPegasus?.();
       if (!isKnown || startPegasus !== undefined) await this.#applyPegasus(plan);
     });
+    this.#lastApply = applying;
+    const report = await applying;
     const { hostInfo, desired } = report;
     this.#options.uplinks?.follow(plan, hostInfo);
     this.#twins.follow(desired.routes.networks, hostInfo, this.#options.runner, () => void this.#applyAgain("exits"));
@@ -285,6 +289,7 @@ export class Dataplane {
 
   async #observe(): Promise<Observation> {
     if (this.#stored.plan === undefined) return noObservation(Date.now());
+    await this.#lastApply;
     const report = await this.#reconciler.report();
     await this.observer.searchConflicts(this.#plan, report);
     return this.#observationOf(report);

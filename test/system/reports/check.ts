@@ -47,6 +47,10 @@ export async function seedFaults(
     for (const fault of faults) {
       await fault.seed(tools);
       const wrong = await wrongReports(tools, fault, fault.expected.length === 0 ? QUIET_MS : 0);
+      for (const [line, pattern] of Object.entries(fault.outputs ?? {})) {
+        const { stdout, stderr } = await tools.run(line);
+        if (!pattern.test(stdout)) wrong.push(`${line} says ${stdout}${stderr}`);
+      }
       await fault.heal(tools);
       const after = await wrongReports(tools, { expected: [], ...(fault === faults.at(-1) && { silences: "c" }) }, 0);
       onResult(fault.name, [...wrong, ...after.map((text) => `after the repair, ${text}`)]);

@@ -14,6 +14,8 @@ export interface SeededFault {
   readonly expected: readonly string[];
   readonly seed: Action;
   readonly heal: Action;
+  /** What further commands must print meanwhile. */
+  readonly outputs?: Readonly<Record<string, RegExp>>;
   /** A peer that cannot be asked meanwhile. */
   readonly silences?: string;
   /** Its reports follow at once, so the test suite runs it. */
@@ -53,6 +55,27 @@ const stopped = (
   seed: ({ stop }) => Promise.all(programs.map((program) => stop("c", program, "SIGKILL"))),
   heal: ({ start }) => Promise.all(programs.map((program) => start("c", program))),
 });
+
+/** Only its owner can change a table with this flag, and the table ends with that process. */
+const TAKE_TABLE = "add table inet arctic; delete table inet arctic; add table inet arctic { flags owner; }";
+
+const refusedRuleset = (name: string, gateway: "a" | "b", hop: string): SeededFault => {
+  const cause = `${gateway} cannot apply its configuration: nft refused [ -~]+$`;
+  let owner = "";
+  return {
+    ...{ name, expected: [`plan_refused ${gateway}`] },
+    seed: async ({ shell }) => {
+      const script = `(echo '${TAKE_TABLE}'; exec sleep 300) 2>&- | nft -i >/dev/null 2>&1 & echo $!`;
+      owner = (await shell(gateway, script)).trim();
+    },
+    heal: ({ shell }) => shell(gateway, `kill ${owner}`),
+    outputs: {
+      "networks list": new RegExp(`^${gateway} .* inactive +${cause}`, "m"),
+      "trace 10.71.1.10 10.71.3.10:7000": new RegExp(`✗ ${hop} +${cause}`, "m"),
+      "trace 10.71.1.10 10.71.3.10": new RegExp(`✗ ${hop} +${cause}`, "m"),
+    },
+  };
+};
 
 const RULE = "access allow --name x";
 const NO_RULE = "access delete x --yes";
@@ -148,7 +171,12 @@ export const FAULTS: readonly SeededFault[] = [
   },
   firewall("the entry's firewall drops what it forwards", ["firewall_drops c"], "c", "forward", 'oifname "arx-0" drop'),
   firewall("a firewall drops UDP, so the links carry it", [], "b", "input", "udp dport 51840 drop"),
-  { ...stopped("a data plane is killed", "dataplane_down c", "arctic-dataplane"), isQuick: true },
+  refusedRuleset("nft refuses the entry's ruleset", "a", "entry"),
+  refusedRuleset("nft refuses the exit's ruleset", "b", "exit"),
+  {
+    ...stopped("a data plane is killed", "dataplane_down c", "arctic-dataplane"),
+    ...{ isQuick: true, outputs: { "networks list": /^c .* inactive +c does not reach its data plane/m } },
+  },
   stopped("an agent is killed", "agent_down c", "arctic-agent"),
   {
     ...{ name: "a site's line is cut", expected: ["peer_down c"], silences: "c" },

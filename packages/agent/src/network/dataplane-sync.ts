@@ -132,7 +132,7 @@ export class DataplaneSync {
     return this.#gateway;
   }
 
-  /** The services of the last applied plan, also those that follow from networks and rules. */
+  /** The services of the last plan that was sent, also those that follow from networks and rules. */
   get planned(): NetworkPlan["services"] {
     return this.#planned;
   }
@@ -286,9 +286,10 @@ export class DataplaneSync {
     const isNew = text !== this.#appliedText;
     const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_POLLS * this.#pollEveryMs;
     if (!isDue) return link.observe();
+    // The data plane keeps a plan even if the kernel refuses it, and names its services in traces.
+    this.#planned = plan.services;
     const observation = await link.apply(plan);
     this.#appliedText = text;
-    this.#planned = plan.services;
     this.#appliedAtMs = clock.elapsedMs();
     if (isNew) log.info("dataplane.plan_applied", { services: plan.services.length, peers: plan.peers.length });
     return observation;
@@ -318,6 +319,8 @@ export class DataplaneSync {
     if (this.#link !== link || this.#status.type !== "connected") return;
     if (this.#status.refusal !== reason) this.#options.log.error("dataplane.refused", { reason });
     this.#status = { ...this.#status, refusal: reason };
+    // The next round sends the plan again, even if it has changed back to the one that was applied.
+    this.#appliedText = undefined;
     this.#options.onObserved();
   }
 }

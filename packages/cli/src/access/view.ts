@@ -29,8 +29,10 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
 }
 
 /** Empty for a network whose host is still invited. */
-export function problemText({ faults, problem, reason }: Pick<Network, "faults" | "problem" | "reason">): string {
-  return faults === undefined ? (problem ?? reason ?? "") : faults.map(({ facts }) => facts.detail).join("; ");
+export function problemText({ faults, problem, reason = "", overall_state, state }: Network): string {
+  if (faults === undefined) return problem ?? reason;
+  if (faults.length === 0 && overall_state === undefined && state === "inactive") return reason;
+  return faults.map(({ facts }) => facts.detail).join("; ");
 }
 
 export function rulesTable(rules: readonly Rule[], paint: Paint): string {

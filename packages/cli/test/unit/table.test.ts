@@ -26,7 +26,7 @@ test("wide characters keep the columns straight", () => {
 });
 
 test("a name from another host cannot move the cursor", () => {
-  expect(table(columns, [{ name: "a\u001b[2Jb\nc", count: 1 }])).toBe("NAME      COUNT\na\u{fffd}[2Jb\u{fffd}c      1");
+  expect(table(columns, [{ name: "a\u001b[2Jb\nc", count: 1 }])).toBe("NAME      COUNT\na\u{fffd}[2Jb c      1");
 });
 
 test("fields without a value are left out", () => {

@@ -1,5 +1,6 @@
 import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import { entryFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { deadGatewayHop, entryFor, gatewayFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { networksOfDevice } from "@arctic/core/access";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
@@ -87,7 +88,10 @@ function Hops({ traced: { entry, asked, source, hops } }: { readonly traced: Tra
 }
 
 /** The agent checks the values, so they are sent as they were typed. */
-async function traced({ peers, reportByPeer }: State, typed: (field: string) => string | undefined): Promise<Traced> {
+async function traced(
+  { peers, networks: named, devices, reportByPeer }: State,
+  typed: (field: string) => string | undefined,
+): Promise<Traced> {
   const [source, destination, port] = ["source", "destination", "port"].map(typed);
   const protocol = typed("protocol") ?? (port === undefined ? "icmp" : "tcp");
   const asked = { source, destination, port, protocol } as TraceRequest;
@@ -97,9 +101,11 @@ async function traced({ peers, reportByPeer }: State, typed: (field: string) => 
   }));
   const entry =
     peers.find(({ id }) => id === typed("entry")) ??
+    gatewayFor(source ?? "", [...named, ...devices.flatMap(networksOfDevice)], peers) ??
     entryFor(source ?? "", networks) ??
     peers.find(({ is_local }) => is_local);
   if (entry === undefined) throw new Error("this peer is no longer a member of the cluster");
+  if (entry.is_down) return { source, hops: [deadGatewayHop(entry)], entry, asked };
   const tracer = {
     trace: (peer: string, body: TraceRequest) => request<Trace>("POST", "/v1/trace", { peer, body }),
     exitOf: async (service: string) => {

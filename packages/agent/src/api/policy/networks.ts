@@ -1,4 +1,4 @@
-import { canonicalJson, type PeerId } from "@arctic/core";
+import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arctic/core";
 import {
   type Authored,
   faultsOf,
@@ -30,7 +30,7 @@ import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type ApiContext, type Call, type Handlers, reply } from "../resources/context.ts";
-import { BEST_FIRST, peersWithoutAgent, stateReportOfPeer } from "../resources/peer-state.ts";
+import { BEST_FIRST, peersWithoutAgent, planFaultOf, stateReportOfPeer } from "../resources/peer-state.ts";
 import { type Network, type Rule, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import type { Fault } from "../schema/health.ts";
 import { networkStatements, ruleStatement, type SigningFacts } from "../statements.ts";
@@ -194,11 +194,15 @@ interface Scene {
   readonly gateways: Gateways;
   /** The hosts that open tickets invite. */
   readonly invited: ReadonlySet<string>;
+  readonly planFaults: (gateway: PeerId) => string | undefined;
 }
 
 export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "tickets" | "clock">): Scene {
   const invited = new Set(openTickets(peer, tickets, clock.now()).tickets.map(({ id }) => id));
-  return { peer, gateways: gatewaysIn(peer.planSource()), invited };
+  // The last report of a peer that is down is outdated.
+  const isUp = (view: PeerView | undefined) => view === undefined || !isDown(view);
+  const planFaults = (id: PeerId) => (isUp(peer.node.peers.get(id)) ? planFaultOf(peer, id) : undefined);
+  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults };
 }
 
 export function networkFrom(scene: Scene, network: NetworkValue & Authored): Network {
@@ -219,11 +223,11 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
 }
 
 /** A fault of one gateway only degrades a network that has another. A host with an open ticket is no fault. */
-function gatewayFaults({ gateways, invited }: Scene, network: NetworkValue): Fault[] {
+function gatewayFaults({ gateways, invited, planFaults }: Scene, network: NetworkValue): Fault[] {
   const expected = network.peer_ids.filter((id) => !invited.has(id));
   const found = expected.flatMap((peer_id) => {
     const { problem } = gateways(peer_id);
-    const [detail] = problem === undefined ? faultsOf(network, gateways(peer_id)) : [problem];
+    const [detail = planFaults(peer_id)] = problem === undefined ? faultsOf(network, gateways(peer_id)) : [problem];
     return detail === undefined
       ? []
       : fault(problem ? "network_without_gateway" : "network_refused", { detail, peer_id });
@@ -243,7 +247,11 @@ function overallState(peer: LocalPeer, { name, first_name = name, peer_ids }: Ne
 function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" | "reason"> {
   const self: PeerId = peer.identity.peerId;
   if (network.peer_ids.includes(self)) return { state: "local" };
-  const seen = serviceIdsInto(network, self).flatMap((id) => peer.dataplane.observationOf(id) ?? []);
+  const ids = serviceIdsInto(network, self);
+  const stopped = planFaultOf(peer, self);
+  if (stopped !== undefined && peer.dataplane.planned.some(({ service_id }) => ids.includes(service_id as ServiceId)))
+    return { state: "inactive", reason: stopped };
+  const seen = ids.flatMap((id) => peer.dataplane.observationOf(id) ?? []);
   const { state = "unknown", reason } =
     BEST_FIRST.flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
   return { state, ...(reason === undefined ? {} : { reason }) };

@@ -37,7 +37,12 @@ export function faultsByCheck(
 
 /** All faults of this host, and those of its paths to peers that are up. */
 export function ownFaults(peer: LocalPeer): Fault[] {
-  return [...Object.values(faultsByCheck(peer)).flat(), ...dataplane(peer), ...uplinks(peer), ...lossyLines(peer)];
+  return [
+    ...Object.values(faultsByCheck(peer)).flat(),
+    ...dataplaneFaults(peer),
+    ...uplinks(peer),
+    ...lossyLines(peer),
+  ];
 }
 
 const LICENSE_CODES = {
@@ -86,7 +91,7 @@ function minutes(skewMs: number): string {
 }
 
 /** Several faults of one kind count as one, because a hub may have hundreds. Each path keeps its own. */
-function dataplane(peer: LocalPeer): Fault[] {
+export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const { status, faults } = peer.dataplane;
   // The record of a host that never had a data plane says so already.
   if (status.type === "absent")

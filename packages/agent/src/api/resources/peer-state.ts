@@ -2,6 +2,7 @@ import { isTombstone, type PeerBody, type PeerId, type PeerView } from "@arctic/
 import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown, STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
+import { dataplaneFaults } from "../problems/own-faults.ts";
 import type { Peer } from "../schema/peer.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
@@ -38,6 +39,14 @@ export function ownProblems(peer: LocalPeer): string[] {
 export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
   const record = node.registry.get(STATE_REPORT, id, id);
   return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
+}
+
+/** What a peer has reported if its kernel does not follow its plan. */
+export function planFaultOf(peer: LocalPeer, id: PeerId): string | undefined {
+  const faults = id === peer.identity.peerId ? dataplaneFaults(peer) : stateReportOfPeer(peer, id)?.faults;
+  const { code, facts } = faults?.find((one) => one.code === "plan_refused" || one.code === "dataplane_down") ?? {};
+  const what = code === "plan_refused" ? "cannot apply its configuration" : "does not reach its data plane";
+  return facts && `${peer.nameOf(id) || id} ${what}: ${facts.detail}`;
 }
 
 /** The peers whose data plane answers a peer that is up, although their agent is down. */

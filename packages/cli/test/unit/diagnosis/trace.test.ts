@@ -1,5 +1,5 @@
-import type { Hop } from "@arctic/agent/client";
-import { entryFor, joinHops } from "@arctic/agent/client/portable";
+import type { Hop, Trace } from "@arctic/agent/client";
+import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
 import { targetFrom } from "../../../src/diagnosis/trace.ts";
@@ -38,6 +38,21 @@ describe("the connection to trace", () => {
 
 describe("the hops of both ends", () => {
   const hop = (name: Hop["name"], status: Hop["status"], text = ""): Hop => ({ name, status, text });
+  const request = { destination: "10.71.3.5", protocol: "icmp" } as const;
+  const near = { service_id: "svc_derived", hops: [hop("entry", "ok")] } as const satisfies Trace;
+  const exitOf = () => Promise.reject(new Error("no service svc_derived is known here"));
+
+  test("name no derived id if the entry does not name its exit", async () => {
+    const { hops } = await traceBothEnds({ trace: async () => near, exitOf }, "peer_a", request);
+    expect(hops.at(-1)).toEqual(hop("exit", "unknown", expect.not.stringContaining("svc_")));
+  });
+
+  test("fail at an exit that does not have the way yet", async () => {
+    const trace = async (peer: string): Promise<Trace> =>
+      peer === "peer_a" ? { ...near, exit: { id: "peer_b", name: "b" } } : { hops: [hop("service", "failing")] };
+    const { hops } = await traceBothEnds({ trace, exitOf }, "peer_a", request);
+    expect(hops.at(-1)).toEqual(hop("exit", "failing", expect.stringContaining("b has not applied")));
+  });
 
   test("are merged up to the first failure, and each end reports on its own host", () => {
     const near = [hop("service", "ok"), hop("entry", "ok"), hop("link", "ok"), hop("exit", "failing", "refused")];

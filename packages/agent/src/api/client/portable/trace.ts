@@ -18,14 +18,25 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   const near = await tracer.trace(entry, request);
   const { service_id, source = request.source } = near;
   if (service_id === undefined) return { ...near, hops: joinHops(near.hops, []) };
-  const exit = near.exit ?? (await tracer.exitOf(service_id));
-  const far = await tracer.trace(exit.id, { ...request, source, service_id }).then(
-    ({ hops }) => hops,
-    (error: Error): Hop[] => [
-      { name: "exit", status: "unknown", text: `${exit.name} did not answer: ${error.message}` },
-    ],
-  );
+  // A way between networks has no record, so the lookup fails if the entry has not named its exit.
+  const exit = near.exit ?? (await tracer.exitOf(service_id).catch(() => undefined));
+  const far =
+    exit === undefined
+      ? [exitHop("unknown", "not tested: the entry has not named its exit. Try again, or see arctic status")]
+      : await hopsAtExit(tracer, exit, { ...request, source, service_id });
   return { ...near, hops: joinHops(near.hops, far) };
+}
+
+const exitHop = (status: Hop["status"], text: string): Hop => ({ name: "exit", status, text });
+
+async function hopsAtExit(tracer: Tracer, exit: Pick<Peer, "id" | "name">, request: TraceRequest): Promise<Hop[]> {
+  try {
+    const { hops, service_id } = await tracer.trace(exit.id, request);
+    if (service_id !== undefined || hops.some(({ name }) => name === "exit")) return hops;
+    return [exitHop("failing", `${exit.name} has not applied this configuration yet: try again, or see arctic status`)];
+  } catch (error) {
+    return [exitHop("unknown", `${exit.name} did not answer: ${(error as Error).message}`)];
+  }
 }
 
 /** The gateway that a client uses: the first of its network that is up, or else a dead one. `undefined` if it is in no network. */
@@ -75,13 +86,14 @@ const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "ex
 
 /**
  * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
- * `exit`, unless the connection has passed it. The entry's trace is preferred for the others, because the entry has tested the whole path.
+ * `exit`, unless the connection has passed it or the exit has not tested it. The entry's trace is preferred for the others, because the entry has tested the whole path.
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
   const hops = ORDER.flatMap((name) => {
     const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
     const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
-    const first = name === "exit" && !isThrough ? (far ?? near) : (near ?? far);
+    const isUntested = far?.status === "unknown" && near?.status === "failing";
+    const first = name === "exit" && !isThrough && !isUntested ? (far ?? near) : (near ?? far);
     return first === undefined ? [] : [first];
   });
   const end = hops.findIndex(({ status }) => status === "failing");
