@@ -122,3 +122,18 @@ test("a lost data plane is dialled with backoff, and gets the plan again", async
   sync.stop();
   expect(clock.waiting).toBe(0);
 });
+
+test("a large plan is polled less often, and only a change that alters it reaches the data plane at once", async () => {
+  const services = Array.from({ length: 1_000 }, (_, at) => ({ service_id: `svc_${at}`, routes: [] }));
+  const plan = { ...PLAN, services: services as unknown as NetworkPlan["services"] };
+  const { sync, state, asked, pass } = await started(plan);
+  sync.changed();
+  await pass(4_000);
+  expect(asked).toEqual(["apply"]);
+  await pass(1_500);
+  expect(asked).toEqual(["apply", "observe"]);
+  state.plan = { ...plan, agent_ports: [1] };
+  sync.changed();
+  await pass(150);
+  expect(asked).toEqual(["apply", "observe", "apply"]);
+});
