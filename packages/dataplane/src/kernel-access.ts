@@ -23,6 +23,6 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
     setCounters: (table, set) => within(() => setCounters(table, set)),
     deleteFlows: kernelConntrack(within),
     sysctls: procSysctls(within),
-    udpGro: { enable: (link, tunnel) => within(() => udpGro.enable(link, tunnel)) },
+    udpGro: { enable: (links, tunnel) => within(() => udpGro.enable(links, tunnel)) },
   };
 }

@@ -223,8 +223,8 @@ export class Reconciler {
     const observed = await this.#inner.observe();
     if (this.#groLinks === observed.links) return;
     this.#groLinks = observed.links;
-    for (const { kind, name } of links)
-      if (kind === "vxlan") this.#inner.access.udpGro.enable(name, this.#options.host.tunnelInterface);
+    const names = links.flatMap(({ kind, name }) => (kind === "vxlan" ? name : []));
+    if (names.length > 0) this.#inner.access.udpGro.enable(names, this.#options.host.tunnelInterface);
   }
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */

@@ -49,6 +49,9 @@ interface Path {
 }
 
 const SURVEY_EVERY_MS = 500;
+/** How old the tunnels' counters may be: for a probe, which counts lost packets, and for the survey, which only looks for traffic. */
+const PROBE_MS_PER_LINK = 0.25;
+const SURVEY_MS_PER_LINK = 5;
 const FORGET_AFTER_MS = 600_000;
 /** A copy follows after a tenth of the round trip, at most this. TCP waits a quarter of a round trip for a missing segment. */
 const LONGEST_DELAY_MS = 10;
@@ -161,7 +164,10 @@ export class LossRepair {
     this.#surveyedAt = now;
     const tunnelled = new Set<Path | undefined>();
     for (const [peerId, to] of this.#options.tunnel.endpoints) {
-      const [path, sent] = [this.#pathTo(peerId, to, now), this.#tunnelCounters(peerId)?.packetsOut];
+      const [path, sent] = [
+        this.#pathTo(peerId, to, now),
+        this.#tunnelCounters(peerId, SURVEY_MS_PER_LINK)?.packetsOut,
+      ];
       if (path === undefined || sent === undefined) continue;
       if (sent > (path.tunnelSent ?? sent)) path.loss.noteTunnel(now);
       tunnelled.add(Object.assign(path, { peerId, to, tunnelSent: sent }));
@@ -246,9 +252,9 @@ export class LossRepair {
   }
 
   /** A hub reads the counters of all its tunnels at once, so a reading lasts as long as they are many. */
-  #tunnelCounters(peerId: string): LinkCounters | undefined {
+  #tunnelCounters(peerId: string, msPerLink: number = PROBE_MS_PER_LINK): LinkCounters | undefined {
     const now = performance.now();
-    if (now - this.#links.at > this.#links.counters.size / 4)
+    if (now - this.#links.at > this.#links.counters.size * msPerLink)
       this.#links = { at: now, counters: this.#options.within(readLinks) };
     return this.#links.counters.get(vxlanName(peerId));
   }

@@ -26,6 +26,8 @@ const CTRL_CMD_GETFAMILY = 3;
 const CTRL_ATTR_FAMILY_ID = 1;
 const CTRL_ATTR_FAMILY_NAME = 2;
 const NLA_F_NESTED = 0x8000;
+/** The two highest bits of an attribute's type are flags. */
+const TYPE_MASK = 0x3fff;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
@@ -75,19 +77,17 @@ export function sendRequest(fd: number, type: number, flags: number, body: Buffe
   return Number(libc().send(fd, request, request.length, 0)) === request.length;
 }
 
-/**
- * Sends a request to a generic netlink family by its name. The body consists of attributes. Returns undefined if the kernel
- * has no such family, or refuses.
- */
-export function requestGeneric(family: string, command: number, body: Buffer): NetlinkMessage[] | undefined {
+/** The number of a generic netlink family. Undefined if the kernel has no such family. */
+export function genericFamily(family: string): number | undefined {
   const name = attribute(CTRL_ATTR_FAMILY_NAME, Buffer.from(`${family}\0`, "latin1"));
-  const controller = [genericHeader(CTRL_CMD_GETFAMILY), name];
-  const found = requestNetlink(NETLINK_GENERIC, GENL_ID_CTRL, NLM_F_REQUEST, Buffer.concat(controller));
-  const attributes = attributesFrom(found?.[0]?.body.subarray(GENERIC_HEADER_BYTES) ?? Buffer.alloc(0));
-  const id = attributes.find(({ type, value }) => type === CTRL_ATTR_FAMILY_ID && value.length === 2)?.value;
-  if (id === undefined) return undefined;
-  const request = Buffer.concat([genericHeader(command), body]);
-  return requestNetlink(NETLINK_GENERIC, id.readUInt16LE(0), NLM_F_REQUEST, request);
+  const body = requestGeneric(GENL_ID_CTRL, CTRL_CMD_GETFAMILY, name)?.[0]?.body;
+  const id = body && valueAt(body.subarray(GENERIC_HEADER_BYTES), CTRL_ATTR_FAMILY_ID);
+  return id?.length === 2 ? id.readUInt16LE(0) : undefined;
+}
+
+/** Sends a request to a generic netlink family. The body consists of attributes. Returns undefined if the kernel refuses. */
+export function requestGeneric(family: number, command: number, body: Buffer): NetlinkMessage[] | undefined {
+  return requestNetlink(NETLINK_GENERIC, family, NLM_F_REQUEST, Buffer.concat([genericHeader(command), body]));
 }
 
 /** Encodes an attribute that contains others. */
@@ -124,11 +124,22 @@ export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
   for (let at = 0; at + 4 <= bytes.length; ) {
     const length = bytes.readUInt16LE(at);
     if (length < 4 || at + length > bytes.length) break;
-    // The two highest bits are flags.
-    attributes.push({ type: bytes.readUInt16LE(at + 2) & 0x3fff, value: bytes.subarray(at + 4, at + length) });
+    attributes.push({ type: bytes.readUInt16LE(at + 2) & TYPE_MASK, value: bytes.subarray(at + 4, at + length) });
     at += aligned(length);
   }
   return attributes;
+}
+
+/** Follows a path of types through nested attributes. Empty if one is missing. */
+export function valueAt(bytes: Buffer, ...path: readonly number[]): Buffer {
+  let [at, end] = [0, bytes.length];
+  for (let depth = 0; depth < path.length; ) {
+    const length = at + 4 <= end ? bytes.readUInt16LE(at) : 0;
+    if (length < 4 || at + length > end) return Buffer.alloc(0);
+    if ((bytes.readUInt16LE(at + 2) & TYPE_MASK) === path[depth]) [at, end, depth] = [at + 4, at + length, depth + 1];
+    else at += aligned(length);
+  }
+  return bytes.subarray(at, end);
 }
 
 const aligned = (length: number): number => (length + 3) & ~3;

@@ -7,6 +7,7 @@ import {
   NLM_F_REQUEST,
   openNetlink,
   requestOn,
+  valueAt,
 } from "./netlink.ts";
 
 /** Reads the counters of the elements of an nftables set in the family `inet`. Empty if there is no such set. */
@@ -41,16 +42,8 @@ const INET = Buffer.from([1, 0, 0, 0]);
 const [LIST_TABLE, LIST_SET, LIST_ELEMENTS] = [1, 2, 3];
 const [ELEM_KEY, ELEM_EXPR, DATA_VALUE, EXPR_DATA] = [1, 7, 1, 2];
 const [COUNTER_BYTES, COUNTER_PACKETS] = [1, 2];
-const NOTHING = Buffer.alloc(0);
 
 const name = (type: number, text: string): Buffer => attribute(type, Buffer.from(`${text}\0`, "latin1"));
-
-/** Follows a path through nested attributes. */
-const valueAt = (bytes: Buffer, ...path: readonly number[]): Buffer =>
-  path.reduce<Buffer>(
-    (outer, wanted) => attributesFrom(outer).find(({ type }) => type === wanted)?.value ?? NOTHING,
-    bytes,
-  );
 
 function countersFrom(body: Buffer): ElementCounter[] {
   return attributesFrom(valueAt(body.subarray(INET.length), LIST_ELEMENTS)).map(({ value: element }) => {

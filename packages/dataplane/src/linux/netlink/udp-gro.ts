@@ -1,30 +1,33 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { lastError, libc } from "../libc.ts";
-import { attribute, nested, requestGeneric } from "./netlink.ts";
+import { attribute, genericFamily, nested, requestGeneric } from "./netlink.ts";
 
 /**
  * UDP GRO: the kernel merges datagrams of one flow that leave a tunnel close together, forwards them as one, and splits them
  * again on the outgoing link. Without it, each packet passes all routes and rules separately.
  */
 export interface UdpGro {
-  /** Enables it on a link above the tunnel, if the kernel supports it. Idempotent. */
-  enable(link: string, tunnel: string): void;
+  /** Enables it on links above the tunnel, if the kernel supports it. Idempotent. */
+  enable(links: readonly string[], tunnel: string): void;
 }
 
 /** @param isInner whether it is called inside the inner namespace, whose links /sys does not show. */
 export function kernelUdpGro(isInner: boolean): UdpGro {
   let sys: string | undefined;
   return {
-    enable: (link, tunnel) => {
+    enable: (links, tunnel) => {
       try {
         sys ??= isInner ? mountSysfs() : "/sys";
         keepFlowsTogether(`${sys}/class/net/${tunnel}`);
-        const path = `${sys}/class/net/${link}/gro_flush_timeout`;
-        if (readFileSync(path, "utf8").trim() === WAIT_NS) return;
-        if (setFeature(link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
+        const ethtool = genericFamily("ethtool");
+        for (const link of links) {
+          const path = `${sys}/class/net/${link}/gro_flush_timeout`;
+          if (ethtool === undefined || !existsSync(path) || readFileSync(path, "utf8").trim() === WAIT_NS) continue;
+          if (setFeature(ethtool, link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
+        }
       } catch {
-        // The link is gone, or the kernel does not support this. Packets are then forwarded one by one.
+        // The tunnel is gone, or the kernel does not support this. Packets are then forwarded one by one.
       }
     },
   };
@@ -78,7 +81,7 @@ const ETHTOOL_A_BITSET_BIT_NAME = 2;
 const ETHTOOL_A_BITSET_BIT_VALUE = 3;
 
 /** Like `ethtool -K LINK NAME on`. Returns true if the kernel has enabled the feature. */
-function setFeature(link: string, name: string): boolean {
+function setFeature(ethtool: number, link: string, name: string): boolean {
   const bit = nested(
     ETHTOOL_A_BITSET_BITS_BIT,
     attribute(ETHTOOL_A_BITSET_BIT_NAME, text(name)),
@@ -88,7 +91,7 @@ function setFeature(link: string, name: string): boolean {
     nested(ETHTOOL_A_FEATURES_HEADER, attribute(ETHTOOL_A_HEADER_DEV_NAME, text(link))),
     nested(ETHTOOL_A_FEATURES_WANTED, nested(ETHTOOL_A_BITSET_BITS, bit)),
   ];
-  return requestGeneric("ethtool", ETHTOOL_MSG_FEATURES_SET, Buffer.concat(body)) !== undefined;
+  return requestGeneric(ethtool, ETHTOOL_MSG_FEATURES_SET, Buffer.concat(body)) !== undefined;
 }
 
 const text = (value: string): Buffer => Buffer.from(`${value}\0`, "latin1");

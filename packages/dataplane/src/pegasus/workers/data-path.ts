@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { contested } from "../../contract/match.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import { type PegasusPlan, type ProbeOutcome, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
+import { type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
@@ -53,6 +53,8 @@ export class DataPath {
   #network: PeerNetwork | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
+  /** The plan's services with a limit. */
+  #limited: readonly ServiceEnd[] = [];
   #useTakenAt = performance.now();
   readonly #exitWatch: ExitWatch;
 
@@ -102,15 +104,16 @@ export class DataPath {
   async apply(plan: PegasusPlan): Promise<void> {
     this.#exit.apply(plan);
     for (const service of plan.services) this.#limitOf(service).setRate(service.limitBps);
+    this.#limited = plan.services.filter((service) => !this.#limitOf(service).isUnlimited);
     this.#network?.apply(plan);
     this.#watchExits(plan);
     await this.#entry.apply(plan);
   }
 
-  get counts(): WorkerCounts {
+  counts(withLinks: boolean): WorkerCounts {
     return {
       services: this.#metrics.services,
-      links: this.#network?.counts ?? [],
+      links: (withLinks ? this.#network?.counts : undefined) ?? [],
       unmatched: this.#metrics.unmatched,
     };
   }
@@ -120,10 +123,9 @@ export class DataPath {
     const now = performance.now();
     const seconds = Math.max(0.001, (now - this.#useTakenAt) / 1000);
     this.#useTakenAt = now;
-    return [...this.#limitersByKey].flatMap(([key, limiter]) => {
-      if (limiter.isUnlimited) return [];
-      const use = limiter.takeUse();
-      return [{ ...parseServiceKey(key), ...use, bitsPerSecond: (use.bytes * 8) / seconds }];
+    return this.#limited.map(({ serviceId, role }) => {
+      const use = this.#limitOf({ serviceId, role }).takeUse();
+      return { serviceId, role, ...use, bitsPerSecond: (use.bytes * 8) / seconds };
     });
   }
 

@@ -30,7 +30,7 @@ export type ToWorker =
   | { readonly type: "former_workers_ended" }
   | { readonly type: "socket_returned" }
   | { readonly type: "apply"; readonly request: number; readonly plan: PegasusPlan }
-  | { readonly type: "count"; readonly request: number }
+  | { readonly type: "count"; readonly request: number; readonly withLinks: boolean }
   | {
       readonly type: "probe";
       readonly request: number;

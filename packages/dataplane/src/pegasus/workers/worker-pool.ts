@@ -77,7 +77,7 @@ export class WorkerPool {
   static async start(options: WorkerPoolOptions): Promise<WorkerPool> {
     const worker = await firstWorker(options);
     const pool = new WorkerPool(options, worker.keepsRights === undefined ? "own_user" : "parent");
-    pool.#countTimer = setInterval(() => void pool.#count(), COUNT_EVERY_MS).unref();
+    pool.#countTimer = setInterval(() => void pool.#count(false), COUNT_EVERY_MS).unref();
     try {
       await Promise.all(
         pool.#slots.map((slot, at) => (at === 0 ? pool.#adopt(slot, worker) : pool.#startWorker(slot))),
@@ -112,7 +112,7 @@ export class WorkerPool {
   async counters(): Promise<PegasusCounters> {
     if (this.#slots.every(({ fault }) => fault !== undefined))
       throw new Error(`none of its workers runs: ${this.#slots[0]?.fault}`);
-    await this.#count();
+    await this.#count(true);
     const total = totalOf([...this.#slots.map(({ totals }) => totals), ...this.#options.former.totals]);
     const countsByKey = new Map(total.services.map((counts) => [serviceKey(counts), counts]));
     const services = this.#plan.services.map((service) => countsByKey.get(serviceKey(service)) ?? zeroCounts(service));
@@ -239,12 +239,15 @@ export class WorkerPool {
     return { ...this.#plan, services: this.#plan.services.map(shareOf) };
   }
 
-  async #count(): Promise<void> {
+  /** The counts of flows have to outlast a worker's death, so they are fetched every second. Links end with their worker. */
+  async #count(withLinks: boolean): Promise<void> {
     await Promise.all(
       this.#slots.map(async (slot) => {
         const { worker } = slot;
-        const counts = await worker?.count();
-        if (counts !== undefined && slot.worker === worker) slot.totals = { ...slot.totals, latest: counts };
+        const counts = await worker?.count(withLinks);
+        if (counts === undefined || slot.worker !== worker) return;
+        const { links } = withLinks ? counts : slot.totals.latest;
+        slot.totals = { ...slot.totals, latest: { ...counts, links } };
       }),
     );
   }

@@ -133,8 +133,8 @@ export class WorkerProcess {
   }
 
   /** Undefined if the worker does not listen yet, or does not answer. */
-  async count(): Promise<WorkerCounts | undefined> {
-    return (await this.#ask((request) => ({ type: "count", request }))).counts;
+  async count(withLinks: boolean): Promise<WorkerCounts | undefined> {
+    return (await this.#ask((request) => ({ type: "count", request, withLinks }))).counts;
   }
 
   /** Opens a test flow to the peer and returns its outcome. */

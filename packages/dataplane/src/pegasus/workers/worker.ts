@@ -126,7 +126,7 @@ function receive(message: ToWorker): void {
       path?.setRates(message.rates);
       return;
     case "count":
-      send({ type: "counts", request: message.request, ...(path === undefined ? {} : { counts: path.counts }) });
+      send({ type: "counts", request: message.request, ...(path && { counts: path.counts(message.withLinks) }) });
       return;
     case "probe":
       void probe(message);
@@ -159,7 +159,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
     successors = new Successors(createServer().listen({ fd: SUCCESSOR_FD }), {
       onMessage: receiveFromSuccessor,
       onAbandoned: () => void stop(0),
-      counts: () => started.counts,
+      counts: () => started.counts(true),
     });
     returnMemoryWhenQuiet(
       () => started.flowCount,
