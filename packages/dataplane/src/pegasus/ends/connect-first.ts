@@ -5,6 +5,7 @@ import type { PegasusService } from "../contract.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { isLoopedPacket } from "./loop-detector.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
@@ -32,15 +33,6 @@ export interface ConnectFirstOptions {
 const MAX_PENDING = 4096;
 /** A client that scans a network must not use up the limit for all others. */
 const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
-/** Younger attempts may exceed that while there is room: their answers are on the way. */
-const BURST_MS = 2000;
-/** How long the client may take to answer once the exit has connected. */
-const ANSWER_MS = 5000;
-/**
- * A client that gives up sends nothing, but it stops repeating its packet. The pause before a repetition is at most the age of
- * the attempt and the first timeout, which is 3 s on older systems (RFC 6298).
- */
-const REPEAT_MS = 3500;
 
 export class ConnectFirst {
   readonly #options: ConnectFirstOptions;
@@ -91,7 +83,7 @@ export class ConnectFirst {
     const ofSource = this.#pendingBySource.get(source) ?? new Set();
     const isFull = this.#pendingByClient.size >= MAX_PENDING;
     const [oldest] = ofSource.size >= MAX_PENDING_PER_CLIENT ? ofSource : isFull ? this.#pendingByClient.values() : [];
-    if (isFull || (oldest?.ageMs ?? 0) > BURST_MS) oldest?.abandon("cancelled");
+    if (isFull || (oldest?.ageMs ?? 0) > TIMERS.synBurstMs) oldest?.abandon("cancelled");
   }
 
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
@@ -131,7 +123,7 @@ class PendingConnection {
   constructor(client: Client, options: ConnectFirstOptions) {
     this.#client = client;
     this.#options = options;
-    this.#waitForClient(REPEAT_MS);
+    this.#waitForClient(TIMERS.synRepeatMs);
   }
 
   get ageMs(): number {
@@ -184,7 +176,7 @@ class PendingConnection {
     }
     // The client may have begun anew from the same port.
     this.#client.packet = packet;
-    this.#waitForClient(this.ageMs + REPEAT_MS);
+    this.#waitForClient(this.ageMs + TIMERS.synRepeatMs);
   }
 
   /** Ends the attempt at the exit, too, and tells the client nothing. */
@@ -209,7 +201,7 @@ class PendingConnection {
     const { packet, mark } = this.#client;
     sendPacket(packet, mark);
     this.#isAnswered = true;
-    this.#waitForClient(ANSWER_MS);
+    this.#waitForClient(TIMERS.clientAnswerMs);
   }
 
   #waitForClient(ms: number): void {

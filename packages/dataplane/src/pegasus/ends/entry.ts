@@ -10,6 +10,7 @@ import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from 
 import type { Flow } from "../flows/flow.ts";
 import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
@@ -49,13 +50,6 @@ interface EntryFlow {
   /** Resets the client, even if the flow still waits for a link. */
   reset(code: ResetCode): void;
 }
-
-/** If no link is up after this time, the client is reset. */
-const LINK_WAIT_MS = 5000;
-/** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
-const EXIT_DOWN_GRACE_MS = 10_000;
-/** How long a recovered exit may take to answer a PING. */
-const ANSWER_MS = 1000;
 
 const LOOPBACK = ["127.0.0.1", "::1"] as const;
 
@@ -156,7 +150,7 @@ export class Entry {
       this.#resetIfRerouted(serviceId, ({ isConnected }) => !isConnected);
       this.#downTimers.set(
         serviceId,
-        setInterval(() => this.#resetUnlessRecovered(service), EXIT_DOWN_GRACE_MS - ANSWER_MS).unref(),
+        setInterval(() => this.#resetUnlessRecovered(service), TIMERS.exitDownGraceMs - TIMERS.exitPingMs).unref(),
       );
     }
   }
@@ -170,7 +164,7 @@ export class Entry {
       const isBack =
         session !== undefined && session.receivedAt > askedAt && !session.lostServiceIds.includes(serviceId);
       if (!isBack && this.#downTimers.has(serviceId)) this.#resetIfRerouted(serviceId, () => true);
-    }, ANSWER_MS).unref();
+    }, TIMERS.exitPingMs).unref();
   }
 
   #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
@@ -293,7 +287,9 @@ export class Entry {
     if (links === undefined) take(undefined, `${service.peerId} is not in the plan or does not run Pegasus`);
     else if (links.mux !== undefined) take(links.mux, "");
     else
-      links.whenUp(LINK_WAIT_MS, (mux) => take(mux, `no link to ${service.peerId}: ${links.lastError ?? "it left"}`));
+      links.whenUp(TIMERS.clientLinkWaitMs, (mux) =>
+        take(mux, `no link to ${service.peerId}: ${links.lastError ?? "it left"}`),
+      );
   }
 
   #splice(socket: net.Socket, service: PegasusService, open: Flow<OpenRequest>): Splice {

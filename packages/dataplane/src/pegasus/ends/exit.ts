@@ -6,6 +6,7 @@ import { NO_PLAN, type PegasusPlan, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { bindTransparent, describeEndpoint } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
@@ -30,8 +31,6 @@ interface ExitFlow {
   readonly linkFingerprint: string;
   readonly splice: Splice;
 }
-
-const CONNECT_MS = 10_000;
 
 export class Exit {
   readonly #options: ExitOptions;
@@ -133,7 +132,7 @@ export class Exit {
 const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
   ["connect_refused", "refused the connection"],
   ["connect_unreachable", "cannot be reached: this host has no route to it"],
-  ["connect_timeout", `did not answer within ${CONNECT_MS / 1000} s`],
+  ["connect_timeout", `did not answer within ${TIMERS.serverConnectMs / 1000} s`],
   ["connect_failed", "could not be connected to"],
 ]);
 
@@ -155,7 +154,7 @@ function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
     type: "dial",
     host: formatAddress(destination.address),
     port: destination.port,
-    timeoutMs: CONNECT_MS,
+    timeoutMs: TIMERS.serverConnectMs,
     sources,
     prepare: (fd) => setIpHeader(fd, family, header),
   };

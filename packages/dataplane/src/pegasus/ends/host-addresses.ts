@@ -1,9 +1,9 @@
 import { networkInterfaces } from "node:os";
 import { formatAddress } from "../../addresses/cidr.ts";
 import { type HostFacts, hostFactsOf } from "../../contract/gateway-report.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { isBindable } from "../link/socket.ts";
 
-const READ_AGAIN_MS = 1000;
 const MAX_CACHED = 10_000;
 
 /** The addresses and networks of this host, at most about a second old. */
@@ -14,7 +14,7 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
   let listed = hostFactsOf();
   let readAt = Number.NEGATIVE_INFINITY;
   const current = (): HostFacts => {
-    if (nowMs() - readAt <= READ_AGAIN_MS && isOwnByAddress.size <= MAX_CACHED) return listed;
+    if (nowMs() - readAt <= TIMERS.hostAddressesCacheMs && isOwnByAddress.size <= MAX_CACHED) return listed;
     const addresses = Object.values(networkInterfaces()).flatMap((all = []) => all.flatMap(({ cidr }) => cidr ?? []));
     listed = hostFactsOf({ links: [{ name: "", is_uplink: false, addresses }] });
     isOwnByAddress.clear();

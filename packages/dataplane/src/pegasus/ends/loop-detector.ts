@@ -1,4 +1,5 @@
 import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 
 /**
  * Recognises a routing loop by the connections that it causes. Each round brings one to the same destination, with a hop limit
@@ -9,7 +10,6 @@ import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 const HIGHEST_HOP_LIMIT = 48;
 /** Two gateways. */
 const SHORTEST_LOOP = 2;
-const MEMORY_MS = 10_000;
 const MAX_DESTINATIONS = 1000;
 
 export class LoopDetector {
@@ -19,7 +19,7 @@ export class LoopDetector {
   /** Takes a new connection. Returns whether it is the last round of a loop. */
   isLastRound(destination: Endpoint, hopLimit: number, nowMs: number): boolean {
     if (hopLimit > HIGHEST_HOP_LIMIT) return false;
-    if (nowMs - this.#clearedAt > MEMORY_MS || this.#limitsByDestination.size >= MAX_DESTINATIONS) {
+    if (nowMs - this.#clearedAt > TIMERS.loopMemoryMs || this.#limitsByDestination.size >= MAX_DESTINATIONS) {
       this.#limitsByDestination.clear();
       this.#clearedAt = nowMs;
     }

@@ -2,6 +2,7 @@ import { buffers, keep, type PooledBuffer } from "./buffer-pool.ts";
 import type { Clock } from "./clock.ts";
 import { encodeAck, type Frame, FrameDecoder, ProtocolError } from "./frame.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
+import * as TIMERS from "./timers.ts";
 
 /**
  * An ordered byte stream between two workers that survives the loss of its link. It keeps the bytes that the other side
@@ -31,8 +32,6 @@ export const MAX_UNACKNOWLEDGED_BYTES = 64 * 1024 * 1024;
 /** The same while the worker is short of memory. It must exceed the bytes that are acknowledged at once. */
 const MAX_UNACKNOWLEDGED_SHORT_BYTES = 1024 * 1024;
 const ACK_EVERY_BYTES = 512 * 1024;
-/** Smaller amounts are acknowledged after this delay, so that the sender can free its copies when the channel is idle. */
-const ACK_DELAY_MS = 3000;
 
 interface Sent extends PooledBuffer {
   /** Position in the stream after its last byte. */
@@ -59,7 +58,7 @@ export class Channel {
   #isSending = false;
   #received = 0;
   #ackSentFor = 0;
-  #ackDelayMs = ACK_DELAY_MS;
+  #ackDelayMs = TIMERS.ackDelayMs;
   #cancelAck: (() => void) | undefined;
   #isClosed = false;
 

@@ -2,6 +2,7 @@ import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { encodeReturn } from "./frame.ts";
 import type { ChannelRole, MuxChannel } from "./scheduler.ts";
+import * as TIMERS from "./timers.ts";
 
 /** An open link to a worker of another host. */
 export interface PeerLink extends ByteSink {
@@ -36,9 +37,6 @@ export const MAX_CHANNELS = 16;
 
 export const roleOf = (channel: number): ChannelRole =>
   channel === 0 ? "first" : channel < FIRST_MESSAGE_CHANNEL ? "bulk" : "messages";
-
-/** A line counts as silent after this time and three round trips. BBR pauses for almost as long when it measures the path. */
-const SILENT_MS = 200;
 
 /** Room for the header of a segment. */
 const HEADER_ROOM_BYTES = 12;
@@ -84,7 +82,7 @@ export class Lane implements MuxChannel {
   }
 
   get patienceMs(): number {
-    return SILENT_MS + 3 * this.roundTripMs;
+    return TIMERS.lineSilentMs + 3 * this.roundTripMs;
   }
 
   write(pieces: readonly Buffer[], bytes: number): void {

@@ -1,3 +1,4 @@
+import * as TIMERS from "./timers.ts";
 import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./window.ts";
 
 /**
@@ -6,8 +7,6 @@ import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./wi
  */
 
 export const MAX_BUDGET_BYTES = 512 * 1024 * 1024;
-/** A flow's window counts against the budget for this long after its last credit. */
-const BUSY_MS = 1000;
 
 export class MemoryBudget {
   /** Called when there is memory again. A pool adds itself if it got less than it wanted. */
@@ -62,7 +61,7 @@ export class MemoryBudget {
 
   /** The size to which a flow's window may grow now. Enlarged windows leave a quarter of the memory to the others. */
   largestWindow(window: ReceiveWindow, nowMs: number): number {
-    if (nowMs - this.#sweptAt > BUSY_MS) this.#sweep(nowMs);
+    if (nowMs - this.#sweptAt > TIMERS.windowBusyMs) this.#sweep(nowMs);
     const others = this.#busyBytes - (this.#busy.get(window)?.size ?? 0);
     const spare = this.freeBytes + window.buffered - this.#halfBytes / 4 - others;
     return Math.max(this.startWindow, Math.floor(spare / 2));
@@ -108,6 +107,6 @@ export class MemoryBudget {
 
   #sweep(nowMs: number): void {
     this.#sweptAt = nowMs;
-    for (const [window, { at }] of this.#busy) if (nowMs - at > BUSY_MS) this.forget(window);
+    for (const [window, { at }] of this.#busy) if (nowMs - at > TIMERS.windowBusyMs) this.forget(window);
   }
 }

@@ -3,6 +3,7 @@ import type { Clock } from "./clock.ts";
 import { ProtocolError } from "./frame.ts";
 import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type PeerLink, type Receiver } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
+import * as TIMERS from "./timers.ts";
 
 /**
  * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of
@@ -23,14 +24,6 @@ export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "
   readonly onClosed: (reason: string) => void;
 }
 
-/** A session ends after this time without a link. */
-export const RESUME_TIMEOUT_MS = 10 * 60_000;
-const MEASURE_EVERY_MS = 200;
-const RETURN_CREDIT_EVERY_MS = 2000;
-/** With several lines: how soon data is acknowledged, and how often the links are checked. */
-const WATCH_MS = 20;
-/** The other side learns of a second line a little later, and acknowledges slowly until then. */
-const SECOND_LINE_GRACE_MS = 1000;
 /** Bulk data avoids a line whose round trip is longer than this and twice the best line's. */
 const SLOW_LINE_MS = 100;
 /** A loss on a shorter path is repaired before the next flow's message is sent. */
@@ -75,7 +68,7 @@ export class Session {
 
   /** Round-trip time of the longest path in use; 0 before the first link. */
   get roundTripMs(): number {
-    if (this.#options.clock.nowMs() - this.#measuredAt > MEASURE_EVERY_MS) {
+    if (this.#options.clock.nowMs() - this.#measuredAt > TIMERS.measureRoundTripEveryMs) {
       this.#measure();
       this.#reportCrowd();
     }
@@ -162,23 +155,23 @@ export class Session {
     for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
     this.mux.usePool();
     const returnCredit = (): void => {
-      this.#cancelReturn = this.#options.clock.after(RETURN_CREDIT_EVERY_MS, returnCredit);
+      this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, returnCredit);
       this.mux.returnUnusedCredit();
     };
     returnCredit();
   }
 
   #beginWatching(): void {
-    this.#watchedFrom = this.#options.clock.nowMs() + SECOND_LINE_GRACE_MS;
-    for (const { channel } of this.#lanes) channel.acknowledgeWithin(WATCH_MS);
+    this.#watchedFrom = this.#options.clock.nowMs() + TIMERS.secondLineGraceMs;
+    for (const { channel } of this.#lanes) channel.acknowledgeWithin(TIMERS.lineWatchMs);
     this.#watchSoon();
   }
 
   #watchSoon(): void {
     if (this.#watchedFrom === undefined || this.#cancelWatch !== undefined || this.#isClosed) return;
     const { clock } = this.#options;
-    const dueAt = clock.nowMs() + WATCH_MS;
-    this.#cancelWatch = clock.after(WATCH_MS, () => {
+    const dueAt = clock.nowMs() + TIMERS.lineWatchMs;
+    this.#cancelWatch = clock.after(TIMERS.lineWatchMs, () => {
       this.#cancelWatch = undefined;
       // If this process runs late, acknowledgements may still be queued.
       if (clock.nowMs() - dueAt < SLOW_LINE_MS) this.#dropSilent();
@@ -245,8 +238,8 @@ export class Session {
 
   #startResumeTimeout(): void {
     if (this.hasLink) return;
-    this.#cancelEnd ??= this.#options.clock.after(RESUME_TIMEOUT_MS, () =>
-      this.close(`there was no link for ${RESUME_TIMEOUT_MS / 60_000} minutes`),
+    this.#cancelEnd ??= this.#options.clock.after(TIMERS.sessionResumeMs, () =>
+      this.close(`there was no link for ${TIMERS.sessionResumeMs / 60_000} minutes`),
     );
   }
 
@@ -283,7 +276,7 @@ export class Session {
       onWaiting: () => this.#watchSoon(),
     });
     if (this.#version !== undefined && this.#version !== 2) lane.channel.number = at;
-    if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(WATCH_MS);
+    if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(TIMERS.lineWatchMs);
     this.#laneByNumber.set(at, lane);
     this.#lanes = [...this.#lanes, lane];
     this.mux.add(lane);

@@ -1,7 +1,8 @@
 import type { TLSSocket } from "node:tls";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
-import { KEEP_ALIVE_MS, TlsLink } from "./tls-link.ts";
+import { TlsLink } from "./tls-link.ts";
 
 /** The TLS handshake of a link: its settings, and what it proves. */
 
@@ -34,7 +35,7 @@ export function authenticatedSocketOf(socket: TLSSocket, where: string): Authent
     fingerprint,
     where,
     open: (handlers) => new TlsLink({ ...handlers, socket, fingerprint }),
-    hold: (onClosed) => void socket.setKeepAlive(true, KEEP_ALIVE_MS).once("close", onClosed),
+    hold: (onClosed) => void socket.setKeepAlive(true, TIMERS.linkKeepAliveMs).once("close", onClosed),
     close: () => void socket.destroy(),
   };
 }

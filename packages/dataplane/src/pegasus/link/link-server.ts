@@ -3,6 +3,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "../peers/network.ts";
 import type { TlsIdentity } from "./certificate.ts";
 import { authenticatedSocketOf, LINK_TLS, PROTOCOLS } from "./handshake.ts";
@@ -20,7 +21,6 @@ export interface LinkServerOptions {
   onConnection(connection: AuthenticatedSocket): void;
 }
 
-const HANDSHAKE_MS = 5000;
 /** The most handshakes in progress with unknown addresses, and the most with addresses of peers. */
 const MAX_HANDSHAKES = 64;
 
@@ -40,7 +40,7 @@ export class LinkServer {
       key: privateKey,
       cert: certificate,
       requestCert: true,
-      handshakeTimeout: HANDSHAKE_MS,
+      handshakeTimeout: TIMERS.acceptHandshakeMs,
       noDelay: true,
     });
     this.#server.on("connection", (socket) => {

@@ -1,6 +1,7 @@
 import type { Server, Socket } from "node:net";
 import { useBbr } from "../../linux/bbr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET } from "../../linux/libc.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { handleOf, isHandle, type SocketHandle, unconnectedSocket } from "./node-internals.ts";
 
 /**
@@ -13,8 +14,6 @@ const BUFFER_BYTES = 32 * 1024 * 1024;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
 const AF = { 4: 2, 6: 10 } as const;
-/** A link with the host's usual buffers is better than none. */
-const PARENT_WAIT_MS = 1000;
 
 let lend: ((handle: SocketHandle) => boolean) | undefined;
 const waiting: (() => void)[] = [];
@@ -44,7 +43,7 @@ export function enlargeBuffers(socket: Socket | Server): Promise<void> {
   if (handle === undefined || lend?.(handle) !== true) return Promise.resolve();
   return new Promise((resolve) => {
     waiting.push(resolve);
-    setTimeout(resolve, PARENT_WAIT_MS).unref();
+    setTimeout(resolve, TIMERS.linkSocketWaitMs).unref();
   });
 }
 

@@ -20,8 +20,8 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import type { PathModel, PathSample } from "../flows/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
+import type { PathModel, PathSample } from "./rate-limit.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,

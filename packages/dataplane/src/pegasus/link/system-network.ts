@@ -3,6 +3,7 @@ import { isIP, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import type { Clock } from "../flows/clock.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket, DialError, Network, Target } from "../peers/network.ts";
 import { RetryQueue } from "../peers/retry-queue.ts";
 import type { TlsIdentity } from "./certificate.ts";
@@ -11,14 +12,11 @@ import { linkSocket } from "./link-socket.ts";
 
 /** Node's clock, timers and TLS client, for the code that chooses paths. */
 
-const WRITE_DELAY_MS = 2;
-const HANDSHAKE_MS = 4000;
-
 /** Its timers do not keep the process running. */
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   defer: (task, until) => {
-    if (until === "delayed") setTimeout(task, WRITE_DELAY_MS);
+    if (until === "delayed") setTimeout(task, TIMERS.delayedWriteMs);
     else setImmediate(until === "turn" ? task : () => setImmediate(task));
   },
   after: (ms, task) => {
@@ -62,7 +60,7 @@ export function handshake(
 ): () => void {
   let socket: TLSSocket | undefined;
   let isDone = false;
-  const timer = setTimeout(() => fail(`no answer within ${HANDSHAKE_MS / 1000} s`), HANDSHAKE_MS);
+  const timer = setTimeout(() => fail(`no answer within ${TIMERS.dialHandshakeMs / 1000} s`), TIMERS.dialHandshakeMs);
   const cancel = (): void => {
     isDone = true;
     clearTimeout(timer);

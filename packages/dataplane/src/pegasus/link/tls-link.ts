@@ -3,10 +3,11 @@ import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
-import { RateLimit } from "../flows/rate-limit.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { LinkHandlers } from "../peers/network.ts";
 import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
 import { fdOf, readInto } from "./node-internals.ts";
+import { RateLimit } from "./rate-limit.ts";
 import {
   limitRate,
   limitUnsent,
@@ -20,15 +21,11 @@ import {
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
-export const KEEP_ALIVE_MS = 5_000;
-/** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
-const USER_TIMEOUT_MS = 8_000;
 /** The kernel accepts no more if it holds what the link sends in a round trip, within these bounds. */
 const MIN_UNSENT_MS = 15;
 const MAX_UNSENT_MS = 50;
 const MIN_UNSENT_BYTES = 32 * 1024;
 const MAX_UNSENT_BYTES = 2 * 1024 * 1024;
-const ADAPT_EVERY_MS = 10;
 /** The most bytes of one write. */
 const WRITE_BYTES = 256 * 1024;
 
@@ -111,7 +108,7 @@ export class TlsLink implements PeerLink {
 
   /** Calls `written` when the kernel has accepted the bytes, which must not change before. */
   write(bytes: Buffer, written: () => void = () => {}): void {
-    if (performance.now() - this.#adaptedAt > ADAPT_EVERY_MS) this.#adapt();
+    if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt();
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
     const write = (): boolean =>
@@ -158,8 +155,8 @@ export class TlsLink implements PeerLink {
   #listen(): void {
     const socket = this.#socket;
     socket.setNoDelay(true);
-    socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    tuneLinkSocket(socket, USER_TIMEOUT_MS);
+    socket.setKeepAlive(true, TIMERS.linkKeepAliveMs);
+    tuneLinkSocket(socket, TIMERS.linkUserTimeoutMs);
     socket.on("error", (error) => this.close(error.message));
     socket.on("end", () => this.close("the other side closed it"));
     socket.on("close", () => this.close("it was closed"));
@@ -200,7 +197,8 @@ export class TlsLink implements PeerLink {
     if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
     clearTimeout(this.#limitTimer);
     // A slow link writes too seldom to notice BBR's next probe.
-    this.#limitTimer = limit === undefined ? undefined : setTimeout(() => this.#adapt(), ADAPT_EVERY_MS).unref();
+    this.#limitTimer =
+      limit === undefined ? undefined : setTimeout(() => this.#adapt(), TIMERS.adaptLinkEveryMs).unref();
   }
 
   #receive(chunk: Buffer): void {

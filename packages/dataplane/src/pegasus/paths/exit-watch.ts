@@ -1,5 +1,6 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { Session } from "../flows/session.ts";
+import * as TIMERS from "../flows/timers.ts";
 
 /**
  * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to
@@ -24,12 +25,8 @@ interface Watched {
   report: ExitReport;
 }
 
-const TICK_MS = 100;
 /** With TLS, IPv6 and their acknowledgements, PING and PONG take less than 1 kB/s. */
 const TICKS_PER_PING = 3;
-const SILENT_AFTER_MS = 700;
-/** An exit that was silent must answer for this long before it gets new flows again. */
-const STEADY_AFTER_MS = 3000;
 
 export class ExitWatch {
   readonly #options: ExitWatchOptions;
@@ -47,7 +44,7 @@ export class ExitWatch {
     const before = this.#watchedByPeer;
     this.#watchedByPeer = new Map([...peerIds].map((peerId) => [peerId, before.get(peerId) ?? newlyWatched(peerId)]));
     if (peerIds.size === 0) this.stop();
-    else this.#timer ??= setInterval(() => this.tick(), TICK_MS).unref();
+    else this.#timer ??= setInterval(() => this.tick(), TIMERS.exitWatchEveryMs).unref();
   }
 
   stop(): void {
@@ -59,7 +56,7 @@ export class ExitWatch {
   tick(): void {
     const now = this.#options.nowMs();
     // If this process runs late, answers may still be queued.
-    const isLate = now - this.#tickedAt > 2 * TICK_MS;
+    const isLate = now - this.#tickedAt > 2 * TIMERS.exitWatchEveryMs;
     this.#tickedAt = now;
     this.#ticks += 1;
     let hasChanged = false;
@@ -82,9 +79,9 @@ const newlyWatched = (peerId: string): Watched => ({
 
 function nextReport(watched: Watched, session: WatchedSession | undefined, now: number): ExitReport {
   const { report } = watched;
-  const hasAnswered = session !== undefined && now - session.receivedAt < SILENT_AFTER_MS;
+  const hasAnswered = session !== undefined && now - session.receivedAt < TIMERS.exitSilentMs;
   watched.answersSince = hasAnswered ? (watched.answersSince ?? now) : undefined;
-  const isSteady = watched.answersSince !== undefined && now - watched.answersSince >= STEADY_AFTER_MS;
+  const isSteady = watched.answersSince !== undefined && now - watched.answersSince >= TIMERS.exitSteadyMs;
   const measured = session?.roundTripMs ?? 0;
   const hasMoved = measured > 2 * report.roundTripMs || measured < report.roundTripMs / 2;
   return {

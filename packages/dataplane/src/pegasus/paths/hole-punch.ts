@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 
 /**
@@ -32,15 +33,7 @@ export interface HolePunchOptions {
   readonly signal: (message: Buffer) => void;
 }
 
-/** How long relays may take to answer. */
-const STUN_WAIT_MS = 300;
-const ASK_EVERY_MS = 100;
 const MAX_REQUESTS = 25;
-const OFFER_AGAIN_MS = { first: 5_000, longest: 60_000 } as const;
-const RENEW_EVERY_MS = 1_000;
-const PROVEN_MS = 5_000;
-/** A peer could otherwise make this host flood the addresses that it names. */
-const START_EVERY_MS = 1_000;
 
 export class HolePunch {
   readonly #options: HolePunchOptions;
@@ -54,7 +47,7 @@ export class HolePunch {
   /** When the unanswered offer was sent. Only one answer counts, because each one starts a burst of requests. */
   #offeredAt: number | undefined;
   #offerAgainAt = 0;
-  #offerAgainMs: number = OFFER_AGAIN_MS.first;
+  #offerAgainMs: number = TIMERS.punchOfferFirstMs;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: HolePunchOptions) {
@@ -67,8 +60,8 @@ export class HolePunch {
   get endpoint(): Endpoint | undefined {
     const found = this.#found;
     const now = performance.now();
-    if (found === undefined || now - found.answeredAt > PROVEN_MS) return undefined;
-    if (now - this.#askedAt > RENEW_EVERY_MS) this.#ask(found.endpoint);
+    if (found === undefined || now - found.answeredAt > TIMERS.punchProvenMs) return undefined;
+    if (now - this.#askedAt > TIMERS.punchRenewEveryMs) this.#ask(found.endpoint);
     return found.endpoint;
   }
 
@@ -77,7 +70,7 @@ export class HolePunch {
     const now = performance.now();
     if (now < this.#offerAgainAt) return;
     this.#offerAgainAt = now + this.#offerAgainMs;
-    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, OFFER_AGAIN_MS.longest);
+    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, TIMERS.punchOfferLongestMs);
     this.#gatherCandidates((own) => {
       this.#offeredAt = performance.now();
       this.#signal({ type: "offer", ...own });
@@ -97,7 +90,8 @@ export class HolePunch {
       this.#offeredAt = undefined;
       this.#signal({ type: "start" });
       this.#timer = setTimeout(() => this.#start(), Math.min(1000, Math.max(0, roundTripMs / 2)));
-    } else if (message?.type === "start" && performance.now() - this.#startedAt > START_EVERY_MS) this.#start();
+    } else if (message?.type === "start" && performance.now() - this.#startedAt > TIMERS.punchStartEveryMs)
+      this.#start();
   }
 
   close(): void {
@@ -117,7 +111,7 @@ export class HolePunch {
       }));
       take({ name: this.#name, endpoints });
     };
-    setTimeout(finish, stunServers.length === 0 ? 0 : STUN_WAIT_MS).unref();
+    setTimeout(finish, stunServers.length === 0 ? 0 : TIMERS.stunGatherMs).unref();
   }
 
   #setCandidates({ name, endpoints }: Extract<Message, { type: "offer" | "answer" }>): void {
@@ -144,7 +138,7 @@ export class HolePunch {
       if (asked >= MAX_REQUESTS || (this.#found?.answeredAt ?? 0) > startedAt) return;
       asked += 1;
       for (const candidate of this.#candidates.values()) this.#ask(candidate);
-      this.#timer = setTimeout(askAll, ASK_EVERY_MS).unref();
+      this.#timer = setTimeout(askAll, TIMERS.punchAskEveryMs).unref();
     };
     askAll();
   }
@@ -156,9 +150,9 @@ export class HolePunch {
       const before = this.#found;
       // Stays at the first address that answered.
       const isOther = before !== undefined && formatEndpoint(before.endpoint) !== formatEndpoint(candidate);
-      if (isOther && answeredAt - before.answeredAt < PROVEN_MS) return;
+      if (isOther && answeredAt - before.answeredAt < TIMERS.punchProvenMs) return;
       this.#found = { endpoint: candidate, answeredAt };
-      this.#offerAgainMs = OFFER_AGAIN_MS.first;
+      this.#offerAgainMs = TIMERS.punchOfferFirstMs;
     });
   }
 

@@ -1,5 +1,6 @@
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { RelayRequest, ResetCode } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 
 /**
  * Connects two peers that cannot reach each other. One waits here with a flow, the other asks for it with another flow,
@@ -27,8 +28,6 @@ interface Leg {
 
 /** A peer needs one waiting flow for each of its workers. */
 const MAX_LISTENING = 64;
-/** The other peer may still be dialling this host. */
-const CONNECT_MS = 4000;
 
 export class LinkRelay {
   readonly #options: LinkRelayOptions;
@@ -62,7 +61,7 @@ export class LinkRelay {
     flow.attach(this.#handlerOf(fresh));
     const match = [...this.#flows].find((other) => isMatch(fresh, other));
     if (match !== undefined) this.#connect(fresh, match);
-    else if (target !== undefined) setTimeout(() => this.#giveUp(fresh), CONNECT_MS).unref();
+    else if (target !== undefined) setTimeout(() => this.#giveUp(fresh), TIMERS.relayTargetWaitMs).unref();
   }
 
   /** Sends the waiting peers to the next data plane of this host. Connected ones continue. */

@@ -2,13 +2,12 @@ import { parseAddress } from "../../addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { PacketCarrier } from "./packet-carrier.ts";
 import { TunnelSocket } from "./tunnel-socket.ts";
 
 /** The tunnel's fallback for peers that WireGuard cannot reach by UDP: one carrier for each peer, and the socket for STUN. */
-
-const LINK_WAIT_MS = 5000;
 
 export class PacketCarriers {
   readonly #linksTo: (peerId: string) => PeerLinks | undefined;
@@ -65,7 +64,7 @@ export class PacketCarriers {
       whenUp: (take) => {
         const links = this.#linksTo(peerId);
         if (links === undefined) take(undefined);
-        else links.whenUp(LINK_WAIT_MS, take);
+        else links.whenUp(TIMERS.packetLinkWaitMs, take);
       },
       ...(socket === undefined ? {} : { direct: { socket, announced, stunServers } }),
     });

@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import type { PegasusPeer } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { handshake } from "../link/system-network.ts";
 import type { Attempt } from "../peers/dial.ts";
@@ -25,11 +26,6 @@ export interface RelayClientOptions {
   readonly accept: (stream: Duplex) => void;
 }
 
-/** The peer's own addresses get this head start. */
-const AFTER_DIRECT_MS = 700;
-const CONNECT_MS = 5000;
-const LISTEN_AGAIN_MS = 1000;
-
 export class RelayClient {
   readonly #options: RelayClientOptions;
   readonly #streams = new Set<FlowStream>();
@@ -51,7 +47,7 @@ export class RelayClient {
     const { links: linksTo, relay, identity } = this.#options;
     const where = `the relay ${relay.peerId}`;
     return {
-      afterMs: AFTER_DIRECT_MS,
+      afterMs: TIMERS.relayAfterMs,
       begin: (done) => {
         const dial = { cancel: (): void => {}, isCancelled: false };
         const links = linksTo();
@@ -122,7 +118,7 @@ export class RelayClient {
     this.#timer = setTimeout(() => {
       this.#listening = undefined;
       this.listen();
-    }, LISTEN_AGAIN_MS).unref();
+    }, TIMERS.relayListenAgainMs).unref();
   }
 
   #keep(flow: Flow, accepted: () => void): FlowStream {
@@ -137,5 +133,5 @@ export class RelayClient {
 function whenUp(links: PeerLinks | undefined, take: (mux: Mux | undefined) => void): void {
   // An attempt must not fail before `begin` has returned.
   if (links === undefined) setImmediate(take, undefined);
-  else links.whenUp(CONNECT_MS, take);
+  else links.whenUp(TIMERS.relayLinkWaitMs, take);
 }

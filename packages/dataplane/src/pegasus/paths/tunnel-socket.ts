@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { formatAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import { NARROWEST_TUNNEL_BYTES } from "../../planning/names.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
 import { UdpPort } from "./udp-port.ts";
 
@@ -30,7 +31,7 @@ export class TunnelSocket {
   ask(to: Endpoint, username: string | undefined, answered: (seen: Endpoint) => void): void {
     const id = randomBytes(STUN_ID_BYTES).toString("hex");
     this.#waitingById.set(id, answered);
-    setTimeout(() => this.#waitingById.delete(id), ANSWER_MS).unref();
+    setTimeout(() => this.#waitingById.delete(id), TIMERS.stunAnswerMs).unref();
     const request = { type: "request", id, ...(username === undefined ? {} : { username }) } as const;
     this.send(encodeStun(request, bytesFor(username)), to);
   }
@@ -63,7 +64,6 @@ export class TunnelSocket {
   }
 }
 
-const ANSWER_MS = 3000;
 /** The largest packet of WireGuard on the narrowest path: 32 bytes more than the packet inside. */
 const FULL_BYTES = NARROWEST_TUNNEL_BYTES + 32;
 

@@ -1,7 +1,6 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-
-const BIND_RETRY_MS = 500;
+import * as TIMERS from "../flows/timers.ts";
 
 /** A UDP socket on a fixed port. It waits while a former data plane still uses the port, or an IPv6 address is tentative. */
 export class UdpPort {
@@ -18,7 +17,7 @@ export class UdpPort {
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code === "EADDRINUSE" || error.code === "EADDRNOTAVAIL")
-        this.#timer = setTimeout(bind, BIND_RETRY_MS).unref();
+        this.#timer = setTimeout(bind, TIMERS.udpBindRetryMs).unref();
     });
     this.#socket = socket;
     bind();

@@ -1,17 +1,13 @@
 import { sourceAmong } from "../../addresses/source-address.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { type AuthenticatedSocket, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
 
 /** Tries the ways to a peer in their order: its addresses, the port of its agent, and relays. */
 
 /** The line of a host without a list of uplinks: wherever its routes lead. */
 export const ROUTED: PegasusUplink = { name: "", addresses: [] };
-
-/** The delay between attempts that RFC 8305 recommends. */
-const NEXT_ADDRESS_MS = 250;
-/** The link port gets this head start, because a link through the agent is slower. */
-const SHARED_PORT_MS = 600;
 
 export interface DialOptions {
   readonly network: Network;
@@ -45,7 +41,7 @@ export function dialPeer(
   const direct = targets.flatMap(({ address, port, isShared }) =>
     sourcesFor(address, uplinks).map(
       (source): Attempt => ({
-        afterMs: isShared ? SHARED_PORT_MS : NEXT_ADDRESS_MS,
+        afterMs: isShared ? TIMERS.sharedPortAfterMs : TIMERS.nextAddressMs,
         begin: (dialled) =>
           network.connect({ host: address, port, ...source, kind, fingerprint: peer.tlsFingerprint }, (result) =>
             dialled(isDialError(result) ? result : { ...result, address, isShared }),

@@ -1,5 +1,6 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 
 /** The state of one channel's link on the side that dials, and the choice of a channel for each line. */
@@ -88,13 +89,11 @@ export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][num
   return { roundTripMs: first.roundTripMs, sent: sum("sent"), resent: sum("resent") };
 }
 
-const FIRST_DELAY_MS = 200;
-const LONGEST_DELAY_MS = 10_000;
-/** The longest delay while flows wait for a link. */
-const URGENT_DELAY_MS = 1000;
-
 /** @param random from 0 to 1. */
 export function redialDelayMs(failures: number, isAwaited: boolean, random: number): number {
-  const fullMs = Math.min(isAwaited ? URGENT_DELAY_MS : LONGEST_DELAY_MS, FIRST_DELAY_MS * 2 ** Math.min(failures, 10));
+  const fullMs = Math.min(
+    isAwaited ? TIMERS.redialUrgentMs : TIMERS.redialLongestMs,
+    TIMERS.redialFirstMs * 2 ** Math.min(failures, 10),
+  );
   return fullMs * (0.5 + random / 2);
 }

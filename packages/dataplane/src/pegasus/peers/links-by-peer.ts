@@ -1,4 +1,5 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
 
@@ -13,7 +14,6 @@ export interface LinksByPeerOptions extends Omit<PeerLinksOptions, "onGoaway" | 
 
 /** With up to this many peers all links stay open, which saves the first connection three round trips. */
 export const KEPT_PEERS = 32;
-export const IDLE_MS = 60_000;
 
 export class LinksByPeer {
   readonly #options: LinksByPeerOptions;
@@ -97,7 +97,7 @@ export class LinksByPeer {
   }
 
   #checkIdleLater(): void {
-    this.#cancelIdleCheck ??= this.#options.network.clock.after(IDLE_MS, () => {
+    this.#cancelIdleCheck ??= this.#options.network.clock.after(TIMERS.idleLinksMs, () => {
       this.#cancelIdleCheck = undefined;
       if (this.#peersById.size <= KEPT_PEERS) return;
       this.#closeIdle();

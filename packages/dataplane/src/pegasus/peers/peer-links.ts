@@ -5,6 +5,7 @@ import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lan
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { type Attempt, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
@@ -45,12 +46,6 @@ export interface PeerLinksOptions {
   readonly onDown?: () => void;
 }
 
-/** How soon a sleeping link is dialled when a flow waits for it. */
-const WAKE_MS = 100;
-/** How long to wait for the reply to a preface. Without one, the peer does not know this host's certificate. */
-const REPLY_TIMEOUT_MS = 4000;
-/** How often {@link closeWhenIdle} checks for flows. */
-const IDLE_POLL_MS = 500;
 /** The most dials in a row that may reach a worker that does not serve this one. */
 const MAX_MISDIALS = 64;
 /** An error may list every address and relay, so it is cut to this length. */
@@ -186,12 +181,12 @@ export class PeerLinks {
   whenUp(waitMs: number, take: (mux: Mux | undefined) => void): void {
     if (this.mux !== undefined) take(this.mux);
     else this.#waiting.add(waitMs, take);
-    this.#wake(0, WAKE_MS);
+    this.#wake(0, TIMERS.redialWakeMs);
   }
 
   /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
   closeWhenIdle(closed: () => void): void {
-    this.#cancelIdleCheck = this.#clock.after(IDLE_POLL_MS, () => {
+    this.#cancelIdleCheck = this.#clock.after(TIMERS.closingLinksPollMs, () => {
       if (this.#session.mux.flowCount + this.#waiting.size > 0) this.closeWhenIdle(closed);
       else {
         this.close("its flows have ended");
@@ -315,7 +310,7 @@ export class PeerLinks {
         if (hasLink(this.#slots[at], link)) this.#sleep(at, `${socket.where}: ${meaning}`);
       },
     });
-    const cancelTimeout = this.#clock.after(REPLY_TIMEOUT_MS, () => link.close("no reply to the preface"));
+    const cancelTimeout = this.#clock.after(TIMERS.prefaceReplyMs, () => link.close("no reply to the preface"));
     this.#slots[at] = { state: "joining", link };
     const [{ id }, { worker }] = [session, this.#options];
     const preface = { sessionId: id, worker, channel: at, isResumed: this.#hasJoined, received: session.leave(at) };

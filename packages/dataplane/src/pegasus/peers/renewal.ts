@@ -1,4 +1,5 @@
 import type { Clock } from "../flows/clock.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 
 /** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
@@ -9,8 +10,6 @@ export interface RenewalOptions {
   readonly dial: (done: (result: AuthenticatedSocket | DialError) => void) => (() => void) | undefined;
   readonly onFound: (socket: AuthenticatedSocket) => void;
 }
-
-const RENEW_EVERY_MS = 20_000;
 
 export class Renewal {
   readonly #options: RenewalOptions;
@@ -24,7 +23,7 @@ export class Renewal {
   start(): void {
     this.#cancel ??= this.#options.dial((result) => {
       if (isDialError(result)) {
-        this.#cancel = this.#options.clock.after(RENEW_EVERY_MS, () => this.restart());
+        this.#cancel = this.#options.clock.after(TIMERS.dialBetterLinkEveryMs, () => this.restart());
         return;
       }
       this.#cancel = undefined;

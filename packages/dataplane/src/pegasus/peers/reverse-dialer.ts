@@ -1,4 +1,5 @@
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { dialPeer } from "./dial.ts";
 import { type AuthenticatedSocket, isDialError, type Network } from "./network.ts";
 
@@ -17,12 +18,6 @@ export interface ReverseDialerOptions {
   serve(connection: AuthenticatedSocket, used: () => void): void;
 }
 
-/** The peer's own dial usually succeeds within this time. */
-const FIRST_DELAY_MS = 300;
-const LONGEST_DELAY_MS = 30_000;
-/** A peer that returns and cannot dial waits at most this long, if the retry budget allows. */
-const LONGEST_RETRY_MS = 4_000;
-
 export class ReverseDialer {
   readonly #options: ReverseDialerOptions;
   #peer: PegasusPeer;
@@ -34,7 +29,7 @@ export class ReverseDialer {
   constructor(peer: PegasusPeer, options: ReverseDialerOptions) {
     this.#peer = peer;
     this.#options = options;
-    this.#dialIn(FIRST_DELAY_MS);
+    this.#dialIn(TIMERS.reverseDialFirstMs);
   }
 
   get fingerprint(): string {
@@ -51,7 +46,7 @@ export class ReverseDialer {
   /** Dials again soon: a link of the peer was lost, or its addresses have changed. */
   lost(): void {
     this.#failures = 0;
-    if (this.#cancelDial === undefined) this.#dialIn(FIRST_DELAY_MS);
+    if (this.#cancelDial === undefined) this.#dialIn(TIMERS.reverseDialFirstMs);
   }
 
   close(): void {
@@ -67,17 +62,17 @@ export class ReverseDialer {
 
   /** Also dials while a link is in reserve: that one leads to a single worker of the peer, and the others need theirs. */
   #dialAgain(): void {
-    this.#dialIn(this.#backOff(LONGEST_DELAY_MS));
+    this.#dialIn(this.#backOff(TIMERS.reverseDialLongestMs));
   }
 
   #retry(): void {
     this.#cancelWait?.();
-    const delayMs = this.#backOff(LONGEST_RETRY_MS);
+    const delayMs = this.#backOff(TIMERS.reverseRetryLongestMs);
     this.#cancelWait = this.#options.network.retries.after(delayMs, this.#failures, () => this.#dial());
   }
 
   #backOff(longestMs: number): number {
-    const fullMs = Math.min(longestMs, FIRST_DELAY_MS * 2 ** this.#failures);
+    const fullMs = Math.min(longestMs, TIMERS.reverseDialFirstMs * 2 ** this.#failures);
     this.#failures = Math.min(this.#failures + 1, 10);
     return fullMs * (0.5 + this.#options.network.random() / 2);
   }
@@ -95,7 +90,7 @@ export class ReverseDialer {
       if (isDialError(result)) return this.#retry();
       serve(result, () => {
         this.#failures = 0;
-        if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : FIRST_DELAY_MS);
+        if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : TIMERS.reverseDialFirstMs);
       });
       this.#dialAgain();
     });

@@ -3,6 +3,7 @@ import type { Flow } from "../flows/flow.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import { Session } from "../flows/session.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
 
@@ -33,9 +34,6 @@ export interface ServedLinksOptions {
   lostServiceIds?(fingerprint: string): readonly string[];
 }
 
-/** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
-const RESTING_MS = 60 * 60_000;
-const ORPHANED_MS = 10_000;
 /** One link for each worker and channel of a peer. No peer should have more than 64 workers. */
 const MAX_LINKS_PER_PEER = 64 * MAX_CHANNELS;
 
@@ -177,7 +175,7 @@ export class ServedLinks {
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),
       lostServiceIds: () => this.#options.lostServiceIds?.(fingerprint) ?? [],
       onGoaway: () => {
-        this.#restsUntil.set(fingerprint, this.#options.clock.nowMs() + RESTING_MS);
+        this.#restsUntil.set(fingerprint, this.#options.clock.nowMs() + TIMERS.reverseRestMs);
         this.#endIfUnlinked([session]);
       },
       onClosed: () => this.#sessionsByKey.delete(key),
@@ -197,7 +195,7 @@ export class ServedLinks {
 
   #endIfUnlinked(sessions: readonly Session[]): void {
     if (sessions.length === 0) return;
-    this.#options.clock.after(ORPHANED_MS, () => {
+    this.#options.clock.after(TIMERS.orphanedSessionMs, () => {
       for (const session of sessions) if (!session.hasLink) session.close("the peer's worker has left it");
     });
   }

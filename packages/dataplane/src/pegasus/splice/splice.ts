@@ -3,6 +3,7 @@ import { libc, type SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { adoptAccepted, fdOf, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
 import {
   closeWith,
@@ -62,12 +63,6 @@ export interface SpliceWatcher {
 const READ_BYTES = 4 * SENT_DATA_BYTES;
 /** The most bytes to collect for a socket before they are written. */
 const GATHER_BYTES = 256 * 1024;
-
-/** How long to wait until the other side has the last bytes before a reset. */
-const LAST_BYTES_MS = 5000;
-const LAST_BYTES_POLL_MS = 5;
-/** A program that is still sending needs a moment to read them. Its next write fails after the reset. */
-const READ_GRACE_MS = 100;
 
 type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 
@@ -231,7 +226,7 @@ export class Splice {
     this.#gathered = [];
     this.#gatheredBytes = 0;
     // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
-    if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), LAST_BYTES_MS).unref();
+    if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), TIMERS.lastBytesMs).unref();
     this.#fromSocket.end();
     this.#finishIfBroken();
   }
@@ -258,7 +253,7 @@ export class Splice {
       accepted: () => this.#job.watcher.connected(),
       data: (bytes, giveBack = keep) => this.#gather({ bytes, giveBack }),
       ended: (isBroken) => {
-        if (isBroken) this.#resetWhenRead(performance.now() + LAST_BYTES_MS);
+        if (isBroken) this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
         else this.#endSocket();
       },
       reset: (code) => this.#finish(code),
@@ -315,8 +310,9 @@ export class Splice {
       this.#state === "connecting"
         ? this.#gatheredBytes > 0
         : this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
-    if (isWaiting && performance.now() < untilMs) setTimeout(() => this.#resetWhenRead(untilMs), LAST_BYTES_POLL_MS);
-    else if (this.#socket.bytesWritten > 0) setTimeout(() => this.reset("cancelled"), READ_GRACE_MS);
+    if (isWaiting && performance.now() < untilMs)
+      setTimeout(() => this.#resetWhenRead(untilMs), TIMERS.lastBytesPollMs);
+    else if (this.#socket.bytesWritten > 0) setTimeout(() => this.reset("cancelled"), TIMERS.lastBytesReadMs);
     else this.reset("cancelled");
   }
 

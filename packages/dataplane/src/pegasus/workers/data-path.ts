@@ -10,6 +10,7 @@ import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_BUDGET_BYTES, MemoryBudget } from "../flows/memory-budget.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
@@ -37,11 +38,6 @@ export interface DataPathOptions {
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
 }
-
-const DRAIN_POLL_MS = 20;
-/** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */
-const RETIRED_IDLE_MS = 5000;
-const RETIRED_POLL_MS = 250;
 
 export class DataPath {
   readonly #options: DataPathOptions;
@@ -156,8 +152,8 @@ export class DataPath {
     this.#network?.retire();
     const until = performance.now() + limitMs;
     let idleSince = performance.now();
-    while (performance.now() < Math.min(until, idleSince + RETIRED_IDLE_MS)) {
-      await sleep(RETIRED_POLL_MS);
+    while (performance.now() < Math.min(until, idleSince + TIMERS.retiredIdleMs)) {
+      await sleep(TIMERS.retiredPollMs);
       if (this.flowCount > 0) idleSince = performance.now();
     }
     await this.stop(0);
@@ -171,12 +167,12 @@ export class DataPath {
     this.#network?.stopListening();
     const until = performance.now() + drainMs;
     while (this.flowCount > 0 && performance.now() < until) {
-      await sleep(DRAIN_POLL_MS);
+      await sleep(TIMERS.drainPollMs);
     }
     this.#entry.resetAll("cancelled");
     this.#exit.resetAll();
     // Wait, so that the resets are still sent.
-    await sleep(DRAIN_POLL_MS);
+    await sleep(TIMERS.drainPollMs);
     this.#network?.close("this host is stopping");
   }
 

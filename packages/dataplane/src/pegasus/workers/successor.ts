@@ -1,6 +1,7 @@
 import type { Server, Socket } from "node:net";
 import { createLineReader } from "../../control/line-reader.ts";
 import type { PegasusPlan } from "../contract.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 
 /**
@@ -21,9 +22,6 @@ export interface SuccessorOptions {
   readonly onAbandoned: () => void;
   readonly counts: () => WorkerCounts;
 }
-
-const COUNT_EVERY_MS = 1000;
-const WAIT_MS = 30_000;
 
 /** Serves the data planes that follow the worker's parent. */
 export class Successors {
@@ -46,7 +44,7 @@ export class Successors {
     this.#dataplanes -= 1;
     if (this.#dataplanes > 0) return;
     this.#aloneSince = performance.now();
-    this.#timer = setTimeout(this.#options.onAbandoned, Math.max(0, WAIT_MS - this.#aloneMs));
+    this.#timer = setTimeout(this.#options.onAbandoned, Math.max(0, TIMERS.successorWaitMs - this.#aloneMs));
   }
 
   #serve(socket: Socket): void {
@@ -59,7 +57,7 @@ export class Successors {
       onMessage(JSON.parse(line) as ToFormerWorker);
     });
     const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
-    const timer = setInterval(sendCounts, COUNT_EVERY_MS).unref();
+    const timer = setInterval(sendCounts, TIMERS.workerCountsEveryMs).unref();
     sendCounts();
     socket.on("data", read);
     socket.on("error", () => {});

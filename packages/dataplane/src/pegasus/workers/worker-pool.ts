@@ -12,6 +12,7 @@ import {
   serviceKey,
 } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { zeroCounts } from "../metrics/flow-metrics.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
@@ -46,12 +47,6 @@ interface WorkerSlot {
   restart: NodeJS.Timeout | undefined;
 }
 
-const COUNT_EVERY_MS = 1000;
-const FIRST_RESTART_MS = 100;
-const LONGEST_RESTART_MS = 5000;
-const STEADY_MS = 10_000;
-const STOP_GRACE_MS = 2000;
-
 export class WorkerPool {
   readonly #options: WorkerPoolOptions;
   readonly #slots: readonly WorkerSlot[];
@@ -77,7 +72,7 @@ export class WorkerPool {
   static async start(options: WorkerPoolOptions): Promise<WorkerPool> {
     const worker = await firstWorker(options);
     const pool = new WorkerPool(options, worker.keepsRights === undefined ? "own_user" : "parent");
-    pool.#countTimer = setInterval(() => void pool.#count(false), COUNT_EVERY_MS).unref();
+    pool.#countTimer = setInterval(() => void pool.#count(false), TIMERS.workerCountsEveryMs).unref();
     try {
       await Promise.all(
         pool.#slots.map((slot, at) => (at === 0 ? pool.#adopt(slot, worker) : pool.#startWorker(slot))),
@@ -136,7 +131,7 @@ export class WorkerPool {
     this.#stopControl();
     const stopped = this.#running().map(async (worker) => {
       worker.stop(drainMs);
-      const timer = setTimeout(() => worker.kill(), drainMs + STOP_GRACE_MS);
+      const timer = setTimeout(() => worker.kill(), drainMs + TIMERS.workerStopGraceMs);
       await worker.exited;
       clearTimeout(timer);
     });
@@ -202,13 +197,13 @@ export class WorkerPool {
     slot.worker = undefined;
     slot.totals = totalsAfterDeath(slot.totals);
     if (this.#state === "stopping") return;
-    slot.deaths = livedMs > STEADY_MS ? 1 : slot.deaths + 1;
+    slot.deaths = livedMs > TIMERS.workerSteadyMs ? 1 : slot.deaths + 1;
     this.#options.log.error({ reason, deaths: slot.deaths }, "pegasus_worker_died");
     this.#restartLater(slot);
   }
 
   #restartLater(slot: WorkerSlot): void {
-    const delayMs = Math.min(LONGEST_RESTART_MS, FIRST_RESTART_MS * 2 ** (slot.deaths - 1));
+    const delayMs = Math.min(TIMERS.workerRestartLongestMs, TIMERS.workerRestartFirstMs * 2 ** (slot.deaths - 1));
     clearTimeout(slot.restart);
     slot.restart = setTimeout(() => {
       slot.restart = undefined;

@@ -11,6 +11,7 @@ import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
 import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { forceBuffers } from "../link/link-socket.ts";
 import type { LoggedFlow, WorkerCounts } from "../metrics/worker-counts.ts";
 import type { WorkerCommand } from "./worker-command.ts";
@@ -26,8 +27,6 @@ import {
 
 export type StartMessage = Extract<ToWorker, { type: "start" }>;
 
-const START_MS = 60_000;
-const ANSWER_MS = 10_000;
 const STDERR_KEPT = 2000;
 
 interface Answer {
@@ -104,7 +103,7 @@ export class WorkerProcess {
    */
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
-    const reply = await worker.#next(START_MS);
+    const reply = await worker.#next(TIMERS.workerStartMs);
     if (reply?.type === "hello") return Object.assign(worker, { keepsRights: reply.keepsRights });
     worker.kill();
     if (reply?.type === "unable") throw new Error(reply.reason);
@@ -118,7 +117,7 @@ export class WorkerProcess {
   /** Resolves when the worker listens. @throws Error with the reason if it cannot. */
   async listen(message: StartMessage): Promise<void> {
     this.#send(message);
-    const reply = await this.#next(START_MS);
+    const reply = await this.#next(TIMERS.workerStartMs);
     this.#isListening = reply?.type === "ready";
     if (this.#isListening) return;
     this.kill();
@@ -195,8 +194,8 @@ export class WorkerProcess {
         this.#answersByRequest.delete(request);
         resolve(given);
       };
-      const error = `it did not answer within ${ANSWER_MS / 1000} s`;
-      const timer = setTimeout(() => answer({ error, isMissing: true }), ANSWER_MS);
+      const error = `it did not answer within ${TIMERS.workerAnswerMs / 1000} s`;
+      const timer = setTimeout(() => answer({ error, isMissing: true }), TIMERS.workerAnswerMs);
       this.#answersByRequest.set(request, answer);
       this.#send(message(request));
     });

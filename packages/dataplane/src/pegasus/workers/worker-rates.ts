@@ -1,7 +1,7 @@
 import { type LimitedUse, type PegasusService, parseServiceKey, type ServiceEnd, serviceKey } from "../contract.ts";
+import * as TIMERS from "../flows/timers.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
-const EVERY_MS = 100;
 /** Relative changes of a share below this are not sent. */
 const SLACK = 0.01;
 const NO_USE: WorkerUse = { bitsPerSecond: 0, waiting: 0 };
@@ -28,7 +28,7 @@ export class WorkerRates {
     for (const worker of this.#workers()) this.#sharesByWorker.delete(worker);
     for (const key of this.#bytesByKey.keys()) if (!this.#limitByKey.has(key)) this.#bytesByKey.delete(key);
     if (limited.length === 0) this.stop();
-    else this.#timer ??= setInterval(() => this.#tick(), EVERY_MS).unref();
+    else this.#timer ??= setInterval(() => this.#tick(), TIMERS.shareRatesEveryMs).unref();
   }
 
   /** Sets the limit of a service for all workers together, in bits per second, until the next plan. */

@@ -9,6 +9,7 @@ import { enterNamespace } from "../../linux/namespace.ts";
 import { RELAY_ENGINE } from "../contract.ts";
 import { openRawSockets } from "../ends/syn-packet.ts";
 import { buffers } from "../flows/buffer-pool.ts";
+import * as TIMERS from "../flows/timers.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { takeLinkSamples } from "../link/tls-link.ts";
@@ -35,7 +36,6 @@ const V8_FLAGS = [
 const TUNE_AFTER_FLOWS = 20;
 
 const HAS_INNER_NAMESPACE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc/self/ns/net").ino;
-const USE_EVERY_MS = 100;
 
 let path: DataPath | undefined;
 let wasUsed = false;
@@ -58,7 +58,7 @@ setInterval(() => {
   reportFlows();
   reportLinks();
   tuneV8();
-}, USE_EVERY_MS).unref();
+}, TIMERS.reportUseEveryMs).unref();
 // Node's types omit that it can pass a bare handle.
 lendSocketsBy(
   (handle) => process.connected && process.send?.({ type: "socket" }, handle as never, () => {}) !== undefined,

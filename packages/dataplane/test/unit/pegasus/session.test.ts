@@ -6,7 +6,8 @@ import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
 import type { PeerLink } from "../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
-import { RESUME_TIMEOUT_MS, Session } from "../../../src/pegasus/flows/session.ts";
+import { Session } from "../../../src/pegasus/flows/session.ts";
+import * as TIMERS from "../../../src/pegasus/flows/timers.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 afterEach(() => void vi.useRealTimers());
@@ -22,10 +23,10 @@ test("a session without a link ends after 10 minutes", () => {
   });
   const link = { version: 2, write: () => {}, close: () => {} } as unknown as PeerLink;
   session.join(0, link, 0);
-  vi.advanceTimersByTime(2 * RESUME_TIMEOUT_MS);
+  vi.advanceTimersByTime(2 * TIMERS.sessionResumeMs);
   expect([session.isUp, reasons]).toEqual([true, []]);
   session.lose(link);
-  vi.advanceTimersByTime(RESUME_TIMEOUT_MS - 1);
+  vi.advanceTimersByTime(TIMERS.sessionResumeMs - 1);
   expect([session.isUp, reasons]).toEqual([false, []]);
   vi.advanceTimersByTime(1);
   expect(reasons).toEqual([expect.stringContaining("no link for 10 minutes")]);
@@ -40,9 +41,9 @@ test("links that open and end again do not keep an unused session alive", () => 
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  for (let waited = 0; waited < RESUME_TIMEOUT_MS; waited += RESUME_TIMEOUT_MS / 10) {
+  for (let waited = 0; waited < TIMERS.sessionResumeMs; waited += TIMERS.sessionResumeMs / 10) {
     session.leave(0);
-    vi.advanceTimersByTime(RESUME_TIMEOUT_MS / 10);
+    vi.advanceTimersByTime(TIMERS.sessionResumeMs / 10);
   }
   expect(reasons).toHaveLength(1);
 });

@@ -4,7 +4,8 @@ import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame
 import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../../src/pegasus/flows/session.ts";
-import { IDLE_MS, KEPT_PEERS } from "../../../../src/pegasus/peers/links-by-peer.ts";
+import * as TIMERS from "../../../../src/pegasus/flows/timers.ts";
+import { KEPT_PEERS } from "../../../../src/pegasus/peers/links-by-peer.ts";
 import { simulate } from "./simulated-lines.ts";
 import { type Line, randomFrom, Time } from "./simulated-network.ts";
 
@@ -123,12 +124,12 @@ describe("over simulated lines", () => {
     const flow = open(0, 10 * MB);
     time.run(10_000, () => flow.near !== undefined);
     Object.assign(flow.near ?? {}, { isStalled: true });
-    time.run(3 * IDLE_MS);
+    time.run(3 * TIMERS.idleLinksMs);
     expect(entry.counts.map(({ peerId }) => peerId)).toEqual(["exit"]);
     flow.near?.resume();
-    time.run(2 * IDLE_MS + 5000);
+    time.run(2 * TIMERS.idleLinksMs + 5000);
     const dialsBefore = [...dials];
-    time.run(10 * IDLE_MS);
+    time.run(10 * TIMERS.idleLinksMs);
     expect([flow.near?.outcome, entry.counts, exit.links.size, dials]).toEqual(["ended", [], 0, dialsBefore]);
     const again = open(0, 1000);
     time.run(100);
@@ -156,7 +157,7 @@ describe("over simulated lines", () => {
     const { time, open, sentBytes } = simulate([line(10, 600)], { otherPeers: KEPT_PEERS });
     for (let count = 0; count < 10; count += 1) {
       open(100, 100);
-      time.run(5 * IDLE_MS);
+      time.run(5 * TIMERS.idleLinksMs);
     }
     expect(sentBytes()).toBeLessThan(0.6 * MB);
   });

@@ -1,0 +1,122 @@
+// Pegasus's timeouts, intervals and delays, read as `TIMERS.name`. Thresholds for a path's round trip stand with their algorithms.
+
+// Sessions and their channels.
+/** A session ends after this time without a link. */
+export const sessionResumeMs = 10 * 60_000;
+/** A channel acknowledges small amounts after this delay, so that an idle sender can free its copies. */
+export const ackDelayMs = 3000;
+export const delayedWriteMs = 2;
+export const measureRoundTripEveryMs = 200;
+export const returnCreditEveryMs = 2000;
+/** A flow's window counts against the memory budget for this long after its last credit. */
+export const windowBusyMs = 1000;
+/** With several lines: how soon data is acknowledged, and how often the links are checked. */
+export const lineWatchMs = 20;
+/** A line counts as silent after this time and three round trips. BBR pauses for almost as long when it measures the path. */
+export const lineSilentMs = 200;
+/** The other side learns of a second line a little later, and acknowledges slowly until then. */
+export const secondLineGraceMs = 1000;
+/** A session without a link ends this long after the peer's worker has left it. */
+export const orphanedSessionMs = 10_000;
+
+// Links.
+export const dialHandshakeMs = 4000;
+export const acceptHandshakeMs = 5000;
+/** A peer that does not reply to the preface in this time does not know this host's certificate. */
+export const prefaceReplyMs = 4000;
+/** How long a worker waits for its parent's help with a socket. The link then gets the host's usual buffers. */
+export const linkSocketWaitMs = 1000;
+export const linkKeepAliveMs = 5000;
+/** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
+export const linkUserTimeoutMs = 8000;
+export const adaptLinkEveryMs = 10;
+export const idleLinksMs = 60_000;
+export const closingLinksPollMs = 500;
+
+// Dials, and their exponential backoff.
+/** The delay between attempts that RFC 8305 recommends. */
+export const nextAddressMs = 250;
+/** The link port gets this head start, because a link through the agent is slower. */
+export const sharedPortAfterMs = 600;
+export const redialFirstMs = 200;
+export const redialLongestMs = 10_000;
+/** The longest delay while flows wait for a link. */
+export const redialUrgentMs = 1000;
+/** How soon a sleeping link is dialled when a flow waits for it. */
+export const redialWakeMs = 100;
+export const dialBetterLinkEveryMs = 20_000;
+/** A reverse dial waits this long, because the peer's own dial usually succeeds sooner. */
+export const reverseDialFirstMs = 300;
+export const reverseDialLongestMs = 30_000;
+/** A peer that returns and cannot dial waits at most this long, if the retry budget allows. */
+export const reverseRetryLongestMs = 4000;
+/** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
+export const reverseRestMs = 60 * 60_000;
+
+// Relays and NAT traversal.
+/** The peer's own addresses get this head start on relays. */
+export const relayAfterMs = 700;
+export const relayLinkWaitMs = 5000;
+export const relayListenAgainMs = 1000;
+/** A relay waits this long for the other peer, which may still be dialling it. */
+export const relayTargetWaitMs = 4000;
+export const packetLinkWaitMs = 5000;
+/** How long a hole punch waits for the relays' STUN answers. */
+export const stunGatherMs = 300;
+export const stunAnswerMs = 3000;
+export const punchAskEveryMs = 100;
+export const punchOfferFirstMs = 5000;
+export const punchOfferLongestMs = 60_000;
+export const punchRenewEveryMs = 1000;
+export const punchProvenMs = 5000;
+/** Limits a peer's requests to punch, so that it cannot make this host flood the addresses that it names. */
+export const punchStartEveryMs = 1000;
+export const udpBindRetryMs = 500;
+
+// Failover between exits.
+export const exitWatchEveryMs = 100;
+export const exitSilentMs = 700;
+/** An exit that was silent must answer for this long before it gets new flows again. */
+export const exitSteadyMs = 3000;
+/** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
+export const exitDownGraceMs = 10_000;
+/** How long a recovered exit may take to answer a PING. */
+export const exitPingMs = 1000;
+
+// Connections of clients and servers.
+/** If no link is up after this time, the client is reset. */
+export const clientLinkWaitMs = 5000;
+export const serverConnectMs = 10_000;
+/** How long the client may take to answer once the exit has connected. */
+export const clientAnswerMs = 5000;
+/**
+ * A client that gives up sends nothing, but it stops repeating its packet. The pause before a repetition is at most the age of
+ * the attempt and the first timeout, which is 3 s on older systems (RFC 6298).
+ */
+export const synRepeatMs = 3500;
+/** Younger attempts may exceed the limit on pending connections, because their answers are on the way. */
+export const synBurstMs = 2000;
+/** How long to wait until the other side has the last bytes before a reset. */
+export const lastBytesMs = 5000;
+export const lastBytesPollMs = 5;
+/** A program that is still sending needs a moment to read the last bytes. Its next write fails after the reset. */
+export const lastBytesReadMs = 100;
+export const hostAddressesCacheMs = 1000;
+export const loopMemoryMs = 10_000;
+
+// Workers.
+export const workerStartMs = 60_000;
+export const workerAnswerMs = 10_000;
+export const workerRestartFirstMs = 100;
+export const workerRestartLongestMs = 5000;
+export const workerSteadyMs = 10_000;
+export const workerStopGraceMs = 2000;
+export const workerCountsEveryMs = 1000;
+export const reportUseEveryMs = 100;
+export const shareRatesEveryMs = 100;
+/** How long a worker without a parent waits for the next data plane. */
+export const successorWaitMs = 30_000;
+export const drainPollMs = 20;
+/** A retired worker ends after this time without a flow. Peers may open flows until they know that it is retired. */
+export const retiredIdleMs = 5000;
+export const retiredPollMs = 250;
