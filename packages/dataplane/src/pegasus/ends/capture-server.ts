@@ -9,34 +9,65 @@ import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 /** The listeners to which the kernel gives captured connections. */
 
 /** Gets an accepted, paused connection. */
-export type Take = (socket: net.Socket, opening: Opening) => void;
+type Take = (socket: net.Socket, opening: Opening, port: number) => void;
 
 const BACKLOG = 4096;
+const LOOPBACK = ["127.0.0.1", "::1"] as const;
 
-/** Listens on the port of each address whose family the host has. `onFault` gets the reason why accepting has failed. */
-export async function openCaptureServers(
-  port: number,
-  addresses: readonly string[],
-  take: Take,
-  onFault: (reason: string) => void,
-): Promise<net.Server[]> {
-  const servers: net.Server[] = [];
-  for (const text of addresses) {
-    const address = parseSocketAddress(text);
-    const fd = address === undefined ? undefined : await listenUnlessMissing({ address, port });
-    if (fd === undefined) continue;
-    const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
-      // Ignore errors until a splice takes over the socket.
-      socket.on("error", () => {});
-      const opening = openingOf(socket);
-      if (opening === undefined) socket.destroy();
-      else take(socket, opening);
-    });
-    await once(server.listen({ fd, backlog: BACKLOG }), "listening");
-    // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
-    servers.push(server.on("error", (error) => onFault(`accepting failed: ${error.message}`)));
+export class CaptureServers {
+  readonly #take: Take;
+  readonly #onFault: (reason: string) => void;
+  readonly #serversByPort = new Map<number, readonly net.Server[]>();
+  #isStopped = false;
+
+  /** @param onFault gets the reason why accepting has failed. */
+  constructor(take: Take, onFault: (reason: string) => void) {
+    this.#take = take;
+    this.#onFault = onFault;
   }
-  return servers;
+
+  /** Listens on these loopback ports, and closes the others. */
+  async listenOn(ports: ReadonlySet<number>): Promise<void> {
+    if (this.#isStopped) return;
+    this.#closeAllBut(ports);
+    for (const port of ports)
+      if (!this.#serversByPort.has(port)) this.#serversByPort.set(port, await this.open(port, LOOPBACK, this.#take));
+  }
+
+  /** Closes the ports of {@link listenOn} for good. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#closeAllBut(new Set());
+  }
+
+  /** Listens on the port of each address whose family the host has. */
+  async open(port: number, addresses: readonly string[], take: Take): Promise<net.Server[]> {
+    const servers: net.Server[] = [];
+    for (const text of addresses) {
+      const address = parseSocketAddress(text);
+      const fd = address === undefined ? undefined : await listenUnlessMissing({ address, port });
+      if (fd === undefined) continue;
+      const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
+        // Ignore errors until a splice takes over the socket.
+        socket.on("error", () => {});
+        const opening = openingOf(socket);
+        if (opening === undefined) socket.destroy();
+        else take(socket, opening, port);
+      });
+      await once(server.listen({ fd, backlog: BACKLOG }), "listening");
+      // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
+      servers.push(server.on("error", (error) => this.#onFault(`accepting failed: ${error.message}`)));
+    }
+    return servers;
+  }
+
+  #closeAllBut(ports: ReadonlySet<number>): void {
+    for (const [port, servers] of this.#serversByPort) {
+      if (ports.has(port)) continue;
+      for (const server of servers) server.close();
+      this.#serversByPort.delete(port);
+    }
+  }
 }
 
 async function listenUnlessMissing(endpoint: Endpoint): Promise<number | undefined> {

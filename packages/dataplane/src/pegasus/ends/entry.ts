@@ -1,9 +1,4 @@
 import type net from "node:net";
-import { PROTOCOLS } from "@arctic/core/match";
-import type { IpAddress } from "../../addresses/cidr.ts";
-import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import { decide, type Verdict } from "../../contract/decide.ts";
-import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table.ts";
 import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
@@ -13,13 +8,13 @@ import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
-import type { PeerLinks } from "../peers/peer-links.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
-import { openCaptureServers, type Take } from "./capture-server.ts";
+import { CaptureServers } from "./capture-server.ts";
 import { ConnectFirst } from "./connect-first.ts";
-import { factsOf } from "./flow-filter.ts";
-import { FTP_PORT, mappingFtp, refusingActiveFtp } from "./ftp.ts";
+import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
+import { Failover } from "./failover.ts";
+import { FTP_PORT } from "./ftp.ts";
 import { LoopDetector } from "./loop-detector.ts";
 import type { Opening } from "./syn-packet.ts";
 
@@ -28,17 +23,12 @@ import type { Opening } from "./syn-packet.ts";
  * peer.
  */
 
-export interface EntryOptions {
-  /** The loopback port that receives the connections that match a route. */
-  readonly capturePort: number;
+export interface EntryOptions extends EntryRoutesOptions {
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
-  /** Whether it is in the inner namespace, so that the host has forwarded the clients' packets and counted a hop. */
-  readonly hasInnerNamespace: boolean;
   readonly metrics: FlowMetrics;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
-  linksOf(peerId: string): PeerLinks | undefined;
   limitOf(service: ServiceEnd): Limiter;
 }
 
@@ -51,28 +41,34 @@ interface EntryFlow {
   reset(code: ResetCode): void;
 }
 
-const LOOPBACK = ["127.0.0.1", "::1"] as const;
-
 export class Entry {
   readonly #options: EntryOptions;
-  readonly #serversByPort = new Map<number, readonly net.Server[]>();
+  readonly #servers: CaptureServers;
   readonly #flows = new Set<EntryFlow>();
-  #servicesByPort = new Map<number, PegasusService>();
-  #isStopped = false;
-  #table = new RouteTable(NO_PLAN);
-  #host = factsOf(NO_PLAN);
-  /** The timers of services whose exits are down. */
-  readonly #downTimers = new Map<string, NodeJS.Timeout>();
-
+  #routes: EntryRoutes;
+  readonly #failover: Failover;
   readonly #connectFirst: ConnectFirst;
   readonly #loops = new LoopDetector();
 
   constructor(options: EntryOptions) {
     this.#options = options;
     const { metrics } = options;
+    this.#routes = new EntryRoutes(NO_PLAN, options);
+    this.#servers = new CaptureServers(
+      (socket, opening, port) => this.#take(socket, opening, port),
+      (reason) => metrics.refuseUnmatched(reason),
+    );
+    this.#failover = new Failover({
+      linksOf: (peerId) => options.linksOf(peerId),
+      onDown: (serviceId) => {
+        this.#connectFirst.failOver(serviceId);
+        this.#resetIfRerouted(serviceId, ({ isConnected }) => !isConnected);
+      },
+      onStillDown: (serviceId) => this.#resetIfRerouted(serviceId, () => true),
+    });
     this.#connectFirst = new ConnectFirst({
       servicesFor: (packet, port) => {
-        const services = this.#servicesFor(packet, port);
+        const services = this.#routes.servicesFor(packet, port);
         return typeof services === "string" ? [] : services.filter(({ refuse }) => refuse === undefined);
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
@@ -91,7 +87,7 @@ export class Entry {
   async start(): Promise<void> {
     const { packetLog: log, capturePort } = this.#options;
     if (log === undefined) return;
-    await this.#openServers(capturePort, Object.values(connectedListener(log.group)), (socket, opening) =>
+    await this.#servers.open(capturePort, Object.values(connectedListener(log.group)), (socket, opening) =>
       this.#connectFirst.take(socket, opening),
     );
     receivePackets(log.fd, (packet) => this.#connectFirst.receive(packet));
@@ -106,111 +102,34 @@ export class Entry {
    * transparency, and the flows that no access rule allows any more.
    */
   async apply(plan: PegasusPlan): Promise<void> {
-    const before = this.#table;
-    this.#table = new RouteTable(plan);
-    this.#host = factsOf(plan);
-    const services = this.#table.legsBy("entry");
-    this.#servicesByPort = new Map(
-      services.flatMap((service) => {
-        const port = service.interface?.capturePort;
-        return port === undefined ? [] : [[port, service] as const];
-      }),
-    );
-    this.#resetStale(services, before);
-    this.#failOver(services);
-    // Without a service, a connection belongs to another process on this port.
-    const ports = services.length === 0 ? [] : [this.#options.capturePort, ...this.#servicesByPort.keys()];
-    if (!this.#isStopped) await this.#listenOn(new Set(ports));
+    const before = this.#routes;
+    this.#routes = new EntryRoutes(plan, this.#options);
+    for (const flow of [...this.#flows])
+      if (!this.#routes.stillCarries(flow.service, flow.request, before)) flow.reset("cancelled");
+    this.#failover.apply(this.#routes.services);
+    await this.#servers.listenOn(this.#routes.ports);
   }
 
   stopListening(): void {
-    this.#isStopped = true;
-    for (const server of [...this.#serversByPort.values()].flat()) server.close();
-    this.#serversByPort.clear();
+    this.#servers.stop();
   }
 
   resetAll(code: ResetCode): void {
-    for (const timer of this.#downTimers.values()) clearInterval(timer);
+    this.#failover.stop();
     for (const flow of [...this.#flows]) flow.reset(code);
   }
 
-  /** Resets the flows of exits that are down if another exit works: unconnected flows at once, the others later. */
-  #failOver(services: readonly PegasusService[]): void {
-    const down = services.filter(({ isOut }) => isOut === true);
-    const downIds = new Set(down.map(({ serviceId }) => serviceId));
-    for (const [serviceId, timer] of this.#downTimers) {
-      if (downIds.has(serviceId)) continue;
-      clearInterval(timer);
-      this.#downTimers.delete(serviceId);
-    }
-    for (const service of down) {
-      const { serviceId } = service;
-      if (this.#downTimers.has(serviceId)) continue;
-      this.#connectFirst.failOver(serviceId);
-      this.#resetIfRerouted(serviceId, ({ isConnected }) => !isConnected);
-      this.#downTimers.set(
-        serviceId,
-        setInterval(() => this.#resetUnlessRecovered(service), TIMERS.exitDownGraceMs - TIMERS.exitPingMs).unref(),
-      );
-    }
-  }
-
-  /** Pings the exit first: a recovered exit still counts as down for a few seconds, but it keeps its flows. */
-  #resetUnlessRecovered({ serviceId, peerId }: PegasusService): void {
-    const askedAt = performance.now();
-    this.#options.linksOf(peerId)?.session?.mux.ping();
-    setTimeout(() => {
-      const session = this.#options.linksOf(peerId)?.session;
-      const isBack =
-        session !== undefined && session.receivedAt > askedAt && !session.lostServiceIds.includes(serviceId);
-      if (!isBack && this.#downTimers.has(serviceId)) this.#resetIfRerouted(serviceId, () => true);
-    }, TIMERS.exitPingMs).unref();
-  }
-
+  /** Resets the flows of an exit that is down, if another exit works. */
   #resetIfRerouted(serviceId: string, isDue: (flow: EntryFlow) => boolean): void {
     for (const flow of [...this.#flows]) {
       if (flow.service.serviceId !== serviceId || flow.request.byInterface || !isDue(flow)) continue;
-      const verdict = this.#decide(flow.request, atThisSite(this.#table, flow.request.source.address));
-      if (verdict.type === "carried" && verdict.legs[0].isOut !== true) flow.reset("link_lost");
+      if (this.#routes.hasWorkingExit(flow.request)) flow.reset("link_lost");
     }
-  }
-
-  #resetStale(services: readonly PegasusService[], before: RouteTable): void {
-    const servicesById = new Map(services.map((service) => [service.serviceId, service]));
-    for (const flow of [...this.#flows]) {
-      const now = servicesById.get(flow.service.serviceId);
-      const { source, destination } = flow.request;
-      const traffic = { source: source.address, destination: destination.address, port: destination.port };
-      const isUnchanged =
-        now?.peerId === flow.service.peerId &&
-        now.refuse === undefined &&
-        (!now.byRules || this.#table.rulesFor({ ...traffic, protocol: PROTOCOLS.tcp }).length > 0) &&
-        atThisSite(before, source.address).value === atThisSite(this.#table, source.address).value &&
-        now.fullyTransparent === flow.service.fullyTransparent;
-      if (!isUnchanged) flow.reset("cancelled");
-    }
-  }
-
-  async #listenOn(ports: ReadonlySet<number>): Promise<void> {
-    for (const [port, servers] of this.#serversByPort) {
-      if (ports.has(port)) continue;
-      for (const server of servers) server.close();
-      this.#serversByPort.delete(port);
-    }
-    for (const port of ports) {
-      if (this.#serversByPort.has(port)) continue;
-      const take = (socket: net.Socket, opening: Opening) => this.#take(socket, opening, port);
-      this.#serversByPort.set(port, await this.#openServers(port, LOOPBACK, take));
-    }
-  }
-
-  #openServers(port: number, addresses: readonly string[], take: Take): Promise<net.Server[]> {
-    return openCaptureServers(port, addresses, take, (reason) => this.#options.metrics.refuseUnmatched(reason));
   }
 
   #take(socket: net.Socket, opening: Opening, port: number): void {
     const { source, destination } = opening;
-    const services = this.#servicesFor(opening, port);
+    const services = this.#routes.servicesFor(opening, port);
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
@@ -247,38 +166,11 @@ export class Entry {
     });
   }
 
-  #requestFor(service: PegasusService, { source: client, destination, header }: Opening, port: number): OpenRequest {
-    const { serviceId, fullyTransparent: transparent } = service;
-    const isMapping = this.#table.mappingLegs.has(service);
-    const source = isMapping ? { ...client, address: atOtherSites(this.#table, client.address) } : client;
-    const { capturePort, hasInnerNamespace, metrics } = this.#options;
-    const request = { serviceId, source, destination, transparent, byInterface: port !== capturePort };
-    if (header === undefined) return request;
-    if (this.#loops.isLastRound(destination, header.hopLimit, performance.now()))
-      metrics.reportLoop(service, formatEndpoint(destination));
-    return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (hasInnerNamespace ? 0 : 1)) };
-  }
-
-  /** Returns the services in the order to use them, or the reason why there is none. */
-  #servicesFor(opening: Opening, port: number): readonly PegasusService[] | string {
-    // Traffic to loopback is not captured, so a process on this host has connected to the port itself.
-    if (forbiddenKindOf(opening.destination.address) === "loopback")
-      return "a process on this host connected to the capture port itself";
-    if (port !== this.#options.capturePort) {
-      const service = this.#servicesByPort.get(port);
-      return service === undefined ? "its service was removed" : [service];
-    }
-    const verdict = this.#decide(opening, opening.source.address);
-    if (verdict.type !== "carried") return verdict.leg?.refuse === undefined ? verdict.reason : [verdict.leg];
-    const services = verdict.legs;
-    // The first exit is the best one, unless it has just lost its link.
-    const isLinked = ({ refuse, peerId }: PegasusService) =>
-      refuse === undefined && this.#options.linksOf(peerId)?.mux !== undefined;
-    return [...services.filter(isLinked), ...services.filter((service) => !isLinked(service))];
-  }
-
-  #decide({ destination: { address, port } }: Opening, source: IpAddress): Verdict {
-    return decide(this.#table, { source, destination: address, protocol: PROTOCOLS.tcp, port }, this.#host);
+  #requestFor(service: PegasusService, opening: Opening, port: number): OpenRequest {
+    const { destination, header } = opening;
+    if (header !== undefined && this.#loops.isLastRound(destination, header.hopLimit, performance.now()))
+      this.#options.metrics.reportLoop(service, formatEndpoint(destination));
+    return this.#routes.requestFor(service, opening, port);
   }
 
   /** Calls `take` once: at once if a link is up, or when one is, or after some seconds with the reason why none is. */
@@ -307,20 +199,13 @@ export class Entry {
     });
     const splice = new Splice({
       end: { type: "accepted", socket },
-      flow: request.destination.port === FTP_PORT ? this.#asFtp(open) : open,
+      flow: request.destination.port === FTP_PORT ? this.#routes.asFtp(open) : open,
       limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
     const flow: EntryFlow = { service, request, isConnected: false, reset: (code) => splice.reset(code) };
     this.#flows.add(flow);
     return splice;
-  }
-
-  /** Active FTP needs a route from the server to the client. */
-  #asFtp(flow: Flow<OpenRequest>): Flow {
-    const [client, server] = [flow.request.source.address, flow.request.destination.address];
-    const hasReturnRoute = this.#table.matcher("exit")({ source: server, destination: client }).length > 0;
-    return hasReturnRoute ? mappingFtp(flow, atThisSite(this.#table, client), client) : refusingActiveFtp(flow);
   }
 }
 
