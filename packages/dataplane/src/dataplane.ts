@@ -1,47 +1,35 @@
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
-import type { RunSettings } from "./config.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
-import { hasTraffic } from "./contract/legs.ts";
+import { hasTraffic, refusingAll } from "./contract/legs.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
-import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import { OperationQueue } from "./operation-queue.ts";
-import type { Pegasus, StartPegasus } from "./pegasus/contract.ts";
 import { hasWorkersInHostNamespace } from "./pegasus/workers/former-workers.ts";
-import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
+import { PegasusControl, type PegasusControlOptions } from "./pegasus-control.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { usesDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
 import { observeKernel } from "./reconcile/observed.ts";
-import { type HostAccess, type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
+import { type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
 import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { StoredPlan } from "./reconcile/stored-plan.ts";
 import { TwinWatch } from "./reconcile/twin-watch.ts";
 import { LossRepair } from "./repair/loss-repair.ts";
 import { noObservation } from "./report/observation.ts";
 import { Observer } from "./report/observer.ts";
-import type { PegasusReport } from "./report/service-state.ts";
-import type { DeviceTunnel } from "./tempest/device-tunnel.ts";
 import { type FoundWireguard, findWireguard } from "./tempest/find-wireguard.ts";
-import type { KeyRotation } from "./tempest/key-rotation.ts";
-import { TunnelController } from "./tempest/tunnel-controller.ts";
-import { openDeviceTunnel, openKeyRotation, openTempest } from "./tunnels.ts";
-import type { Uplinks } from "./uplinks/uplinks.ts";
+import { Tunnels } from "./tunnels.ts";
 
-export interface DataplaneOptions extends HostAccess, RunSettings {
+export interface DataplaneOptions extends PegasusControlOptions {
   readonly version: string;
-  readonly startPegasus: StartPegasus;
-  readonly packetLog?: PacketLog;
-  readonly uplinks?: Uplinks;
   /** Called when the kernel has the stored plan's rules. From then on the network may start. */
   readonly onKernelReady?: () => void;
 }
 
-const DRAIN_MS = 3_000;
+const AGENT_SILENT = "the agent of this host has been silent for too long: start arctic-agent";
 
 /** First installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
 export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
@@ -50,23 +38,16 @@ export async function startDataplane(options: DataplaneOptions): Promise<Datapla
   return dataplane;
 }
 
-/** The complete data plane of a host. It executes one operation at a time. */
+/** The complete data plane of a host. It brings its parts to the plan in the right order, one operation at a time. */
 export class Dataplane {
   readonly #options: DataplaneOptions;
-  readonly #wireguard: FoundWireguard;
-  readonly #tunnel: TunnelController;
-  readonly #devices: DeviceTunnel;
+  readonly #tunnels: Tunnels;
+  readonly pegasus: PegasusControl;
   readonly #reconciler: Reconciler;
-  /** `start` sets it before anything else. */
-  #rotation!: KeyRotation;
-  #pollTimer: NodeJS.Timeout | undefined;
-  #pegasus: Pegasus | undefined;
-  #pegasusError: string | undefined;
   readonly #limits: BandwidthAllocator;
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
   readonly observer: Observer;
-  readonly exits = initialExitStates();
   readonly lossRepair: LossRepair | undefined;
   readonly #twins = new TwinWatch();
   readonly #stored: StoredPlan;
@@ -83,24 +64,24 @@ export class Dataplane {
     const { state, inner, log } = options;
     this.#stored = new StoredPlan(state, log);
     this.#options = options;
-    this.#wireguard = found;
-    const repair = (): void => void (this.#queue.isClosed || this.#tick());
-    const wireguard = openTempest(options, found, repair);
-    this.#devices = openDeviceTunnel(options, found, repair);
-    const within = inner?.within ?? HERE;
-    this.#tunnel = new TunnelController({ wireguard, state, within, tunnelKey: () => this.#rotation.current });
+    this.pegasus = new PegasusControl(options);
+    this.#tunnels = new Tunnels(options, found, {
+      onChange: () => void (this.#queue.isClosed || this.#tick()),
+      onPollDue: () => this.#queue.add(() => this.#pollTunnel()).catch(this.#failed("tunnel_key_failed")),
+    });
+    const { tempest: tunnel, devices } = this.#tunnels;
     this.#reconciler = new Reconciler({
       ...options,
-      tunnel: this.#tunnel,
-      devices: this.#devices,
+      tunnel,
+      devices,
       missingWireguard: found.missing,
       leasedCidrs: () => this.#leases.cidrs,
-      exitReports: () => this.exits.reports,
+      exitReports: () => this.pegasus.exits.reports,
       yieldedNetworks: () => this.#twins.yielded,
       hasWorkersInHostNamespace: () => hasWorkersInHostNamespace(join(state.path, PEGASUS_FOLDER)),
     });
     const { uplinks } = options;
-    this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within, tunnel: this.#tunnel });
+    this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within: inner?.within ?? HERE, tunnel });
     this.observer = new Observer(options);
     this.#leases = new LeasedAddresses({
       state,
@@ -115,8 +96,8 @@ export class Dataplane {
     });
     this.#limits = new BandwidthAllocator({
       htbCounters: (inner ?? options).htbCounters,
-      takeTcpUse: () => this.#pegasus?.takeUse() ?? [],
-      setTcpRate: (service, bitsPerSecond) => this.#pegasus?.setRate(service, bitsPerSecond),
+      takeTcpUse: () => this.pegasus.running?.takeUse() ?? [],
+      setTcpRate: (service, bitsPerSecond) => this.pegasus.running?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
         this.#queue.add(() => this.#reconciler.setClassRate(limit, bitsPerSecond)).catch(() => {}),
       nowMs: () => performance.now(),
@@ -124,14 +105,15 @@ export class Dataplane {
   }
 
   get identity(): DataplaneIdentity {
-    if (this.#pegasus === undefined) throw new Error("the data plane has not started yet");
+    const pegasus = this.pegasus.running;
+    if (pegasus === undefined) throw new Error("the data plane has not started yet");
     const { version, pegasusPort, host } = this.#options;
     return {
       version,
-      pegasus: { port: pegasusPort, tls_fingerprint: this.#pegasus.tlsFingerprint },
-      tunnel: { public_key: this.#rotation.announced, port: host.tunnelPort },
-      tunnel_backend: this.#wireguard.backend,
-      relay_engine: this.#pegasus.relayEngine,
+      pegasus: { port: pegasusPort, tls_fingerprint: pegasus.tlsFingerprint },
+      tunnel: { public_key: this.#tunnels.rotation.announced, port: host.tunnelPort },
+      tunnel_backend: this.#tunnels.backend,
+      relay_engine: pegasus.relayEngine,
     };
   }
 
@@ -141,45 +123,30 @@ export class Dataplane {
 
   async start(): Promise<void> {
     const { runner, log } = this.#options;
-    const { backend, missing } = this.#wireguard;
-    this.#rotation = await openKeyRotation(this.#options, () => {
-      log.info({ public_key: this.#rotation.announced }, "tunnel_key_taken");
-      void this.#tick();
+    await this.#tunnels.start();
+    await this.#options.uplinks?.start({
+      tunnel: this.#tunnels.tempest,
+      onChange: () => void this.#applyAgain("uplinks"),
     });
-    if (backend === "none") log.error({ reason: missing }, "wireguard_missing");
-    await this.#options.uplinks?.start({ tunnel: this.#tunnel, onChange: () => void this.#applyAgain("uplinks") });
     await this.lossRepair?.start();
     const plan = await this.#stored.open();
     const found = addressesByService((await observeKernel(runner)).links);
     const leased = plan?.services.filter(usesDhcp).map(({ service_id }) => service_id);
     await this.#leases.open(new Map([...found].filter(([serviceId]) => leased?.includes(serviceId) !== false)));
     const startPegasus = async (): Promise<void> => {
-      log.info({ services: plan?.services.length, tunnel_backend: backend }, "kernel_ready");
+      log.info({ services: plan?.services.length, tunnel_backend: this.#tunnels.backend }, "kernel_ready");
       this.#options.onKernelReady?.();
-      this.#pegasus = await this.#startPegasus();
+      await this.pegasus.start({
+        onExits: () => void this.#applyAgain("exits"),
+        onLinks: (samples) => this.lossRepair?.noteLinks(samples),
+        onFormerWorkerEnded: () => void this.#tick(),
+      });
     };
     // Without a readable plan, the kernel keeps its safeguards until the agent sends one.
     if (plan === undefined) await startPegasus();
     else await this.#queue.add(() => this.#makeCurrent(plan, startPegasus));
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
     this.#guard.start();
-  }
-
-  #startPegasus(): Promise<Pegasus> {
-    const { state, host, log, startPegasus, pegasusPort, workers, flowLog, drainLimitMs, packetLog } = this.#options;
-    return startPegasus({
-      ...{ workers, drainLimitMs, flowLog, log, ...(packetLog === undefined ? {} : { packetLog }) },
-      stateDir: join(state.path, PEGASUS_FOLDER),
-      linkPort: pegasusPort,
-      capturePort: host.capturePort,
-      namespacePath: host.namespacePath,
-      onExits: (reports) => {
-        this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
-        void this.#applyAgain("exits");
-      },
-      onLinks: (samples) => this.lossRepair?.noteLinks(samples),
-      onFormerWorkerEnded: () => void this.#tick(),
-    });
   }
 
   get #isIdle(): boolean {
@@ -200,24 +167,20 @@ export class Dataplane {
   }
 
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
-    await this.#rotation.begin();
+    await this.#tunnels.rotation.begin();
     return this.identity;
-  }
-
-  probe(...flow: Parameters<Pegasus["probe"]>): ReturnType<Pegasus["probe"]> {
-    return this.#pegasus?.probe(...flow) ?? Promise.resolve({ type: "no_link", reason: "Pegasus is not running" });
   }
 
   gateway(twins: readonly ProbedMachines[]): GatewayReport {
     this.#twins.twins = twins;
     const exit_policy = this.#options.host.exitPolicy as GatewayReport["exit_policy"];
-    return { ...this.exits.site, exit_policy, probed: this.#twins.probed };
+    return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed };
   }
 
   async devices(privateKey: string | undefined): Promise<DeviceReport> {
-    const isNew = privateKey !== undefined && (await this.#devices.setKey(privateKey));
-    if (isNew && this.#devices.error !== undefined) await this.#tick();
-    return this.#devices.report();
+    const isNew = privateKey !== undefined && (await this.#tunnels.devices.setKey(privateKey));
+    if (isNew && this.#tunnels.devices.error !== undefined) await this.#tick();
+    return this.#tunnels.devices.report();
   }
 
   agentSeen(): void {
@@ -228,17 +191,16 @@ export class Dataplane {
   async stop(remove: boolean): Promise<void> {
     const drained = this.#queue.close();
     clearInterval(this.#timer);
-    clearTimeout(this.#pollTimer);
     this.#guard.stop();
     this.#twins.stop();
-    this.#rotation.stop();
+    this.#tunnels.stopTimers();
     this.#limits.stop();
     await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), drained]);
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
-    await (remove ? this.#pegasus?.stop(DRAIN_MS) : this.#pegasus?.leave(DRAIN_MS));
-    await this.#devices.leave();
-    if (!remove) return this.#tunnel.stop();
+    await this.pegasus.stop(remove);
+    await this.#tunnels.devices.leave();
+    if (!remove) return this.#tunnels.tempest.stop();
     await this.#reconciler.apply(EMPTY_PLAN);
     await releaseInnerNamespace(this.#options.state.path);
   }
@@ -252,7 +214,7 @@ export class Dataplane {
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
     const report = await this.#applyKernel(plan, startPegasus);
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
-    this.#pollTunnel();
+    this.#tunnels.schedulePoll();
     const observation = await this.#observationOf(report);
     const active = observation.services.filter((service) => service.state === "active").length;
     this.#options.log.info({ services: plan.services.length, peers: plan.peers.length, active }, "plan_applied");
@@ -261,11 +223,9 @@ export class Dataplane {
 
   async #applyKernel(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<KernelReport> {
     const applying = this.#reconciler.apply(this.#twins.shared.amend(plan), async ({ site, faults }) => {
-      const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
-      const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
-      Object.assign(this.exits, { site, lostServiceIds });
+      const hasChanged = this.pegasus.noteSite(site, faults);
       await startPegasus?.();
-      if (!isKnown || startPegasus !== undefined) await this.#applyPegasus(plan);
+      if (hasChanged || startPegasus !== undefined) await this.#applyPegasus(plan);
     });
     this.#lastApply = applying;
     const report = await applying;
@@ -296,7 +256,7 @@ export class Dataplane {
   }
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
-    const observation = this.observer.observe(this.#plan, kernel, await this.pegasusReport());
+    const observation = this.observer.observe(this.#plan, kernel, await this.pegasus.report());
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 
@@ -311,24 +271,7 @@ export class Dataplane {
 
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
     const allocations = await this.#reconciler.allocationsFor(plan);
-    try {
-      const amended = this.#twins.shared.amend(plan);
-      await this.#pegasus?.apply(pegasusPlanFrom(amended, allocations, this.exits, this.#options));
-      this.#pegasusError = undefined;
-    } catch (error) {
-      this.#pegasusError = `Pegasus did not accept the plan: ${messageOf(error)}`;
-      this.#options.log.error({ reason: messageOf(error) }, "pegasus_apply_failed");
-    }
-  }
-
-  async pegasusReport(): Promise<PegasusReport> {
-    if (this.#pegasusError !== undefined) return { type: "failed", reason: this.#pegasusError };
-    if (this.#pegasus === undefined) return { type: "failed", reason: "Pegasus is not running" };
-    try {
-      return { type: "running", counters: await this.#pegasus.counters() };
-    } catch (error) {
-      return { type: "failed", reason: `Pegasus does not answer: ${messageOf(error)}` };
-    }
+    await this.pegasus.apply(this.#twins.shared.amend(plan), allocations);
   }
 
   /** Repairs what other programs changed, and refuses traffic if the agent has been silent for too long. */
@@ -340,8 +283,8 @@ export class Dataplane {
       if (isSilent && !this.#isSilenced) log.warn({ silent_hours: Math.round(silentMs / 3_600_000) }, "agent_silent");
       if (isSilent !== this.#isSilenced) await this.#queue.add(() => this.#silence(isSilent));
       else await this.#queue.add(() => this.#repair());
-      await this.#rotation.beginIfOld(Date.now());
-      this.#pollTunnel();
+      await this.#tunnels.rotation.beginIfOld(Date.now());
+      this.#tunnels.schedulePoll();
     } catch (error) {
       this.#failed("reconcile_failed")(error);
     }
@@ -360,27 +303,14 @@ export class Dataplane {
   async #silence(isSilent: boolean): Promise<void> {
     const stored = this.#stored.plan;
     if (stored === undefined) return;
-    const refuse = "the agent of this host has been silent for too long: start arctic-agent";
-    const services = stored.services.map((service) => ({ ...service, refuse: service.refuse ?? refuse }));
-    const access = stored.access && { ...stored.access, devices: undefined };
-    await this.#makeCurrent(isSilent ? { ...stored, services, access } : stored);
+    await this.#makeCurrent(isSilent ? refusingAll(stored, AGENT_SILENT) : stored);
     this.#isSilenced = isSilent;
   }
 
   /** Checks which key, which endpoint and which MTU work for each peer. */
-  #pollTunnel(): void {
-    clearTimeout(this.#pollTimer);
-    const delayMs = this.#tunnel.pollDelayMs;
-    if (this.#queue.isClosed || delayMs === undefined) return;
-    this.#pollTimer = setTimeout(() => {
-      this.#queue
-        .add(async () => {
-          await this.#tunnel.poll();
-          if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
-        })
-        .catch(this.#failed("tunnel_key_failed"))
-        .finally(() => this.#pollTunnel());
-    }, delayMs);
+  async #pollTunnel(): Promise<void> {
+    await this.#tunnels.tempest.poll();
+    if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
   }
 
   /** Logs why work in the background failed. */

@@ -53,12 +53,12 @@ export async function traceHost(
     const stopping = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
     return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
   };
-  const routing = pegasusPlanFrom(plan, allocations, dataplane.exits, options);
+  const routing = pegasusPlanFrom(plan, allocations, dataplane.pegasus.exits, options);
   const trace = await traceHere(request, {
     ...{ plan, links, routes, chains, observation, hasVeth: options.host.hasInnerNamespace },
     routing,
     faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
-    probe: (peerId, flow) => dataplane.probe(peerId, flow, PROBE_LIMIT_MS),
+    probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, PROBE_LIMIT_MS),
     host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
     runner,
     deleteFlows: options.deleteFlows,
@@ -76,7 +76,7 @@ export async function inspectHost(
   const { state, runner, sysctls } = options;
   const { plan } = dataplane;
   const problems = await findingsOf(plan, options);
-  const pegasus = await dataplane.pegasusReport();
+  const pegasus = await dataplane.pegasus.report();
   const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
   loops.push(...(await packetLoopFindings(runner)));
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));

@@ -1,44 +1,81 @@
 import type { RunSettings } from "./config.ts";
 import { messageOf } from "./linux/log.ts";
+import { HERE } from "./linux/namespace.ts";
 import { DEVICE_LINK } from "./planning/names.ts";
 import type { HostAccess } from "./reconcile/reconciler.ts";
 import { DeviceTunnel } from "./tempest/device-tunnel.ts";
 import { type FoundWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
-import type { Wireguard } from "./tempest/wireguard.ts";
+import { TunnelController } from "./tempest/tunnel-controller.ts";
 
-/** Opens the host's two WireGuard interfaces: Tempest's, whose key changes, and that of devices. */
-
-type Options = HostAccess & RunSettings;
-
-/** @param onChange is called when the interface needs to be set up again */
-export function openTempest(options: Options, found: FoundWireguard, onChange: () => void): Wireguard | undefined {
-  const { runner, inner, host } = options;
-  return openWireguard(found, { name: host.tunnelInterface, runner, inner, onLost: logLoss(options, onChange) });
-}
-
-export function openDeviceTunnel(options: Options, found: FoundWireguard, onChange: () => void): DeviceTunnel {
-  const { runner, inner, state, host } = options;
-  const missing = inner === undefined ? NO_NAMESPACE : found.missing;
-  const place = { name: DEVICE_LINK, runner, inner: undefined, onLost: logLoss(options, onChange) };
-  const wireguard = missing === undefined ? openWireguard(found, place) : undefined;
-  return new DeviceTunnel({ wireguard, missing, state, port: host.devicePort ?? 0, onDue: onChange });
+export interface TunnelEvents {
+  /** An interface needs to be set up again. */
+  onChange(): void;
+  /** Polls Tempest's peers. The next poll is scheduled when this one has ended. */
+  onPollDue(): Promise<void>;
 }
 
 const NO_NAMESPACE =
   "the data plane has no network namespace of its own, so it serves no devices: give it CAP_SYS_ADMIN";
 
-export function openKeyRotation(options: Options, onRotated: () => void): Promise<KeyRotation> {
-  const { state, log, tunnelKeyOverlapMs, tunnelKeyLifetimeMs } = options;
-  return KeyRotation.open({
-    ...{ folder: state.path, overlapMs: tunnelKeyOverlapMs, lifetimeMs: tunnelKeyLifetimeMs, onRotated },
-    onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
-  });
-}
+/** The host's two WireGuard interfaces: Tempest's, whose key changes, and that of devices. */
+export class Tunnels {
+  readonly tempest: TunnelController;
+  readonly devices: DeviceTunnel;
+  /** {@link start} sets it. */
+  rotation!: KeyRotation;
+  readonly #options: HostAccess & RunSettings;
+  readonly #found: FoundWireguard;
+  readonly #events: TunnelEvents;
+  #pollTimer: NodeJS.Timeout | undefined;
+  #isStopped = false;
 
-function logLoss({ log }: Options, then: () => void): (reason: string) => void {
-  return (reason) => {
-    log.error({ reason }, "tunnel_process_lost");
-    then();
-  };
+  constructor(options: HostAccess & RunSettings, found: FoundWireguard, events: TunnelEvents) {
+    this.#options = options;
+    this.#found = found;
+    this.#events = events;
+    const { runner, inner, state, host, log } = options;
+    const onLost = (reason: string): void => {
+      log.error({ reason }, "tunnel_process_lost");
+      events.onChange();
+    };
+    this.tempest = new TunnelController({
+      wireguard: openWireguard(found, { name: host.tunnelInterface, runner, inner, onLost }),
+      ...{ state, within: inner?.within ?? HERE, tunnelKey: () => this.rotation.current },
+    });
+    const missing = inner === undefined ? NO_NAMESPACE : found.missing;
+    const place = { name: DEVICE_LINK, runner, inner: undefined, onLost };
+    const wireguard = missing === undefined ? openWireguard(found, place) : undefined;
+    this.devices = new DeviceTunnel({ wireguard, missing, state, port: host.devicePort ?? 0, onDue: events.onChange });
+  }
+
+  get backend(): FoundWireguard["backend"] {
+    return this.#found.backend;
+  }
+
+  async start(): Promise<void> {
+    const { state, log, tunnelKeyOverlapMs, tunnelKeyLifetimeMs } = this.#options;
+    this.rotation = await KeyRotation.open({
+      ...{ folder: state.path, overlapMs: tunnelKeyOverlapMs, lifetimeMs: tunnelKeyLifetimeMs },
+      onRotated: () => {
+        log.info({ public_key: this.rotation.announced }, "tunnel_key_taken");
+        this.#events.onChange();
+      },
+      onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
+    });
+    if (this.backend === "none") log.error({ reason: this.#found.missing }, "wireguard_missing");
+  }
+
+  schedulePoll(): void {
+    clearTimeout(this.#pollTimer);
+    const delayMs = this.tempest.pollDelayMs;
+    if (this.#isStopped || delayMs === undefined) return;
+    this.#pollTimer = setTimeout(() => this.#events.onPollDue().finally(() => this.schedulePoll()), delayMs);
+  }
+
+  stopTimers(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#pollTimer);
+    this.rotation.stop();
+  }
 }

@@ -70,6 +70,12 @@ export function hasTraffic({ services, access }: NetworkPlan): boolean {
   return services.length > 0 || (access?.captured.length ?? 0) > 0 || access?.devices !== undefined;
 }
 
+/** The plan with every service refused for this reason, and without devices. */
+export function refusingAll(plan: NetworkPlan, reason: string): NetworkPlan {
+  const services = plan.services.map((service) => ({ ...service, refuse: service.refuse ?? reason }));
+  return { ...plan, services, access: plan.access && { ...plan.access, devices: undefined } };
+}
+
 function networksOf({ ipv4_cidr, ipv6_cidr }: NonNullable<PlanService["interface"]>): string[] {
   return [ipv4_cidr, ipv6_cidr].flatMap((cidr) => networkOf(cidr ?? "") ?? []).map(formatCidr);
 }

@@ -1,0 +1,90 @@
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { RunSettings } from "./config.ts";
+import type { Site } from "./contract/gateway-report.ts";
+import type { NetworkPlan } from "./contract/plan.ts";
+import { messageOf } from "./linux/log.ts";
+import type { PacketLog } from "./linux/netlink/packet-log.ts";
+import type { Pegasus, PegasusOptions, StartPegasus } from "./pegasus/contract.ts";
+import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
+import type { Allocations } from "./planning/allocation.ts";
+import type { ServiceFault } from "./planning/desired.ts";
+import type { HostAccess } from "./reconcile/reconciler.ts";
+import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
+import type { PegasusReport } from "./report/service-state.ts";
+import type { Uplinks } from "./uplinks/uplinks.ts";
+
+export interface PegasusControlOptions extends HostAccess, RunSettings {
+  readonly startPegasus: StartPegasus;
+  readonly packetLog?: PacketLog;
+  readonly uplinks?: Uplinks;
+}
+
+const DRAIN_MS = 3_000;
+const NOT_RUNNING = "Pegasus is not running";
+
+/** Starts Pegasus, gives it each plan with the state of the exits, and reports its failures. */
+export class PegasusControl {
+  readonly exits = initialExitStates();
+  /** Undefined until it has started. */
+  running: Pegasus | undefined;
+  readonly #options: PegasusControlOptions;
+  #error: string | undefined;
+
+  constructor(options: PegasusControlOptions) {
+    this.#options = options;
+  }
+
+  async start(events: Pick<PegasusOptions, "onExits" | "onLinks" | "onFormerWorkerEnded">): Promise<void> {
+    const { state, host, log, startPegasus, pegasusPort, workers, flowLog, drainLimitMs, packetLog } = this.#options;
+    this.running = await startPegasus({
+      ...{ ...events, workers, drainLimitMs, flowLog, log, ...(packetLog === undefined ? {} : { packetLog }) },
+      stateDir: join(state.path, PEGASUS_FOLDER),
+      linkPort: pegasusPort,
+      capturePort: host.capturePort,
+      namespacePath: host.namespacePath,
+      onExits: (reports) => {
+        this.exits.reports = new Map(reports.map((report) => [report.peerId, report]));
+        events.onExits?.(reports);
+      },
+    });
+  }
+
+  /** Takes what the reconciler has found on this host. Returns whether Pegasus needs the plan again. */
+  noteSite(site: Site, faults: readonly ServiceFault[]): boolean {
+    const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
+    const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
+    Object.assign(this.exits, { site, lostServiceIds });
+    return !isKnown;
+  }
+
+  /** A failure shows in {@link report}. */
+  async apply(plan: NetworkPlan, allocations: Allocations): Promise<void> {
+    try {
+      await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
+      this.#error = undefined;
+    } catch (error) {
+      this.#error = `Pegasus did not accept the plan: ${messageOf(error)}`;
+      this.#options.log.error({ reason: messageOf(error) }, "pegasus_apply_failed");
+    }
+  }
+
+  async report(): Promise<PegasusReport> {
+    if (this.#error !== undefined) return { type: "failed", reason: this.#error };
+    if (this.running === undefined) return { type: "failed", reason: NOT_RUNNING };
+    try {
+      return { type: "running", counters: await this.running.counters() };
+    } catch (error) {
+      return { type: "failed", reason: `Pegasus does not answer: ${messageOf(error)}` };
+    }
+  }
+
+  probe(...flow: Parameters<Pegasus["probe"]>): ReturnType<Pegasus["probe"]> {
+    return this.running?.probe(...flow) ?? Promise.resolve({ type: "no_link", reason: NOT_RUNNING });
+  }
+
+  /** Without `remove`, the workers keep their open flows for the next data plane. */
+  async stop(remove: boolean): Promise<void> {
+    await (remove ? this.running?.stop(DRAIN_MS) : this.running?.leave(DRAIN_MS));
+  }
+}
