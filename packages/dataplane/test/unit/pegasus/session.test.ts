@@ -21,7 +21,7 @@ test("a session without a link ends after 10 minutes", () => {
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  const link = { version: 2, write: () => {}, close: () => {} } as unknown as PeerLink;
+  const link = { version: 4, write: () => {}, close: () => {} } as unknown as PeerLink;
   session.join(0, link, 0);
   vi.advanceTimersByTime(2 * TIMERS.sessionResumeMs);
   expect([session.isUp, reasons]).toEqual([true, []]);
@@ -50,7 +50,7 @@ test("links that open and end again do not keep an unused session alive", () => 
 
 test("a new link counts as an answer", () => {
   const session = new Session({ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} });
-  session.join(0, { version: 2, write: () => {}, close: () => {} } as unknown as PeerLink, 0);
+  session.join(0, { version: 4, write: () => {}, close: () => {} } as unknown as PeerLink, 0);
   expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });

@@ -185,7 +185,7 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       onClosed: () => {},
     });
     const link = {
-      version: 3,
+      version: 4,
       roundTripMs: 1,
       writeBytes: 1000,
       write: () => {},
