@@ -26,7 +26,7 @@ const NOT_RUNNING = "Pegasus is not running";
 /** Starts Pegasus, gives it each plan with the state of the exits, and reports its failures. */
 export class PegasusControl {
   readonly exits = initialExitStates();
-  /** Undefined until it has started. */
+  /** Undefined until Pegasus has started. */
   running: Pegasus | undefined;
   readonly #options: PegasusControlOptions;
   #error: string | undefined;
@@ -50,7 +50,7 @@ export class PegasusControl {
     });
   }
 
-  /** Takes what the reconciler has found on this host. Returns whether Pegasus needs the plan again. */
+  /** Takes the reconciler's view of this host. Returns whether Pegasus needs the plan again. */
   noteSite(site: Site, faults: readonly ServiceFault[]): boolean {
     const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
     const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);

@@ -30,7 +30,7 @@ export type Verdict =
       readonly type: "refused" | "ignored";
       readonly reason: string;
       readonly leg?: Leg | undefined;
-      /** True if a rule allows it between a device and that device's own site. */
+      /** True if a rule allows the flow between a device and that device's own site. */
       readonly isAllowed?: true;
     };
 
@@ -77,7 +77,7 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
   const { source, destination } = flow;
   if (!isDevice(table, source) && !isDevice(table, destination)) return undefined;
   const seen = { ...flow, source: atOtherSites(table, source), destination: atOtherSites(table, destination) };
-  // A mapped network is asked for by its mapped addresses, although the device uses the real ones.
+  // Rules match the mapped addresses. The host's own networks match the real ones.
   const real = { ...flow, destination: atThisSite(table, destination) };
   const isOwn = (address: IpAddress) => table.networks.some((network) => isInCidr(network.real, address));
   const isHere = isOwn(real.destination) || host.isHostAddress(destination);

@@ -44,7 +44,7 @@ export const inspectRequestSchema = z.strictObject({
   with_texts: z.boolean(),
 });
 
-/** What a finding means for traffic. An error stops a part of it, a warning slows it down, and `info` has no effect yet. */
+/** A finding's effect on traffic. An error stops a part of it (`tunnel`: all but TCP), a warning slows it, and `info` does neither. */
 export type Impact =
   | { readonly severity: "error"; readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit" }
   | { readonly severity: "warning" | "info"; readonly part?: undefined };
@@ -76,7 +76,7 @@ export const FAULT_CODES = [
 /** An agent passes on a code that only a newer data plane knows. */
 export const hostFaultSchema = z.object({
   code: z.string(),
-  /** What was found, and the command that corrects it. */
+  /** The finding, and the command that corrects it. */
   detail: z.string(),
   /** The other end, if the fault concerns one peer. */
   peer_id: z.string().optional(),

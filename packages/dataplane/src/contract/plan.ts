@@ -80,7 +80,7 @@ const planDevices = z.strictObject({
   peers: z.array(
     z.strictObject({ public_key: tunnelKey, cidrs: z.array(z.cidrv4()), expires_at: z.iso.datetime().optional() }),
   ),
-  /** Contains most of their addresses, and no network. */
+  /** The range contains most of the devices' addresses, and overlaps no network. */
   range: z.cidrv4().optional(),
   /** The host's networks whose servers see the host's address instead of a device's. */
   masqueraded: z.array(cidr),
@@ -173,7 +173,7 @@ export const deviceRequestSchema = z.strictObject({ private_key: tunnelKey.optio
 
 export const deviceReportSchema = z.object({
   port,
-  /** Present if this host cannot serve devices: what to do, for a person. */
+  /** Present if this host cannot serve devices. It tells a person the remedy. */
   missing: z.string().optional(),
   peers: z.array(
     z.object({

@@ -22,9 +22,9 @@ export interface DataplaneClient {
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
   /** The loss on the way to each peer, and the cost of its repair. A data plane of 0.3 refuses it. */
   repairs(): Promise<PathRepair[]>;
-  /** What is wrong on this host, by code. A data plane of 0.3 refuses it. */
+  /** This host's faults, each with its code. A data plane of 0.3 refuses this request. */
   faults(): Promise<HostFault[]>;
-  /** The state of this host's devices. The request may bring the host's key for them. A data plane of 0.3 refuses it. */
+  /** The state of this host's devices. The request may bring the host's key for them. A data plane of 0.3 refuses this request. */
   devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;

@@ -112,7 +112,7 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
     return network === undefined || own === undefined ? [] : [way(network, everything(network.family), [own.link])];
   });
   const ways = [...byRoutes, ...byInterface].filter((probes) => probes.length > 0);
-  // One device stands for all.
+  // The probe uses one device's address as a sample of all.
   const isOfDevice = (probes: Probe[]) =>
     probes.every(({ inLink, outLink }) => [inLink, outLink].includes(DEVICE_LINK));
   const first = ways.find(isOfDevice);
@@ -210,7 +210,7 @@ function portFindings(
   }));
 }
 
-/** It stops no service. */
+/** A closed port for devices stops no service. */
 function devicePortFindings(input: ConflictInput): Finding[] {
   const { devicePort: port } = input;
   const found =

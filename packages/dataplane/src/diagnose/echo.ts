@@ -9,7 +9,7 @@ import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 
 /**
  * Pings a server in a client's name. Connection tracking tells whether the answer came back to this host, whose table then drops
- * it. A ping from the host's own address would be answered also by a server that has no route to the client.
+ * it. A ping from the host's own address would not show whether the server has a route to the client.
  */
 
 const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;

@@ -32,7 +32,7 @@ export interface Captures {
   readonly hostRoutes: readonly RivalRoute[];
   /** Endpoints of the cluster that a captured destination contains. They keep their ordinary routes. */
   readonly exempt: readonly ExemptEndpoint[];
-  /** The ports from which this host's agent and data plane send to peers. In the other protocol, any program may get such a port. */
+  /** The ports from which this host's agent and data plane send to peers. Another program may use the same number in the other protocol. */
   readonly ownPorts: readonly OwnPort[];
 }
 

@@ -107,7 +107,7 @@ export function deviceParts(
       ],
     },
     {
-      // It sees every packet, so an open flow ends with its rule. It returns if no rule allows the packet.
+      // This chain sees every packet, so deleting a rule ends its open flows. The chain returns if no rule allows the packet.
       name: "device_rules",
       rules: [
         "ct state related accept",

@@ -16,7 +16,7 @@ export const HOST_MARK = {
   hairpin: 0x00e00000,
   /** Leaves the packet to the host's own routes. */
   ordinary: 0x00f00000,
-  /** Lets the packet find the routes of devices. It shows that the chains are there which will apply the rules to it. */
+  /** Lets the packet find the routes of devices. The mark proves that the chains which enforce the rules exist. */
   device: 0x00c00000,
 } as const;
 

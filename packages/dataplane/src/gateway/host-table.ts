@@ -336,7 +336,7 @@ const VETH_CHAINS: readonly Chain[] = [
 
 const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
 
-/** Drops the answers to a trace's ping, which would follow the default route towards the client. A late one has no connection. */
+/** Drops the answers to a trace's ping, which would follow the default route towards the client. A late answer has no conntrack entry. */
 const TRACE_CHAINS: readonly Chain[] = [
   { name: "trace_sent", rules: [hook("filter", "output", -190), `${IS_TRACE} ct label set ${LABEL.traced}`] },
   {

@@ -256,7 +256,7 @@ function deleteRoute(route: ObservedRoute): string {
   ].join(" ");
 }
 
-/** Equal for rules with the same line, and much cheaper. */
+/** The key is equal for rules with the same line, and much cheaper to compute than the line. */
 function ruleKey(rule: ObservedRule): string {
   const { family, priority, action, source, destination, inLink, outLink, sport, dport, protocol, mark, mask } = rule;
   const marked = mark === undefined || mask === undefined ? "" : `${mark}/${mask}`;

@@ -58,7 +58,7 @@ export class NamespaceWriter {
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
   #isChangedSinceApply = false;
-  /** The last comparison. It stands until either side changes. */
+  /** The last comparison. It is valid until the desired or the observed state changes. */
   #compared:
     | { readonly desired: DesiredObjects; readonly observed: ObservedKernel; readonly changes: Changes }
     | undefined;

@@ -91,7 +91,7 @@ export class LossRepair {
     else if (this.#timer === undefined) this.#tick();
   }
 
-  /** Takes what the workers' links have sent lately. A peer with a link is not absent. */
+  /** Takes the latest samples of the workers' links. A peer with a link is not absent. */
   noteLinks(samples: readonly LinkSample[]): void {
     const now = performance.now();
     for (const sample of samples) {

@@ -17,7 +17,7 @@ export function faultsFrom(observed: Observed): HostFault[] {
       ...whole("no_tunnel", kernel.tunnelError === undefined ? paths.tunnel(peer_id) : []),
     ].map((fault) => ({ ...fault, peer_id }));
   });
-  // A service has a state of its own, which names these.
+  // Only the legs of rules need these faults: a service's own state names them already.
   const peerByLeg = new Map(live.flatMap(({ byRules, serviceId, peerId }) => (byRules ? [[serviceId, peerId]] : [])));
   const ofLegs = kernel.desired.faults.flatMap(({ serviceId, part, reason: detail }): HostFault[] => {
     const peer_id = peerByLeg.get(serviceId);

@@ -12,7 +12,7 @@ import type { Observed, PegasusReport } from "./service-state.ts";
 /** Reading the host's resources runs several programs. */
 const HEALTH_EVERY_MS = 30_000;
 
-/** Turns the reports of the kernel and of Pegasus into what the agent reads: the states of services, and the faults behind them. */
+/** Turns the reports of the kernel and of Pegasus into the agent's view: the states of services, and the faults behind them. */
 export class Observer {
   readonly #options: ConflictMonitorOptions & HostAccess;
   readonly #conflicts: ConflictMonitor;

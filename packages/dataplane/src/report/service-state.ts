@@ -123,7 +123,7 @@ export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
   return {
     ...{ pending, isLinked, tunnelStatus },
     host: [...tableFaults(kernel), ...pending("host"), ...sysctlFaults(kernel)],
-    /** An entry needs an open link. An exit knows only of those that it dials itself. */
+    /** An entry needs an open link. An exit knows only the links that it dials itself. */
     link(peerId: string, isEntry: boolean): string[] {
       if (pegasus.type === "failed") return [pegasus.reason];
       const link = links.get(peerId);

@@ -12,7 +12,7 @@ const MAX_DELAY_MS = 2 ** 31 - 1;
 export interface DeviceTunnelOptions {
   /** Undefined if this host cannot serve devices. */
   readonly wireguard: Wireguard | undefined;
-  /** Why not. */
+  /** The reason why this host cannot serve devices. */
   readonly missing: string | undefined;
   readonly state: StateDir;
   readonly port: number;
@@ -27,7 +27,7 @@ export interface DeviceTunnelOptions {
 export class DeviceTunnel {
   readonly #options: DeviceTunnelOptions;
   #key: string | undefined;
-  /** Undefined at the start, when a predecessor may have left one. */
+  /** Undefined at the start, when a former data plane may have left an interface. */
   #state: "up" | "down" | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Why the devices of the plan cannot connect. */
@@ -37,7 +37,7 @@ export class DeviceTunnel {
     this.#options = options;
   }
 
-  /** Stores the private key, base64url. Returns true if it is another one. */
+  /** Stores the private key, base64url. Returns true if the key has changed. */
   async setKey(key: string): Promise<boolean> {
     await this.#options.state.save(DEVICE_KEY_FILE, JSON.stringify(key));
     const isNew = key !== this.#key;
@@ -81,7 +81,7 @@ export class DeviceTunnel {
     return { port, missing, peers };
   }
 
-  /** Without a data plane nothing could lock a device out, so the interface ends with it. */
+  /** Removes the interface, because only a running data plane can lock a device out. */
   leave(): Promise<void> {
     clearTimeout(this.#timer);
     return this.#remove().catch(() => {});

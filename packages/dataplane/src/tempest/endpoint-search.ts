@@ -25,7 +25,7 @@ interface Search {
   /** When the search began. After some time it pauses. */
   begunAt: number;
   isSettled: boolean;
-  /** Whether it may try all endpoints, although many peers do not answer. */
+  /** Whether this search may try all endpoints, although many peers do not answer. */
   hasTurn: boolean;
   activity: Activity | undefined;
 }
@@ -52,7 +52,7 @@ const UNANSWERED_BYTES = 1_000;
 
 export class EndpointSearch {
   readonly #searchByPeer = new Map<string, Search>();
-  /** The peers that wait for their turn, the longest first. */
+  /** The peers that wait for their turn, in the order in which they began to wait. */
   readonly #absent = new Set<string>();
 
   /** Follows a change of the plan. Searches that have paused begin again. */
@@ -155,7 +155,7 @@ function evaluate(
   const endpoint = chosen && endpointText(chosen);
   if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : DIRECT_MS)) return "stay";
   Object.assign(search, { chosenAt: now, activity: undefined });
-  // If WireGuard has left the chosen endpoint for another one, that one is silent now.
+  // If WireGuard has left the chosen endpoint for another, the other endpoint is the silent one.
   return wasSettled && status?.endpoint !== endpoint ? "again" : "next";
 }
 

@@ -48,7 +48,7 @@ export class TunnelController {
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
   #ownKey: OwnKey | undefined;
-  /** The peers that WireGuard was last told are absent. */
+  /** The peers that are absent in WireGuard's present configuration. */
   #absent: ReadonlySet<string> = NONE;
 
   constructor(options: TunnelControllerOptions) {
@@ -75,7 +75,7 @@ export class TunnelController {
     return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
   }
 
-  /** Where WireGuard sent to by UDP when it was last asked, by peer id, without absent peers. The same object as long as nothing changes. */
+  /** WireGuard's UDP endpoints at the last poll, by peer id, without absent peers. The object stays the same until one changes. */
   get endpoints(): ReadonlyMap<string, WireguardEndpoint> {
     return this.#directEndpoints;
   }

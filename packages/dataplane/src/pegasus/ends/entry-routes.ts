@@ -14,7 +14,7 @@ import type { Opening } from "./syn-packet.ts";
 export interface EntryRoutesOptions {
   /** The loopback port that receives the connections that match a route. */
   readonly capturePort: number;
-  /** Whether it is in the inner namespace, so that the host has forwarded the clients' packets and counted a hop. */
+  /** Whether the entry is in the inner namespace, so that the host has forwarded the clients' packets and counted a hop. */
   readonly hasInnerNamespace: boolean;
   linksOf(peerId: string): PeerLinks | undefined;
 }

@@ -6,13 +6,13 @@ import * as TIMERS from "./timers.ts";
 
 /** An open link to a worker of another host. */
 export interface PeerLink extends ByteSink {
-  /** Of the certificate that the other side proved. */
+  /** The fingerprint of the certificate that the other side proved. */
   readonly fingerprint: string;
   /** The addresses of both ends. Undefined if the link runs over a relay. */
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   readonly isRelayed: boolean;
-  /** The segments that it has sent, and how many of them again. */
+  /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
   /** Of the link protocol. */
   readonly version: 2 | 3 | 4;

@@ -54,7 +54,7 @@ export const reverseRetryLongestMs = 4000;
 export const reverseRestMs = 60 * 60_000;
 
 // Relays and NAT traversal.
-/** The peer's own addresses get this head start on relays. */
+/** The peer's own addresses get this head start before a dial over a relay. */
 export const relayAfterMs = 700;
 export const relayLinkWaitMs = 5000;
 export const relayListenAgainMs = 1000;

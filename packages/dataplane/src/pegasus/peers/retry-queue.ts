@@ -1,14 +1,14 @@
 import type { Clock } from "../flows/clock.ts";
 
 /**
- * A retry budget for the dials that no flow waits for. It bounds what absent peers cost, however many they are. The peer with the
+ * A retry budget for the dials that no flow waits for. It bounds the cost of absent peers, whatever their number. The peer with the
  * fewest failures goes first, so a short outage of one peer does not wait behind a long outage of hundreds.
  */
 
 export const RETRIES_PER_SECOND = 5;
-/** So many retries may start at once after a quiet time. */
+/** This many retries may start at once after a quiet time. */
 export const RETRY_BURST = 32;
-/** From this count on, peers take turns. */
+/** Peers with at least this many failures take turns. */
 const MANY_FAILURES = 8;
 const INTERVAL_MS = 1000 / RETRIES_PER_SECOND;
 
