@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import type { Ran } from "../../../packages/cli/test/support/arctic.ts";
 import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
 import { baseEnvironment, programArguments } from "../../support/programs.ts";
-import type { Program } from "./history.ts";
-import { cidrOf, connectedLans, type Gateway, type Host, type Setup, uplinkOf } from "./layout.ts";
+import type { Program } from "./model/history.ts";
+import { cidrOf, connectedLans, type Gateway, type Host, type Setup, uplinkOf } from "./model/layout.ts";
 import type { Answer, Question } from "./questions.ts";
 import { AGENT_PORT, callsTo, type Sites } from "./sites.ts";
 

@@ -6,8 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
-import { commandsBetween } from "./commands.ts";
-import { type History, type Step, setupText, stepText } from "./history.ts";
 import {
   differenceOf,
   type Expected,
@@ -19,11 +17,13 @@ import {
   type Situation,
   wrongAnswerOf,
 } from "./judge.ts";
-import { type Host, PORT, type Setup } from "./layout.ts";
+import { commandsBetween } from "./model/commands.ts";
+import { type History, type Step, setupText, stepText } from "./model/history.ts";
+import { type Host, PORT, type Setup } from "./model/layout.ts";
+import { EMPTY, type State } from "./model/state.ts";
 import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
 import { joinByRouters } from "./routers.ts";
 import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
-import { EMPTY, type State } from "./state.ts";
 import { clearPackets, type Packet, watchWire } from "./wire.ts";
 
 export interface Options {

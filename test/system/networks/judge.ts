@@ -14,9 +14,7 @@ import {
   type Setup,
   type Site,
   siteOf,
-} from "./layout.ts";
-import { type Outcome, type Outcomes, type Probe, prefixOf } from "./probes.ts";
-import type { Answer, Question } from "./questions.ts";
+} from "./model/layout.ts";
 import {
   activeGateway,
   gatewaysOf,
@@ -26,7 +24,9 @@ import {
   permissionsOf,
   SERVICES,
   type State,
-} from "./state.ts";
+} from "./model/state.ts";
+import { type Outcome, type Outcomes, type Probe, prefixOf } from "./probes.ts";
+import type { Answer, Question } from "./questions.ts";
 
 export interface Situation {
   readonly setup: Setup;

@@ -1,5 +1,5 @@
 /** The probes of a state: new flows, and flows that run through a whole history. probes.py sends them. */
-import { FIXED_PORTS, type History } from "./history.ts";
+import { FIXED_PORTS, type History } from "./model/history.ts";
 import {
   addressIn,
   connectedLans,
@@ -17,8 +17,8 @@ import {
   type Setup,
   siteOf,
   WEB,
-} from "./layout.ts";
-import { activeGateway, gatewaysOf, networkNamed, type State } from "./state.ts";
+} from "./model/layout.ts";
+import { activeGateway, gatewaysOf, networkNamed, type State } from "./model/state.ts";
 
 export interface Probe {
   /** A running flow keeps its name when its destination gets another address. */

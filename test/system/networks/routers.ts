@@ -18,8 +18,7 @@ import {
   type Setup,
   siteOf,
   UPLINK_NUMBER,
-} from "./layout.ts";
-import { ip, type Sites, shell, withLength } from "./sites.ts";
+} from "./model/layout.ts";
 import {
   activeGateway,
   cidrAt,
@@ -32,7 +31,8 @@ import {
   SERVICES,
   type State,
   visiblePrefix,
-} from "./state.ts";
+} from "./model/state.ts";
+import { ip, type Sites, shell, withLength } from "./sites.ts";
 
 const FAMILIES = [4, 6] as const;
 const PUBLIC = { 4: "!= 10.0.0.0/8", 6: "2000::/3" } as const;

@@ -1,7 +1,7 @@
 /** Plays the histories of many seeds. Those with the same set-up share a cluster. */
 import { withCleanup } from "../../support/cleanup.ts";
 import { makeWorlds, type Options, type Worlds } from "./compare.ts";
-import { historyOf, setupNumberOf } from "./history.ts";
+import { historyOf, setupNumberOf } from "./model/history.ts";
 
 export interface Result {
   readonly seed: number;

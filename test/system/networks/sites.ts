@@ -24,8 +24,8 @@ import {
   siteOf,
   uplinkOf,
   WEB,
-} from "./layout.ts";
-import { activeGateway, EMPTY, type Failure, type State } from "./state.ts";
+} from "./model/layout.ts";
+import { activeGateway, EMPTY, type Failure, type State } from "./model/state.ts";
 
 export type Sites = World<Place>;
 

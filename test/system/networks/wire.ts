@@ -1,7 +1,15 @@
 /** Notes the packets that gateways send to their uplinks, and finds those that must not travel in the clear. */
-import { addressIn, familyOf, type Gateway, HOST, type Setup, siteOf, WEB } from "./layout.ts";
+import { addressIn, familyOf, type Gateway, HOST, type Setup, siteOf, WEB } from "./model/layout.ts";
+import {
+  hasAddress,
+  internetClients,
+  isGateway,
+  type Network,
+  SERVICES,
+  type State,
+  visiblePrefix,
+} from "./model/state.ts";
 import { type Sites, shell } from "./sites.ts";
-import { hasAddress, internetClients, isGateway, type Network, SERVICES, type State, visiblePrefix } from "./state.ts";
 
 export interface Packet {
   readonly gateway: Gateway;

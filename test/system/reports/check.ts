@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { withCleanup } from "../../support/cleanup.ts";
 import { formCluster } from "../networks/cluster.ts";
-import { type Gateway, type Setup, uplinkOf } from "../networks/layout.ts";
+import { type Gateway, type Setup, uplinkOf } from "../networks/model/layout.ts";
 import { AGENT_PORT, placesOf, shell, wireUp } from "../networks/sites.ts";
 import type { SeededFault, Tools } from "./faults.ts";
 

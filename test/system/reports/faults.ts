@@ -1,6 +1,6 @@
 /** Faults to seed into a healthy cluster, one at a time. The sites a, b and c each have a network, and a rule leads to b. */
 import type { Cluster } from "../networks/cluster.ts";
-import type { Place } from "../networks/layout.ts";
+import type { Place } from "../networks/model/layout.ts";
 
 export interface Tools extends Cluster {
   shell(place: Place, script: string): Promise<string>;

@@ -4,7 +4,7 @@
  *     pc-a, guest-a ── a ──┬── b, b2 ── pc-b ── inner      guest-b is in a second LAN of b and b2, with public addresses
  *              pc-c ── c ──┴── wire                        the wire is the internet, and has a web server
  */
-import { CONFIGURATIONS, type Configuration } from "../gateway/configurations.ts";
+import { CONFIGURATIONS, type Configuration } from "../../gateway/configurations.ts";
 
 export const GATEWAYS = ["a", "b", "b2", "c"] as const;
 export type Gateway = (typeof GATEWAYS)[number];
