@@ -61,9 +61,11 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const rules = table.rulesFor(seen);
   // As in a routing table, a connected network wins unless the route is more specific.
   const own = host.connected.longestAround(single(destination));
+  // A device's traffic within this site fits a route to the internet, too.
+  const mayLeave = rules.length > 0 && !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
   const [first, ...others] = table.matcher("entry")(
     flow,
-    ({ byRules, destinationLength = 0 }) => (!byRules || rules.length > 0) && (own?.prefix ?? -1) < destinationLength,
+    ({ byRules, destinationLength = 0 }) => (!byRules || mayLeave) && (own?.prefix ?? -1) < destinationLength,
   );
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
@@ -75,20 +77,20 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
 /** The verdict for a flow between a device and its own site. `undefined` for any other flow. */
 function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | undefined {
   const { source, destination } = flow;
-  if (!isDevice(table, source) && !isDevice(table, destination)) return undefined;
+  if (!hasDevice(table, flow)) return undefined;
   const seen = { ...flow, source: atOtherSites(table, source), destination: atOtherSites(table, destination) };
   // Rules match the mapped addresses. The host's own networks match the real ones.
   const real = { ...flow, destination: atThisSite(table, destination) };
-  const isOwn = (address: IpAddress) => table.networks.some((network) => isInCidr(network.real, address));
-  const isHere = isOwn(real.destination) || host.isHostAddress(destination);
+  const isHere = isOwn(table, real.destination) || host.isHostAddress(destination);
   if (!isHere && isCaptured(table, flow)) return undefined;
-  if (!isOwn(source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
+  if (!isOwn(table, source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
   const { sources } = host.policy;
+  const hasInternet = table.access?.devices?.has_internet === true;
   const reason =
     (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)) ? notAmongSources(source) : undefined) ??
-    checkDestination(table, real, real, false, host) ??
+    checkDestination(table, real, real, hasInternet && !isOwn(table, real.destination), host) ??
     checkNetwork(table, real.destination, host) ??
-    (isHere || table.access?.devices?.has_internet ? undefined : `this host is no gateway for ${text(destination)}`);
+    (isHere || hasInternet ? undefined : `this host is no gateway for ${text(destination)}`);
   return reason === undefined
     ? { type: "ignored", reason: "a rule allows it within this site", isAllowed: true }
     : refused(reason);
@@ -97,10 +99,17 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
 export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
   devices.some((one) => isInCidr(one, address));
 
+const hasDevice = (table: RouteTable, { source, destination }: Flow): boolean =>
+  isDevice(table, source) || isDevice(table, destination);
+
+/** Whether a real address is in a network of this host, or is a device's. */
+const isOwn = ({ networks }: RouteTable, address: IpAddress): boolean =>
+  networks.some(({ real }) => isInCidr(real, address));
+
 /** Whether a server that a device reaches within its site, or by that site's own uplink, sees the host's address. */
-export function isMasqueradedForDevices({ networks, access }: RouteTable, server: IpAddress): boolean {
-  const isNamed = access?.devices?.masqueraded.some((cidr) => isIn(cidr, server)) === true;
-  return isNamed || !networks.some(({ real }) => isInCidr(real, server));
+export function isMasqueradedForDevices(table: RouteTable, server: IpAddress): boolean {
+  const isNamed = table.access?.devices?.masqueraded.some((cidr) => isIn(cidr, server)) === true;
+  return isNamed || !isOwn(table, server);
 }
 
 const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): boolean =>
@@ -125,8 +134,7 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
   const { unmapped = [] } = table.access ?? {};
   if (isCaptured(table, flow))
     return refused(faultAt(flow.source, host) ?? denialOf({ ...flow, source: atOtherSites(table, flow.source) }));
-  const isFromNetwork = table.networks.some(({ real }) => isInCidr(real, flow.source));
-  if (isFromNetwork && unmapped.some((cidr) => isIn(cidr, flow.destination)))
+  if (isOwn(table, flow.source) && unmapped.some((cidr) => isIn(cidr, flow.destination)))
     return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
   const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
   if (near === undefined)
@@ -176,10 +184,10 @@ function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): 
   const kind = forbiddenKindOf(source) ?? (host.isHostAddress(source) ? "this host itself" : undefined);
   if (kind !== undefined) return `the source ${text(source)} is ${kind}`;
   if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source))) return notAmongSources(source);
-  const isOwn = table.networks.some(({ real }) => isInCidr(real, source));
-  if (sources.length === 0 && leg.fullyTransparent && (isOwn || host.isNeighbour(source)))
+  const isOfSite = isOwn(table, source);
+  if (sources.length === 0 && leg.fullyTransparent && (isOfSite || host.isNeighbour(source)))
     return `${text(source)} lies in a network of this host, and exit_sources does not name it`;
-  if (isOwn && table.matcher("entry")(flow, ({ byRules }) => byRules).length > 0)
+  if (isOfSite && table.matcher("entry")(flow, ({ byRules }) => byRules).length > 0)
     return `${text(source)} lies in a network of this host, whose rules do not apply to traffic from other sites`;
   return undefined;
 }
@@ -216,8 +224,8 @@ function checkDestination(
 const PROTOCOL_BY_NAME: Readonly<Record<string, number>> = { ...PROTOCOLS, "ipv6-icmp": PROTOCOLS.icmp };
 
 /** A rule leads into a network of this host, or else to the internet. */
-function checkNetwork({ networks }: RouteTable, server: IpAddress, host: HostFacts): string | undefined {
-  if (networks.some(({ real }) => isInCidr(real, server))) return faultAt(server, host);
+function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): string | undefined {
+  if (isOwn(table, server)) return faultAt(server, host);
   const lan = host.lans.longestAround(single(server));
   return lan && `${text(server)} is in the exit's LAN ${formatCidr(lan)}, not on the internet: name it as a network`;
 }

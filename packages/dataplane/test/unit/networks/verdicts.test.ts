@@ -6,7 +6,7 @@ import { forFormerWorker, legsOf } from "../../../src/contract/legs.ts";
 import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
 import type { HostInfo } from "../../../src/planning/host-info.ts";
 import { link, PEER_B, route } from "../support/example.ts";
-import { gatewayPlan, IN, ip, LINKS, leg, stateOf } from "./example.ts";
+import { gatewayPlan, IN, ip, LINKS, leg, OUT, stateOf } from "./example.ts";
 
 const LAN = { cidr: "10.1.0.0/24" };
 const MAPPED = { ...LAN, as: "10.201.0.0/24" };
@@ -78,6 +78,29 @@ test("the internet has the exit's port forwards and its uplink's neighbours, but
     expect(ask(plan, `exit 10.2.0.9 ${to}`, host)).toMatch(/^proxy/);
   for (const to of ["198.51.100.1", "198.51.100.9", "192.0.2.9"])
     expect(ask(plan, `exit 10.2.0.9 ${to}`, host)).toMatch(/^refused/);
+});
+
+describe("a device whose rule names its own site and the internet", () => {
+  const DEVICE = "10.213.0.1/32";
+  const planWith = (has_internet: boolean): NetworkPlan => ({
+    ...gatewayPlan(MAPPED, {
+      address_sets: [[DEVICE], [MAPPED.as, "192.0.0.0/3"]],
+      matches: [{ sources: 0, destinations: 1 }],
+      networks: [MAPPED, { cidr: DEVICE }],
+      devices: { peers: [{ public_key: "A".repeat(43), cidrs: [DEVICE] }], masqueraded: [], has_internet },
+    }),
+    services: has_internet ? [] : [leg(OUT, "entry", DEVICE, "0.0.0.0/0")],
+  });
+
+  test("stays at its site, although another site's route to the internet fits", () => {
+    expect(ask(planWith(false), "entry 10.213.0.1 10.201.0.7")).toMatch(/a rule allows it within this site/);
+    expect(ask(planWith(false), "entry 10.213.0.1 200.1.1.1")).toMatch(/^proxy/);
+  });
+
+  test("reaches the port forwards of its gateway, if that offers the internet", () => {
+    expect(ask(planWith(true), "entry 10.213.0.1 203.0.113.2")).toMatch(/a rule allows it within this site/);
+    expect(ask(planWith(true), "entry 10.213.0.1 10.1.0.1")).toMatch(/is this host itself/);
+  });
 });
 
 test("a service does not get the rights of the hub's network", () => {
