@@ -12,7 +12,7 @@ import {
   PLAN_FILE,
   SYSCTLS_FILE,
 } from "./reconcile/state-files.ts";
-import { DEVICE_KEY_FILE } from "./tempest/device-tunnel.ts";
+import { DEVICE_ENDPOINTS_FILE, DEVICE_KEY_FILE } from "./tempest/device-tunnel.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
 import { removeTable } from "./uplinks/quick-table.ts";
@@ -42,6 +42,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     EXIT_NETWORKS_FILE,
     LEASES_FILE,
     DEVICE_KEY_FILE,
+    DEVICE_ENDPOINTS_FILE,
     "dhcp-event",
     "peer-keys.json",
   ];

@@ -5,9 +5,14 @@ import type { StateDir } from "../linux/state-dir.ts";
 import type { Wireguard } from "./wireguard.ts";
 
 export const DEVICE_KEY_FILE = "device-key.json";
+export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
 
+/** How often the devices' endpoints are saved, for a successor of a killed process. */
+const SAVE_EVERY_MS = 5_000;
 /** The longest delay that a timer takes. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
+
+const endpointSchema = z.string().regex(/^[\w.:%[\]-]+$/);
 
 export interface DeviceTunnelOptions {
   /** Undefined if this host cannot serve devices. */
@@ -30,6 +35,8 @@ export class DeviceTunnel {
   /** Undefined at the start, when a former data plane may have left an interface. */
   #state: "up" | "down" | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #saver: NodeJS.Timeout | undefined;
+  #saving: Promise<void> = Promise.resolve();
   /** Why the devices of the plan cannot connect. */
   error: string | undefined;
 
@@ -60,11 +67,16 @@ export class DeviceTunnel {
       this.#key ??= await state.recall(DEVICE_KEY_FILE, z.string());
       if (this.#key === undefined) throw new Error("the agent has not sent the key for devices: upgrade arctic-agent");
       await wireguard.up();
+      // A device does not know that its session is lost. It would send into it for 15 seconds before its next handshake.
+      const isNew = (await wireguard.status()).size === 0;
+      const last = isNew ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema)) : undefined;
       const peers = live.map(
-        ({ public_key, cidrs }) => ({ type: "roaming", publicKey: public_key, allowedIps: cidrs }) as const,
+        ({ public_key: publicKey, cidrs }) =>
+          ({ type: "roaming", publicKey, allowedIps: cidrs, lastEndpoint: last?.[publicKey] }) as const,
       );
       await wireguard.configure({ privateKey: Buffer.from(this.#key, "base64url"), listenPort: port, peers });
       this.#state = "up";
+      this.#saver ??= setInterval(() => this.#saveEndpoints(), SAVE_EVERY_MS).unref();
     } catch (error) {
       this.#state = undefined;
       this.error = `devices cannot connect: ${messageOf(error)}. If another program has UDP port ${port}, set ARCTIC_DEVICE_PORT`;
@@ -82,12 +94,25 @@ export class DeviceTunnel {
   }
 
   /** Removes the interface, because only a running data plane can lock a device out. */
-  leave(): Promise<void> {
+  async leave(): Promise<void> {
     clearTimeout(this.#timer);
-    return this.#remove().catch(() => {});
+    await this.#saveEndpoints();
+    await this.#remove().catch(() => {});
+  }
+
+  #saveEndpoints(): Promise<void> {
+    const save = async () => {
+      const { peers } = await this.report();
+      const endpoints = Object.fromEntries(peers.map(({ public_key, endpoint }) => [public_key, endpoint]));
+      if (peers.length > 0) await this.#options.state.save(DEVICE_ENDPOINTS_FILE, JSON.stringify(endpoints));
+    };
+    this.#saving = this.#saving.then(save).catch(() => {});
+    return this.#saving;
   }
 
   async #remove(): Promise<void> {
+    clearInterval(this.#saver);
+    this.#saver = undefined;
     if (this.#state !== "down") await this.#options.wireguard?.down();
     this.#state = "down";
   }

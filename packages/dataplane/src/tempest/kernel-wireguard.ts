@@ -1,10 +1,11 @@
 import { runOrThrow } from "../linux/runner.ts";
 import {
+  allowedIpsOf,
   base64FromKey,
-  endpointText,
-  KEEPALIVE_S,
+  keepaliveOf,
   keyFromBase64,
   linkExists,
+  newEndpointOf,
   plannedEndpoints,
   type Wireguard,
   type WireguardConfig,
@@ -50,20 +51,17 @@ export function wireguardConfigText(
     "[Interface]",
     `PrivateKey = ${Buffer.from(privateKey).toString("base64")}`,
     `ListenPort = ${listenPort}`,
-    ...peers.flatMap((peer) => [
-      "",
-      "[Peer]",
-      `PublicKey = ${base64FromKey(peer.publicKey)}`,
-      ...(peer.type !== "carrying"
-        ? [peer.type === "roaming" ? `AllowedIPs = ${peer.allowedIps.join(", ")}` : "PersistentKeepalive = off"]
-        : [
-            `AllowedIPs = ${peer.overlayAddress}/128`,
-            ...(planned.get(peer.publicKey) === endpointText(peer.endpoint)
-              ? []
-              : [`Endpoint = ${endpointText(peer.endpoint)}`]),
-            `PersistentKeepalive = ${peer.isAbsent === true ? "off" : KEEPALIVE_S}`,
-          ]),
-    ]),
+    ...peers.flatMap((peer) => {
+      const [allowedIps, endpoint] = [allowedIpsOf(peer), newEndpointOf(peer, planned.get(peer.publicKey))];
+      return [
+        "",
+        "[Peer]",
+        `PublicKey = ${base64FromKey(peer.publicKey)}`,
+        ...(allowedIps.length === 0 ? [] : [`AllowedIPs = ${allowedIps.join(", ")}`]),
+        ...(endpoint === undefined ? [] : [`Endpoint = ${endpoint}`]),
+        `PersistentKeepalive = ${keepaliveOf(peer) || "off"}`,
+      ];
+    }),
     "",
   ].join("\n");
 }

@@ -1,7 +1,8 @@
 import { connect } from "node:net";
 import {
-  endpointText,
-  KEEPALIVE_S,
+  allowedIpsOf,
+  keepaliveOf,
+  newEndpointOf,
   type WireguardConfig,
   type WireguardPeer,
   type WireguardPeerStatus,
@@ -111,36 +112,19 @@ export function uapiChange(
 }
 
 function peerLines(peer: WireguardPeer, found: UapiPeer | undefined, planned: string | undefined): string[] {
-  if (peer.type === "standby") return standbyLines(peer.publicKey, found);
-  if (peer.type === "roaming") {
-    if (found?.allowedIps.toSorted().join() === peer.allowedIps.toSorted().join()) return [];
-    return [
-      `public_key=${hexKey(peer.publicKey)}`,
-      "replace_allowed_ips=true",
-      ...peer.allowedIps.map((one) => `allowed_ip=${one}`),
-    ];
-  }
-  const allowedIp = `${peer.overlayAddress}/128`;
-  const endpoint = endpointText(peer.endpoint);
-  const keepaliveS = peer.isAbsent === true ? 0 : KEEPALIVE_S;
+  const [endpoint, keepaliveS, allowedIps] = [
+    newEndpointOf(peer, found && planned),
+    keepaliveOf(peer),
+    allowedIpsOf(peer),
+  ];
   const lines = [
-    ...(found !== undefined && planned === endpoint ? [] : [`endpoint=${endpoint}`]),
-    ...(found?.keepaliveS === keepaliveS ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
-    ...(found?.allowedIps.length === 1 && found.allowedIps[0] === allowedIp
+    ...(endpoint === undefined ? [] : [`endpoint=${endpoint}`]),
+    ...((found?.keepaliveS ?? 0) === keepaliveS ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
+    ...((found?.allowedIps ?? []).toSorted().join() === allowedIps.toSorted().join()
       ? []
-      : ["replace_allowed_ips=true", `allowed_ip=${allowedIp}`]),
+      : ["replace_allowed_ips=true", ...allowedIps.map((one) => `allowed_ip=${one}`)]),
   ];
-  return lines.length === 0 ? [] : [`public_key=${hexKey(peer.publicKey)}`, ...lines];
-}
-
-/** Without allowed IPs the peer gets no traffic, and without a keepalive this host starts no handshake. */
-function standbyLines(publicKey: string, found: UapiPeer | undefined): string[] {
-  if (found === undefined) return [`public_key=${hexKey(publicKey)}`];
-  const lines = [
-    ...(found.keepaliveS === 0 ? [] : ["persistent_keepalive_interval=0"]),
-    ...(found.allowedIps.length === 0 ? [] : ["replace_allowed_ips=true"]),
-  ];
-  return lines.length === 0 ? [] : [`public_key=${hexKey(publicKey)}`, ...lines];
+  return found !== undefined && lines.length === 0 ? [] : [`public_key=${hexKey(peer.publicKey)}`, ...lines];
 }
 
 const hexKey = (key: string): string => Buffer.from(key, "base64url").toString("hex");

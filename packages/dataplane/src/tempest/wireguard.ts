@@ -45,7 +45,13 @@ export type WireguardPeer =
       readonly isAbsent?: boolean;
     }
   /** A device. It dials in from wherever it is. */
-  | { readonly type: "roaming"; readonly publicKey: string; readonly allowedIps: readonly string[] }
+  | {
+      readonly type: "roaming";
+      readonly publicKey: string;
+      readonly allowedIps: readonly string[];
+      /** `address:port`. WireGuard starts a handshake towards it, by a keepalive that the next configuration turns off. */
+      readonly lastEndpoint?: string | undefined;
+    }
   /** A peer's other key. WireGuard accepts its handshakes but sends nothing to it. */
   | { readonly type: "standby"; readonly publicKey: string };
 
@@ -65,6 +71,24 @@ export const KEEPALIVE_S = 25;
 
 /** WireGuard renews handshakes every two minutes. An older one means that the peer is unreachable. */
 export const HANDSHAKE_FRESH_MS = 180_000;
+
+/** The keepalive interval for a peer in seconds, or 0. */
+export function keepaliveOf(peer: WireguardPeer): number {
+  const isCalled =
+    peer.type === "carrying" ? !peer.isAbsent : peer.type === "roaming" && peer.lastEndpoint !== undefined;
+  return isCalled ? KEEPALIVE_S : 0;
+}
+
+/** The addresses that a peer may use. Without any, it gets no traffic. */
+export function allowedIpsOf(peer: WireguardPeer): readonly string[] {
+  return peer.type === "carrying" ? [`${peer.overlayAddress}/128`] : peer.type === "roaming" ? peer.allowedIps : [];
+}
+
+/** The endpoint to set. Undefined if the peer keeps its present one. */
+export function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string | undefined {
+  if (peer.type !== "carrying") return peer.type === "roaming" ? peer.lastEndpoint : undefined;
+  return planned === endpointText(peer.endpoint) ? undefined : endpointText(peer.endpoint);
+}
 
 export const base64FromKey = (key: string): string => Buffer.from(key, "base64url").toString("base64");
 export const keyFromBase64 = (text: string): string => Buffer.from(text, "base64").toString("base64url");

@@ -36,6 +36,17 @@ test("a fresh device gets key, port and peers in one request", () => {
   ]);
 });
 
+test("a roaming peer is called at its last endpoint, and then keeps the one that it has", () => {
+  const roaming = { type: "roaming", publicKey: KEY, allowedIps: ["10.213.0.1/32"] } as const;
+  const called = config({ ...roaming, lastEndpoint: "10.9.9.9:1234" });
+  expect(uapiChange(EMPTY, called, new Map())).toContain("endpoint=10.9.9.9:1234\npersistent_keepalive_interval=25\n");
+  expect(wireguardConfigText(called)).toContain("Endpoint = 10.9.9.9:1234\nPersistentKeepalive = 25\n");
+  expect(uapiChange(uapiDeviceFrom(ANSWER), config(roaming), new Map())).toContain(
+    `${KEY_HEX}\npersistent_keepalive_interval=0\n`,
+  );
+  expect(wireguardConfigText(config(roaming))).toContain("/32\nPersistentKeepalive = off\n");
+});
+
 const ANSWER = [
   `private_key=${ZEROS}`,
   "listen_port=51840",
