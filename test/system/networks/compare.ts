@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
+import { type Tunnels, tunnelsOf } from "./device-tunnels.ts";
 import {
   differenceOf,
   type Expected,
@@ -47,6 +48,7 @@ interface Stage {
   readonly setup: Setup;
   readonly arctic: { readonly sites: Sites; readonly probes: Call; readonly cluster: Cluster };
   readonly plain: { readonly sites: Sites; readonly probes: Call; readonly apply: (state: State) => Promise<void> };
+  readonly tunnels: Tunnels;
   readonly sentPackets: () => Promise<Packet[]>;
 }
 
@@ -115,6 +117,7 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   return {
     setup,
     plain: { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) },
+    tunnels: tunnelsOf(sites),
     sentPackets: await watchWire(sites, setup),
     arctic: { sites, probes, cluster: await formCluster(sites, setup) },
   };
@@ -286,7 +289,12 @@ const awaitedOf = (probes: readonly Probe[], expected: Expected): [string, strin
     expected.every((outcomes) => outcomes[name]) ? [[name, expected[0][name]?.isAnswered ? "isAnswered" : "at"]] : [],
   );
 
-async function act({ setup, arctic }: Stage, before: State, { state, event }: Step, mayRetry = false): Promise<void> {
+async function act(
+  { setup, arctic, tunnels }: Stage,
+  before: State,
+  { state, event }: Step,
+  mayRetry = false,
+): Promise<void> {
   const { sites, cluster } = arctic;
   if (event?.type === "reload")
     await configure(sites, setup, setup.hosts.find(({ name }) => name === event.gateway) as Host, true);
@@ -301,6 +309,7 @@ async function act({ setup, arctic }: Stage, before: State, { state, event }: St
   if (returning?.kind === "crashed") await Promise.all(PROGRAMS.map((one) => cluster.start(returning.gateway, one)));
   for (const line of commandsBetween(before, state)) {
     const retry = (error: Error) => (mayRetry ? sleep(5_000).then(() => cluster.arctic(line)) : Promise.reject(error));
-    await cluster.arctic(line).catch(retry);
+    tunnels.note(line, await cluster.arctic(line).catch(retry));
   }
+  await tunnels.follow(state, cluster);
 }

@@ -137,7 +137,10 @@ export function fateOf(
   const isDiverted = flow.to.type === "served" && after.services.some((name) => !before.services.includes(name));
   // Without the proxy, nothing can reset a connection whose network has gone.
   const losesNetwork = after.networks.length < before.networks.length || after.internet.length < before.internet.length;
-  const end = losesNetwork && before.rules.some(({ isProxied }) => !isProxied) ? "stalls" : "ends";
+  // Nothing reaches a device that is locked out, or whose new file lacks the route.
+  const hasDevice = flow.from?.device !== undefined || ("lan" in flow.to && flow.to.lan.device !== undefined);
+  const isCutOff = hasDevice && (losesNetwork || after.devices.length < before.devices.length);
+  const end = isCutOff || (losesNetwork && before.rules.some(({ isProxied }) => !isProxied)) ? "stalls" : "ends";
   if (is.isAnswered !== true) return isFailing || isDiverted || !isThroughArctic(flow, before) ? undefined : end;
   const treatment = (state: State) => ({
     networks: [flow.from, "lan" in flow.to ? flow.to.lan : undefined].map((lan) =>
@@ -187,7 +190,7 @@ function inquiryOf(
   const { from, to, kind, destination, port, source = "" } = probe;
   if (from === undefined || (kind !== "tcp" && kind !== "udp" && kind !== "icmp")) return undefined;
   const verdict = outcome.isAnswered === true ? "passes" : "fails";
-  const peer = activeGateway(state, from.site);
+  const peer = from.device?.gateway ?? activeGateway(state, from.site);
   if (!isThroughArctic(probe, state) || peer === state.failure?.gateway) return undefined;
   // Only the exit's firewall knows which ports of its public address it forwards.
   if (to.type === "public-address" && port !== PORT.other) return undefined;
@@ -195,7 +198,9 @@ function inquiryOf(
   // Rules, and so questions, know a client by its mapped address.
   const known = networkNamed(state, from.name) === undefined ? from.real : prefixOf(setup, state, from);
   if (setup.hasSameAddresses && known === from.real && from.site !== "b" && from.link === "lan0") return undefined;
-  const request = { source: known + source.slice(from.real.length), destination, protocol: kind };
+  const asked =
+    from.device && "lan" in to ? destination.replace(to.lan.real, prefixOf(setup, state, to.lan)) : destination;
+  const request = { source: known + source.slice(from.real.length), destination: asked, protocol: kind };
   return {
     probe,
     verdict,

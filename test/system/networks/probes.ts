@@ -3,9 +3,11 @@ import { FIXED_PORTS, type History } from "./model/history.ts";
 import {
   addressIn,
   connectedLans,
+  deviceLansOf,
   familyOf,
   type Gateway,
   HOST,
+  isDevice,
   type Lan,
   lansOf,
   OWN_NUMBER,
@@ -70,6 +72,15 @@ const FLOW_PAIRS = [
   ["c", "b"],
   ["guests", "inner"],
   ["a", "c"],
+] as const;
+const DEVICE_FLOWS = [
+  ["laptop", "a"],
+  ["laptop", "b"],
+  ["laptop", "phone"],
+  ["phone", "c"],
+  ["kiosk.lan", "b"],
+  ["a", "kiosk"],
+  ["b", "laptop"],
 ] as const;
 
 /** The prefix by which other sites address a LAN. If it is no network and another LAN has the same addresses, nothing does. */
@@ -141,7 +152,37 @@ export function newFlows(setup: Setup, state: State): Probe[] {
   // Without a service that leads on, only the hub's own rights could carry these.
   const throughHub = state.services.includes("direct") || setup.hasSameAddresses ? [] : ["10.71.1.9", "10.201.1.9"];
   const lent = throughHub.flatMap((source) => probesOf({ place: "pc-c", source }, served(setup), FORGED));
-  return [...fromMachines, ...fromGateways, ...forged, ...lent];
+  const ofDevices = deviceLansOf(setup).flatMap((device) => {
+    const others = [...lans, ...deviceLansOf(setup)].filter(
+      ({ real, machine }) => familyOf(real) === 4 && machine !== device.machine,
+    );
+    const client = clientIn(device, HOST.main);
+    // A device uses the real addresses of its own site.
+    const seen = (server: Server): Server =>
+      "lan" in server.to && server.to.lan.site === device.site
+        ? { ...server, destination: server.destination.replace(server.to.lan.mapped, server.to.lan.real) }
+        : server;
+    return [
+      ...others.flatMap((other) => [
+        ...probesOf(client, seen(machineIn(other)), ALL),
+        ...(isDevice(device)
+          ? []
+          : probesOf(clientIn(device, HOST.outsidePart), seen(machineIn(other)), [udp(PORT.main)])),
+        ...(isDevice(other) ? [] : probesOf(client, seen(machineIn(other, HOST.outsidePart)), [tcp(PORT.main)])),
+        ...(other.device ? [] : probesOf(clientIn(other, HOST.main), machineIn(device), ALL)),
+        ...(device.name === "laptop" ? gatewaysIn(other) : []).flatMap((one) => probesOf(client, seen(one), BASIC)),
+        // The phone claims the address of each other machine.
+        ...(device.name === "phone" ? others : [])
+          .filter((claimed) => claimed !== other && claimed.site === device.site)
+          .flatMap(({ real }) =>
+            probesOf({ place: "phone", source: addressIn(real, HOST.main) }, seen(machineIn(other)), [udp(PORT.main)]),
+          ),
+      ]),
+      ...working.flatMap((gateway) => probesOf({ place: gateway }, machineIn(device), BASIC)),
+      ...publicProbes(client, device),
+    ];
+  });
+  return [...fromMachines, ...fromGateways, ...forged, ...lent, ...ofDevices];
 }
 
 const clientIn = (from: Lan, number: number): Client => ({
@@ -150,7 +191,8 @@ const clientIn = (from: Lan, number: number): Client => ({
   from,
 });
 
-const lanNamed = (setup: Setup, name: string): Lan => lansOf(setup).find((lan) => lan.name === name) as Lan;
+const lanNamed = (setup: Setup, name: string): Lan =>
+  [...lansOf(setup), ...deviceLansOf(setup)].find((lan) => lan.name === name) as Lan;
 
 function served(setup: Setup): Server {
   const lan = lanNamed(setup, "b");
@@ -211,8 +253,15 @@ export function runningFlows({ seed, setup }: History, state: State): Probe[] {
   });
   const web: Server = { destination: WEB[4], to: { type: "web" } };
   const [a, c] = [clientIn(lanNamed(setup, "a"), HOST.main), clientIn(lanNamed(setup, "c"), HOST.main)];
+  const ofDevices = (setup.deviceGateways === undefined ? [] : DEVICE_FLOWS).flatMap(([near, far], at) => {
+    const [from, lan] = [lanNamed(setup, near), lanNamed(setup, far)];
+    const prefix = lan.site === from.site ? lan.real : prefixOf(setup, state, lan);
+    const server: Server = { destination: addressIn(prefix, HOST.main), to: { type: "machine", lan } };
+    return answered(firstPort + 10 + at).map((traffic) => flow(clientIn(from, HOST.main), server, traffic, far));
+  });
   return [
     ...between,
+    ...ofDevices,
     ...answered(firstPort + 18).map((traffic) => flow(a, web, traffic, "the web")),
     ...answered(firstPort + 19).map((traffic) => flow(seed % 2 === 0 ? a : c, served(setup), traffic, "the service")),
   ];

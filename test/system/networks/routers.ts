@@ -2,10 +2,14 @@
  * The reference: plain routers with the state's rules in nftables. Each gateway's `arx-0` is a cable to the router `core`, which
  * stands for a provider's private network. The gateways filter and masquerade. The core maps addresses, without state.
  */
+
+import { cableDevices, deviceRoutes, ownSourcesOnly } from "./device-cables.ts";
 import {
   addressIn,
   cidrOf,
   connectedLans,
+  DEVICE_LINK,
+  deviceLansOf,
   type Family,
   familyOf,
   type Gateway,
@@ -14,6 +18,7 @@ import {
   OWN_NUMBER,
   type Place,
   PUBLIC_ADDRESS,
+  realCidrOf,
   SERVED,
   type Setup,
   siteOf,
@@ -32,7 +37,7 @@ import {
   type State,
   visiblePrefix,
 } from "./model/state.ts";
-import { ip, type Sites, shell, withLength } from "./sites.ts";
+import { devicesOf, ip, type Sites, shell, withLength } from "./sites.ts";
 
 const FAMILIES = [4, 6] as const;
 const PUBLIC = { 4: "!= 10.0.0.0/8", 6: "2000::/3" } as const;
@@ -57,6 +62,7 @@ export async function joinByRouters(sites: Sites, setup: Setup): Promise<(state:
     ),
   );
   await Promise.all(setup.hosts.map(({ name }) => shell(sites, name, cableScript(setup, name))));
+  await cableDevices(sites, setup);
   const scriptByPlace = new Map<Place, string>();
   const run = async (place: Place, script: string) => {
     if (scriptByPlace.get(place) !== script) await shell(sites, place, script);
@@ -64,7 +70,8 @@ export async function joinByRouters(sites: Sites, setup: Setup): Promise<(state:
   };
   return async (state) => {
     const gateways = setup.hosts.map((host) => run(host.name, gatewayScript(setup, state, host)));
-    await Promise.all([run("core", coreScript(state)), ...gateways]);
+    const devices = devicesOf(setup).map((device) => run(device, deviceRoutes(state, device)));
+    await Promise.all([run("core", coreScript(state)), ...gateways, ...devices]);
   };
 }
 
@@ -80,7 +87,8 @@ const chain = (name: string, hook: string, rules: readonly string[]): string =>
 function cableScript(setup: Setup, gateway: Gateway): string {
   const own = lansOf(setup).flatMap(({ site, real }) => (site === siteOf(gateway) ? [real] : []));
   const others = lansOf(setup).flatMap(({ real, mapped }) => [real, mapped].filter((prefix) => !own.includes(prefix)));
-  const routed = [...new Set(others.map(cidrOf)), "10.72.0.0/16"];
+  const devices = deviceLansOf(setup).filter(({ device }) => device?.gateway !== gateway);
+  const routed = [...new Set(others.map(cidrOf)), ...devices.map(realCidrOf), "10.72.0.0/16"];
   return ip([
     "link set arx-0 up",
     ...FAMILIES.flatMap((family) => [
@@ -104,6 +112,7 @@ function coreScript(state: State): string {
       ),
       lookUp(30, `to ${cidrOf(visiblePrefix(network))}`, activeGateway(state, network.site)),
     ]),
+    ...state.devices.flatMap((lan) => (lan.device ? lookUp(30, `to ${realCidrOf(lan)}`, lan.device.gateway) : [])),
     ...state.internet.map((family) =>
       lookUp(40_000, `to ${family === 4 ? "0.0.0.0/0" : "::/0"}`, internetGateway(state)),
     ),
@@ -135,7 +144,9 @@ const policyRules = (rules: readonly string[]): string =>
   );
 
 function gatewayScript(setup: Setup, state: State, host: Host): string {
-  const clients = internetClients(state).filter(({ network }) => network.site === siteOf(host.name));
+  const clients = internetClients(state).filter(
+    ({ network }) => network.site === siteOf(host.name) && network.site !== "b",
+  );
   const rules = clients.flatMap((client) => {
     const selector = `from ${cidrAt(client.network.site, client)} iif ${client.network.link}`;
     return [
@@ -149,7 +160,8 @@ function gatewayScript(setup: Setup, state: State, host: Host): string {
 function gatewayChains(setup: Setup, state: State, host: Host): string[] {
   const site = siteOf(host.name);
   const isMember = gatewaysOf(state, site).includes(host.name);
-  const isServed = (network: Network) => isMember && network.site === site && (host.hasNamespace || !network.isMapped);
+  const isServed = ({ device, site: own, isMapped }: Network) =>
+    device ? device.gateway === host.name : isMember && own === site && (host.hasNamespace || !isMapped);
   const served = state.networks.filter(isServed);
   const permissions = permissionsOf(state);
   const outgoing = permissions.filter(({ from }) => isServed(from.network));
@@ -177,11 +189,58 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     const unbound = matches(permission, cableEnd(host.name, familyOf(address)));
     return unbound.map((match) => `${match} snat ${ipOf(address)} to ${address}`);
   });
+  const DEVICES = `"${DEVICE_LINK}"`;
+  const local = outgoing.filter((one) => incoming.includes(one));
+  const ownToDevices = local.flatMap((permission) => {
+    const { network, isPart } = permission.from;
+    if (isPart || !connectedLans(setup, host.name).some(({ name }) => name === network.name)) return [];
+    const snat = `snat ip to ${addressIn(network.real, OWN_NUMBER[host.name])}`;
+    return matches(permission, "0.0.0.0/0").map((match) => `fib saddr type local ${match} ${snat}`);
+  });
+  // The answers of a LAN with two gateways may go to the other one.
+  const hidingDevices = served.filter(
+    ({ real, isMasqueraded }) => familyOf(real) === 4 && (isMasqueraded || gatewaysOf(state, site).length > 1),
+  );
   const KNOWN = "ct state established,related accept";
   const accept = (match: string) => `${match} accept`;
+  const toPublic = [
+    ...toInternet.map((match) => `oifname != { "lan0", "guest0", "arx-0" } ${match} accept`),
+    ...toInternet
+      .filter((match) => match.startsWith("ip "))
+      .map((match) => accept(match.replace(`ip daddr ${PUBLIC[4]}`, `ct original ip daddr ${PUBLIC_ADDRESS}`))),
+  ];
+  // The other gateway of this site sends its clients through the core, which maps them.
+  const arriving = (one: Permission) => [
+    ...matches(one),
+    ...(one.from.network.site === site ? matches(one, cidrAt(site === "a" ? "b" : "a", one.from)) : []),
+  ];
   return [
-    chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : matches(one))).map(accept)),
+    chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : arriving(one))).map(accept)),
+    chain("from_devices", "filter hook prerouting priority raw", ownSourcesOnly(state, host.name)),
+    chain("device_forward", "filter hook forward priority -10", [
+      ...[`iifname != ${DEVICES} oifname != ${DEVICES}`, 'iifname "arx-0"', 'oifname "arx-0"'].map(accept),
+      "goto device_rules",
+    ]),
+    chain("device_own", "filter hook postrouting priority srcnat + 20", [`oifname ${DEVICES} iif 0 goto device_rules`]),
+    chain("device_rules", "", [
+      ...(state.failure?.gateway === host.name && state.failure.kind !== "cut-off" ? ["drop"] : []),
+      KNOWN,
+      ...local
+        .filter(({ to }) => to !== "internet")
+        .flatMap((one) => matches(one))
+        .map(accept),
+      ...toPublic.map((match) => `iifname ${DEVICES} ${match}`),
+      "drop",
+    ]),
+    chain("device_nat", "nat hook postrouting priority srcnat + 10", [
+      ...ownToDevices.map((match) => `oifname ${DEVICES} ${match}`),
+      `iifname != ${DEVICES} accept`,
+      'oifname "arx-0" accept',
+      ...hidingDevices.map(({ real }) => `ip daddr ${cidrOf(real)} masquerade`),
+      `ct original ip daddr ${PUBLIC[4]} masquerade`,
+    ]),
     chain("forward", "filter hook forward priority -10", [
+      'iifname != "arx-0" oifname != "arx-0" accept',
       // A router maps addresses by NAT, which cannot translate what it does not track. The core could.
       ...served
         .filter(({ isMapped }) => isMapped)
@@ -194,14 +253,11 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
         .flatMap((match) => (site === "b" ? [match] : entering.map((onward) => `${match} ${onward}`)))
         .map(accept),
       "jump to_networks",
-      ...toInternet.map((match) => `oifname != { "lan0", "guest0", "arx-0" } ${match} accept`),
-      ...toInternet
-        .filter((match) => match.startsWith("ip "))
-        .map((match) => accept(match.replace(`ip daddr ${PUBLIC[4]}`, `ct original ip daddr ${PUBLIC_ADDRESS}`))),
+      ...toPublic,
       "drop",
     ]),
     chain("input", "filter hook input priority -10", [
-      'iifname != "arx-0" accept',
+      `iifname != { "arx-0", ${DEVICES} } accept`,
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
       ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),

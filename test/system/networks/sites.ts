@@ -6,12 +6,18 @@ import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,
   connectedLans,
+  DEVICE_LINK,
+  DEVICE_PORT,
+  DEVICES,
+  type DeviceName,
+  deviceLansOf,
   FLOW_ADDRESSES,
   familyOf,
   type Gateway,
   HOST,
   HOST_CONFIGURATIONS,
   type Host,
+  isDevice,
   lansOf,
   MACHINES,
   OWN_NUMBER,
@@ -36,7 +42,13 @@ const SETTINGS = `sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.de
 const PORT_FORWARD = `nft 'add table ip forwards; add chain ip forwards in { type nat hook prerouting priority dstnat; }
   add rule ip forwards in ip daddr ${PUBLIC_ADDRESS} meta l4proto { tcp, udp } th dport ${PORT.other} dnat to 10.71.3.10'`;
 
-export const placesOf = ({ hosts }: Setup): Place[] => ["wire", ...hosts.map(({ name }) => name), ...MACHINES];
+export const devicesOf = ({ deviceGateways }: Setup): readonly DeviceName[] => (deviceGateways ? DEVICES : []);
+export const placesOf = (setup: Setup): Place[] => [
+  "wire",
+  ...setup.hosts.map(({ name }) => name),
+  ...MACHINES,
+  ...devicesOf(setup),
+];
 
 export const shell = (sites: Sites, place: Place, ...scripts: string[]): Promise<string> =>
   sites.inside(place, "sh", "-ec", scripts.join("\n"));
@@ -51,6 +63,7 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
   await shell(sites, "wire", FORWARD, wireScript(sites, setup));
   await Promise.all([
     ...MACHINES.map((machine) => shell(sites, machine, machineScript(setup, machine))),
+    ...devicesOf(setup).map((device) => shell(sites, device, deviceScript(setup, device))),
     ...setup.hosts.map(async (host) => {
       await shell(sites, host.name, FORWARD, gatewayScript(setup, host.name));
       await configure(sites, setup, host, false);
@@ -61,15 +74,16 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
 }
 
 /** The wire's namespace also holds the switches of all LANs. A port's name is the machine's and the link's. */
-function wireScript(sites: Sites, { hosts }: Setup): string {
+function wireScript(sites: Sites, setup: Setup): string {
   const ports: [Place, link: string, bridge: string][] = [
-    ...hosts.flatMap(({ name }): [Place, string, string][] => [
+    ...setup.hosts.flatMap(({ name }): [Place, string, string][] => [
       [name, "wan0", "internet"],
       [name, "lan0", `lan-${siteOf(name)}`],
       [name, "guest0", `guests-${siteOf(name)}`],
     ]),
     ...(["a", "b", "c"] as const).map((site): [Place, string, string] => [`pc-${site}`, "eth0", `lan-${site}`]),
     ...(["a", "b"] as const).map((site): [Place, string, string] => [`guest-${site}`, "eth0", `guests-${site}`]),
+    ...devicesOf(setup).map((device): [Place, string, string] => [device, "wan0", "internet"]),
     ["pc-b", "eth1", "lan-inner"],
     ["inner", "eth0", "lan-inner"],
   ];
@@ -106,6 +120,19 @@ function machineScript(setup: Setup, machine: Place): string {
   return machine === "pc-b" ? `${script}\n${FORWARD}` : script;
 }
 
+/** A device stands for the machines of its LAN, too. */
+function deviceScript(setup: Setup, device: DeviceName): string {
+  const lans = deviceLansOf(setup).filter((lan) => lan.machine === device && !isDevice(lan));
+  return ip([
+    "link set wan0 up",
+    `address add 10.70.0.${21 + DEVICES.indexOf(device)}/24 dev wan0`,
+    "route add default via 10.70.0.1 metric 10",
+    ...lans.flatMap(({ real }) =>
+      [HOST.main, HOST.outsidePart].map((one) => `address add ${addressIn(real, one)} dev lo`),
+    ),
+  ]);
+}
+
 function gatewayScript(setup: Setup, gateway: Gateway): string {
   const publicLan = siteOf(gateway) === "b" ? Object.values(PUBLIC_LAN) : [];
   const lans = [...connectedLans(setup, gateway), ...publicLan.map((real) => ({ real, link: "guest0" }))];
@@ -127,10 +154,13 @@ export async function configure(sites: Sites, setup: Setup, host: Host, isReload
   const lan = connectedLans(setup, host.name)[0]?.real.slice(0, -1);
   const guest = { a: "10.71.9", b: PUBLIC_LAN[4].slice(0, -1), c: "10.71.7" }[siteOf(host.name)];
   const variables = `export LAN=${lan} GUEST=${guest} UPLINK=${uplinkOf(host.name)} DIR=${folder} XTABLES_LOCKFILE=${folder}/lock`;
-  // The configurations open only the data plane's ports.
+  // The configurations open only the ports between data planes. Those with nftables also forward what devices send.
   const withAgent = rules
     .replace("tcp dport 61000", `tcp dport { ${AGENT_PORT}, 61000 }`)
-    .replace("allow 61000/tcp", `allow ${AGENT_PORT},61000/tcp`);
+    .replace("allow 61000/tcp", `allow ${AGENT_PORT},61000/tcp`)
+    .replace("udp dport 51840", `udp dport { ${DEVICE_PORT}, 51840 }`)
+    .replace("allow 51840/udp", `allow ${DEVICE_PORT},51840/udp`)
+    .replace('iifname "lan0" accept', `iifname { "lan0", "${DEVICE_LINK}" } accept`);
   // A daemon reloads its own table, and flushes no other.
   if (isReload && daemon !== undefined) return;
   const forwards = host.name === "b" ? PORT_FORWARD : "";

@@ -62,9 +62,11 @@ function isForbidden(state: State, { gateway, source, destination }: Packet): bo
   if (destination === WEB[familyOf(destination)])
     return internetClients(state).some((one) => one.network.site === siteOf(gateway) && hasAddress(one, source));
   // Others may use the real addresses of a mapped network, too. So only the gateway's networks must not send there.
-  const isFromNetwork = state.networks.some((one) => one.site === siteOf(gateway) && source.startsWith(one.real));
+  const isFromNetwork = [...state.networks, ...state.devices].some(
+    (one) => one.site === siteOf(gateway) && source.startsWith(one.real),
+  );
   const hasDestination = (one: Network): boolean =>
     destination.startsWith(visiblePrefix(one)) ||
     (destination.startsWith(one.real) && (isFromNetwork || one.site === siteOf(gateway)));
-  return state.networks.some(hasDestination);
+  return [...state.networks, ...state.devices].some(hasDestination);
 }

@@ -1,9 +1,9 @@
 /** The command lines that lead from one state to the next. */
 import { isDeepStrictEqual } from "node:util";
-import { cidrOf, SERVED } from "./layout.ts";
+import { addressIn, cidrOf, HOST, isDevice, SERVED } from "./layout.ts";
 import {
-  BRANCHES,
   gatewaysOf,
+  groupOf,
   INTERNET,
   isResolved,
   type Network,
@@ -19,8 +19,13 @@ export function commandsBetween(before: State, after: State): string[] {
   const gone = before.rules.filter(({ name }) => !after.rules.some((rule) => rule.name === name));
   const deletion = ({ name }: Rule) => `access delete ${name} --yes`;
   return [
+    // A lost device is locked out before the rules that name it go.
+    ...before.devices
+      .filter((one) => isDevice(one) && networkNamed(after, one.name) === undefined)
+      .map(({ name }) => `devices delete ${name} --yes`),
     ...gone.filter((rule) => !isResolved(after, rule)).map(deletion),
     ...after.networks.flatMap((network) => networkCommands(before, after, network)),
+    ...after.devices.filter(isDevice).flatMap((device) => deviceCommands(before, after, device)),
     ...after.internet.flatMap((family) => {
       const peers = `--peer ${after.order.join()}`;
       if (!before.internet.includes(family))
@@ -52,8 +57,20 @@ function networkCommands(before: State, after: State, network: Network): string[
     ...(isMasqueraded === (old?.isMasqueraded ?? false) ? [] : [isMasqueraded ? "--masquerade" : "--no-masquerade"]),
   ].join(" ");
   if (old !== undefined) return flags === "" ? [] : [`networks update ${name} ${flags}`];
-  return [`networks add ${cidrOf(real)} --name ${name} ${flags}${site === "b" ? "" : ` --group ${BRANCHES}`}`];
+  return [`networks add ${cidrOf(real)} --name ${name} ${flags}${groupFlag(network)}`];
 }
+
+function deviceCommands(before: State, after: State, lan: Network): string[] {
+  const { name, real, device } = lan;
+  const [old, behind] = [before, after].map((state) => networkNamed(state, `${name}.lan`));
+  const network = `--network=${behind === undefined ? "" : cidrOf(behind.real)}`;
+  if (networkNamed(before, name) !== undefined)
+    return old?.name === behind?.name ? [] : [`devices update ${name} ${network}`];
+  const flags = `--peer ${device?.gateway} --address ${addressIn(real, HOST.main)}${groupFlag(lan)}`;
+  return [`devices add ${name} ${flags}${behind === undefined ? "" : ` ${network}`}`];
+}
+
+const groupFlag = (lan: Network): string => (groupOf(lan) === undefined ? "" : ` --group ${groupOf(lan)}`);
 
 function ruleCommands(before: State, rule: Rule): string[] {
   const old = before.rules.find(({ name }) => name === rule.name);

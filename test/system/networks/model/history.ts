@@ -3,11 +3,13 @@ import { isDeepStrictEqual } from "node:util";
 import { createRandom, type Random } from "../../../simulation/random.ts";
 import { commandsBetween } from "./commands.ts";
 import {
+  deviceLansOf,
   familyOf,
   GATEWAYS,
   type Gateway,
   HOST_CONFIGURATIONS,
   type Host,
+  isDevice,
   type Lan,
   lansOf,
   PORT,
@@ -18,6 +20,7 @@ import {
   activeGateway,
   BRANCHES,
   EMPTY,
+  groupOf,
   INTERNET,
   isResolved,
   type Network,
@@ -60,12 +63,13 @@ const PORTS = [
 export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / SEEDS_PER_SETUP);
 
 export function historyOf(seed: number): History {
-  const setup = setupFrom(diceOf(createRandom(setupNumberOf(seed)).fork()));
+  const setup = setupFrom(diceOf(createRandom(setupNumberOf(seed)).fork()), setupNumberOf(seed) % 3 !== 0);
+  const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
   const steps: Step[] = [{ state: firstState(dice, setup) }];
   while (steps.length <= STEPS) {
     const state = steps.at(-1)?.state ?? EMPTY;
-    const change = state.failure !== undefined && dice.chance(0.5) ? recover : dice.pick(CHANGES);
+    const change = state.failure !== undefined && dice.chance(0.5) ? recover : dice.pick(changes);
     const step = change(dice, state, setup);
     const next = { ...step.state, rules: step.state.rules.filter((rule) => isResolved(step.state, rule)) };
     if (step.event !== undefined || !isDeepStrictEqual(next, state)) steps.push({ ...step, state: next });
@@ -73,12 +77,13 @@ export function historyOf(seed: number): History {
   return { seed, setup, steps };
 }
 
-export function setupText({ hosts, hasSameAddresses, isLossy }: Setup): string {
+export function setupText({ hosts, hasSameAddresses, isLossy, deviceGateways }: Setup): string {
   const texts = hosts.map(({ name, configuration, allowHost, hasNamespace }) => {
     const allowed = allowHost === "none" ? "" : `, exit_allow_host ${allowHost}`;
     return `${name} (${configuration}${allowed}${hasNamespace ? "" : ", no namespace"})`;
   });
-  return `${texts.join(", ")}${hasSameAddresses ? "; a and c have the same addresses" : ""}${isLossy ? "; c's uplink loses packets" : ""}`;
+  const devices = Object.entries(deviceGateways ?? {}).map(([name, gateway]) => `; ${name} at ${gateway}`);
+  return `${texts.join(", ")}${devices.join("")}${hasSameAddresses ? "; a and c have the same addresses" : ""}${isLossy ? "; c's uplink loses packets" : ""}`;
 }
 
 export function stepText(before: State, { state, event }: Step): string {
@@ -99,7 +104,7 @@ const diceOf = (random: Random): Dice => ({
   pick: <T>(values: readonly T[]) => random.pick(values) as T,
 });
 
-function setupFrom(dice: Dice): Setup {
+function setupFrom(dice: Dice, hasDevices: boolean): Setup {
   const hasTwin = dice.chance(0.6);
   const withoutNamespace = dice.pick(["a", "c", "", "", "", "", ""]);
   const names = Object.keys(HOST_CONFIGURATIONS) as Host["configuration"][];
@@ -110,7 +115,11 @@ function setupFrom(dice: Dice): Setup {
     const configuration = dice.chance(0.25) ? "blank" : dice.pick(fitting);
     return { name, configuration, allowHost: dice.pick(["none", "none", "real", "real", "mapped"]), hasNamespace };
   });
-  return { hosts, hasSameAddresses: dice.chance(0.25), isLossy: dice.chance(0.25) };
+  const setup = { hosts, hasSameAddresses: dice.chance(0.25), isLossy: dice.chance(0.25) };
+  if (!hasDevices) return setup;
+  const gateway = () => dice.pick(hosts.filter(({ hasNamespace }) => hasNamespace)).name;
+  const ofStaff = gateway();
+  return { ...setup, deviceGateways: { laptop: ofStaff, phone: ofStaff, kiosk: gateway() } };
 }
 
 function firstState(dice: Dice, setup: Setup): State {
@@ -125,6 +134,9 @@ function firstState(dice: Dice, setup: Setup): State {
   if (dice.chance(0.5))
     state = { ...state, rules: [{ name: "mesh", from: ["all"], to: ["all"], ports: "all", isProxied: true }] };
   for (let left = dice.pick([2, 3]); left > 0; left -= 1) state = addRule(dice, state, setup).state;
+  if (setup.deviceGateways === undefined) return state;
+  for (const { name } of deviceLansOf(setup)) if (dice.chance(0.8)) state = withDevice(state, setup, name);
+  for (let left = 3; left > 0; left -= 1) state = addDeviceRule(dice, state, setup).state;
   return state;
 }
 
@@ -138,8 +150,9 @@ const networkFrom = (dice: Dice, setup: Setup, lan: Lan): Network => ({
   isMasqueraded: dice.chance(0.25),
 });
 
-function orderFrom(dice: Dice, { hosts }: Setup): Gateway[] {
-  const orders = hosts.some(({ name }) => name === "b2") ? ["b,b2", "b,b2", "b2,b", "b2,b", "b"] : ["b"];
+function orderFrom(dice: Dice, { hosts, deviceGateways }: Setup): Gateway[] {
+  const alone = Object.values(deviceGateways ?? {}).includes("b2") ? [] : ["b"];
+  const orders = hosts.some(({ name }) => name === "b2") ? ["b,b2", "b,b2", "b2,b", "b2,b", ...alone] : ["b"];
   return dice.pick(orders).split(",") as Gateway[];
 }
 
@@ -180,10 +193,46 @@ function ruleFrom(dice: Dice, state: State, name: string): Rule[] {
 
 type Change = (dice: Dice, state: State, setup: Setup) => Step;
 
-const addRule: Change = (dice, state) => {
-  const free = Array.from({ length: 20 }, (_, at) => `rule-${at + 1}`);
-  const name = free.find((one) => !state.rules.some((rule) => rule.name === one)) ?? "";
-  return { state: { ...state, rules: [...state.rules, ...ruleFrom(dice, state, name)] } };
+function freeRuleName({ rules }: State): string {
+  const names = Array.from({ length: 20 }, (_, at) => `rule-${at + 1}`);
+  return names.find((one) => !rules.some((rule) => rule.name === one)) ?? "";
+}
+
+const addRule: Change = (dice, state) => ({
+  state: { ...state, rules: [...state.rules, ...ruleFrom(dice, state, freeRuleName(state))] },
+});
+
+/** A rule from devices or to them. Its other side has networks of any site, other devices, or the internet. */
+const addDeviceRule: Change = (dice, state) => {
+  if (state.devices.length === 0) return { state };
+  const selectorOf = (one: Network): string =>
+    dice.pick([one.name, groupOf(one) ?? one.name, isDevice(one) ? one.name : partOf(visiblePrefix(one))]);
+  const lans = state.networks.filter(({ real }) => familyOf(real) === 4);
+  const devices = [selectorOf(dice.pick(state.devices))];
+  const others = [
+    ...(lans.length === 0 || dice.chance(0.4) ? [selectorOf(dice.pick(state.devices))] : []),
+    ...(lans.length === 0 ? [] : [dice.chance(0.5) ? "all" : selectorOf(dice.pick(lans))]),
+  ];
+  const internet = state.internet.includes(4) && dice.chance(0.5) ? [INTERNET[4]] : [];
+  const [from, to] = dice.chance(0.65) ? [devices, [...others, ...internet]] : [others, devices];
+  const ports = dice.pick(PORTS);
+  const rule = { name: freeRuleName(state), from, to, ports, isProxied: !/all|tcp/.test(ports) || dice.chance(0.8) };
+  return { state: { ...state, rules: [...state.rules, rule] } };
+};
+
+/** Adds a device, or the LAN behind one that exists. */
+function withDevice(state: State, setup: Setup, name: string): State {
+  const added = deviceLansOf(setup)
+    .filter((lan) => lan.name === name && (isDevice(lan) || networkNamed(state, lan.machine) !== undefined))
+    .map((lan) => ({ ...lan, isMapped: false, isMasqueraded: false }));
+  return { ...state, devices: [...state.devices, ...added] };
+}
+
+const addOrDeleteDevice: Change = (dice, state, setup) => {
+  const { name } = dice.pick(deviceLansOf(setup));
+  if (networkNamed(state, name) !== undefined)
+    return { state: { ...state, devices: state.devices.filter((one) => ![one.name, one.machine].includes(name)) } };
+  return addDeviceRule(dice, withDevice(state, setup, name), setup);
 };
 
 const changeRule: Change = (dice, state) => {
@@ -257,6 +306,7 @@ const restart: Change = (dice, state, setup) => ({
   },
 });
 
+const DEVICE_CHANGES = [addDeviceRule, addDeviceRule, addOrDeleteDevice, addOrDeleteDevice, addOrDeleteDevice];
 const CHANGES = [
   ...[addRule, changeRule, changeRule, deleteRule, deleteRule, addOrDeleteNetwork, addOrDeleteNetwork],
   ...[changeNetwork, changeNetwork, changeNetwork, changeInternet, changeOrder, changeServices],

@@ -3,6 +3,8 @@
  *
  *     pc-a, guest-a ── a ──┬── b, b2 ── pc-b ── inner      guest-b is in a second LAN of b and b2, with public addresses
  *              pc-c ── c ──┴── wire                        the wire is the internet, and has a web server
+ *
+ * The devices `laptop`, `phone` and `kiosk` are on the wire. The set-up names their gateways.
  */
 import { CONFIGURATIONS, type Configuration } from "../../gateway/configurations.ts";
 
@@ -10,7 +12,9 @@ export const GATEWAYS = ["a", "b", "b2", "c"] as const;
 export type Gateway = (typeof GATEWAYS)[number];
 export type Site = "a" | "b" | "c";
 export const MACHINES = ["pc-a", "guest-a", "pc-b", "guest-b", "inner", "pc-c"] as const;
-export type Place = Gateway | (typeof MACHINES)[number] | "wire" | "core";
+export const DEVICES = ["laptop", "phone", "kiosk"] as const;
+export type DeviceName = (typeof DEVICES)[number];
+export type Place = Gateway | (typeof MACHINES)[number] | DeviceName | "wire" | "core";
 export type Family = 4 | 6;
 
 /** What stays the same for the life of a cluster. */
@@ -21,6 +25,8 @@ export interface Setup {
   readonly hasSameAddresses: boolean;
   /** Whether the uplink of c loses packets, so that c sends copies. */
   readonly isLossy: boolean;
+  /** The gateway of each device. Absent if the histories have no devices. */
+  readonly deviceGateways?: Readonly<Record<DeviceName, Gateway>>;
 }
 
 export interface Host {
@@ -37,11 +43,16 @@ export interface Lan {
   readonly site: Site;
   readonly machine: Place;
   /** The gateway's link that leads there. */
-  readonly link: "lan0" | "guest0";
+  readonly link: "lan0" | "guest0" | typeof DEVICE_LINK;
   readonly real: string;
   /** Its prefix with `--as`. */
   readonly mapped: string;
+  /** Present for a device, whose one address has the number `HOST.main`, and for the LAN behind it. */
+  readonly device?: { readonly name: DeviceName; readonly gateway: Gateway };
 }
+
+export const DEVICE_LINK = "arctic-dev";
+export const DEVICE_PORT = 51830;
 
 /** Host numbers of each machine. A rule for a part of a network covers 8 to 15. */
 export const HOST = { main: 10, firstFlow: 11, outsidePart: 50, served: 100 } as const;
@@ -86,6 +97,22 @@ export function lansOf({ hasSameAddresses }: Setup): Lan[] {
     { name: "c-v6", site: "c", machine: "pc-c", link: "lan0", real: `fd71:${c}::`, mapped: "fd22:2::" },
   ];
 }
+
+/** Each device, and the LAN behind the kiosk. */
+export function deviceLansOf({ deviceGateways }: Setup): Lan[] {
+  if (deviceGateways === undefined) return [];
+  const lan = (machine: DeviceName, name: string, real: string): Lan => {
+    const device = { name: machine, gateway: deviceGateways[machine] };
+    return { name, site: siteOf(device.gateway), machine, link: DEVICE_LINK, real, mapped: real, device };
+  };
+  return [...DEVICES.map((name, at) => lan(name, name, `10.213.${at + 1}.`)), lan("kiosk", "kiosk.lan", "10.71.8.")];
+}
+
+export const isDevice = ({ name, device }: Lan): boolean => name === device?.name;
+
+/** The real addresses of a LAN or a device. */
+export const realCidrOf = (lan: Lan): string =>
+  isDevice(lan) ? `${addressIn(lan.real, HOST.main)}/32` : cidrOf(lan.real);
 
 /** The LANs in which a gateway has an address. */
 export const connectedLans = (setup: Setup, gateway: Gateway): Lan[] =>

@@ -1,8 +1,21 @@
 /** What the operator has configured, and which gateway has failed. This follows docs/access.md, and uses none of the product's code. */
-import { cidrOf, type Family, familyOf, type Gateway, type Lan, partOf, type Site, siteOf } from "./layout.ts";
+import {
+  cidrOf,
+  type Family,
+  familyOf,
+  type Gateway,
+  isDevice,
+  type Lan,
+  partOf,
+  realCidrOf,
+  type Site,
+  siteOf,
+} from "./layout.ts";
 
 export interface State {
   readonly networks: readonly Network[];
+  /** The devices, and the LANs behind them. */
+  readonly devices: readonly Network[];
   /** The families in which site b offers the internet. */
   readonly internet: readonly Family[];
   /** The gateways of b's networks, in their order. */
@@ -38,8 +51,18 @@ export type ServiceName = keyof typeof SERVICES;
 
 /** The group of the networks at a and c. */
 export const BRANCHES = "branches";
+/** The group of the laptop and the phone. */
+export const STAFF = "staff";
 export const INTERNET = { 4: "internet", 6: "internet-v6" } as const;
-export const EMPTY: State = { networks: [], internet: [], order: ["b"], rules: [], services: [], failure: undefined };
+export const EMPTY: State = {
+  networks: [],
+  devices: [],
+  internet: [],
+  order: ["b"],
+  rules: [],
+  services: [],
+  failure: undefined,
+};
 
 /** A network, or its part. */
 export interface Selection {
@@ -47,7 +70,7 @@ export interface Selection {
   readonly isPart: boolean;
 }
 
-/** Clients that a rule lets connect to servers at another site. */
+/** Clients that a rule lets connect to servers at another site. If one end is a device, both may be at one site. */
 export interface Permission {
   readonly from: Selection;
   readonly to: Selection | "internet";
@@ -57,8 +80,11 @@ export interface Permission {
 /** The prefix by which other sites know a network. */
 export const visiblePrefix = ({ isMapped, mapped, real }: Network): string => (isMapped ? mapped : real);
 export const networkNamed = (state: State, name: string): Network | undefined =>
-  state.networks.find((network) => network.name === name);
+  [...state.networks, ...state.devices].find((network) => network.name === name);
 export const gatewaysOf = (state: State, site: Site): readonly Gateway[] => (site === "b" ? state.order : [site]);
+
+export const groupOf = ({ device, site }: Lan): string | undefined =>
+  device === undefined ? (site === "b" ? undefined : BRANCHES) : device.name === "kiosk" ? undefined : STAFF;
 
 /** The gateway that carries a site's traffic: the first that works. */
 export function activeGateway(state: State, site: Site): Gateway {
@@ -69,18 +95,19 @@ export function activeGateway(state: State, site: Site): Gateway {
 export const internetGateway = (state: State): Gateway =>
   state.failure?.kind === "cut-off" ? (state.order[0] ?? "b") : activeGateway(state, "b");
 
-/** Whether the host is the gateway of some network. */
+/** Whether the host is the gateway of some network or device. */
 export function isGateway(state: State, gateway: Gateway): boolean {
   const site = siteOf(gateway);
   const hasNetwork = state.networks.some((one) => one.site === site) || (site === "b" && state.internet.length > 0);
-  return hasNetwork && gatewaysOf(state, site).includes(gateway);
+  const hasDevice = state.devices.some(({ device }) => device?.gateway === gateway);
+  return hasDevice || (hasNetwork && gatewaysOf(state, site).includes(gateway));
 }
 
 /** The LANs that an item of a rule's side stands for. */
-export function select({ networks }: State, selector: string): Selection[] {
-  return networks.flatMap((network): Selection[] => {
-    if (selector === partOf(visiblePrefix(network))) return [{ network, isPart: true }];
-    const isNamed = [network.name, "all", network.site === "b" ? "" : BRANCHES].includes(selector);
+export function select({ networks, devices }: State, selector: string): Selection[] {
+  return [...networks, ...devices].flatMap((network): Selection[] => {
+    if (selector === partOf(visiblePrefix(network)) && !isDevice(network)) return [{ network, isPart: true }];
+    const isNamed = [network.name, network.device?.name ?? "all", groupOf(network)].includes(selector);
     return isNamed ? [{ network, isPart: false }] : [];
   });
 }
@@ -96,11 +123,13 @@ export function permissionsOf(state: State): Permission[] {
     rule.from
       .flatMap((selector) => select(state, selector))
       .flatMap((from) => {
-        const { site, real } = from.network;
+        const { site, real, device } = from.network;
+        const isApart = (other: Lan) => other.site !== site || other.device?.name !== device?.name;
         const servers = rule.to
           .flatMap((selector) => select(state, selector))
-          .filter(({ network }) => network.site !== site && familyOf(network.real) === familyOf(real));
-        const internet = site !== "b" && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
+          .filter(({ network }) => isApart(network) && familyOf(network.real) === familyOf(real));
+        const isOffered = site !== "b" || device !== undefined;
+        const internet = isOffered && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
         return [...servers, ...internet].map((to) => ({ from, to, ports: rule.ports }));
       }),
   );
@@ -112,6 +141,7 @@ export const internetClients = (state: State): Selection[] =>
 
 /** The addresses of a selection, as a site sees them. */
 export function cidrAt(site: Site, { network, isPart }: Selection): string {
+  if (isDevice(network)) return realCidrOf(network);
   return (isPart ? partOf : cidrOf)(network.site === site ? network.real : visiblePrefix(network));
 }
 

@@ -1,0 +1,61 @@
+/** The devices of the reference. A switch joins each to its gateway's link `arctic-dev`, which has no address, like a tunnel. */
+import {
+  addressIn,
+  DEVICE_LINK,
+  DEVICES,
+  type DeviceName,
+  deviceLansOf,
+  GATEWAYS,
+  type Gateway,
+  HOST,
+  isDevice,
+  type Lan,
+  realCidrOf,
+  type Setup,
+} from "./model/layout.ts";
+import { internetClients, networkNamed, type State } from "./model/state.ts";
+import { devicesOf, ip, type Sites, shell } from "./sites.ts";
+
+const numberOf = (place: Gateway | DeviceName): number => 10 + [...GATEWAYS, ...DEVICES].indexOf(place);
+const macOf = (place: Gateway | DeviceName): string => `02:00:00:00:07:${numberOf(place)}`;
+const hopOf = (place: Gateway | DeviceName): string => `169.254.7.${numberOf(place)}`;
+const neighbour = (place: Gateway | DeviceName): string =>
+  `neighbour replace ${hopOf(place)} lladdr ${macOf(place)} dev ${DEVICE_LINK}`;
+const via = (place: Gateway | DeviceName): string => `via ${hopOf(place)} dev ${DEVICE_LINK} onlink`;
+
+export async function cableDevices(sites: Sites, setup: Setup): Promise<void> {
+  const lans = deviceLansOf(setup).flatMap((lan) => (lan.device ? { lan, ...lan.device } : []));
+  const places = [...new Set(lans.map(({ gateway }) => gateway)), ...devicesOf(setup)];
+  const cables = places.map(
+    (place) =>
+      `link add ${place}.dev up master devices type veth peer name ${DEVICE_LINK} address ${macOf(place)} netns ${sites.name(place)}`,
+  );
+  if (cables.length > 0) await shell(sites, "wire", ip(["link add devices up type bridge", ...cables]));
+  for (const { lan, name, gateway } of lans) {
+    const up = `link set ${DEVICE_LINK} up`;
+    await shell(sites, gateway, ip([up, neighbour(name), `route add ${realCidrOf(lan)} ${via(name)}`]));
+    const own = `address add ${addressIn(lan.real, HOST.main)} dev ${DEVICE_LINK}`;
+    if (isDevice(lan))
+      await shell(sites, name, ip([up, own, neighbour(gateway), `route add 10.0.0.0/8 ${via(gateway)}`]));
+  }
+}
+
+/** A script for a device. It has a full tunnel if a rule leads to the internet, and the phone always has. A deleted one keeps its routes. */
+export function deviceRoutes(state: State, name: DeviceName): string {
+  const gateway = networkNamed(state, name)?.device?.gateway;
+  if (gateway === undefined) return "";
+  const isFull = name === "phone" || internetClients(state).some(({ network }) => network.machine === name);
+  return ip([`route replace default ${via(gateway)}`, ...(isFull ? [] : [`route delete default ${via(gateway)}`])]);
+}
+
+/** Rules for a gateway. As with WireGuard's keys, a device uses only its own addresses, and only while it exists and its gateway works. */
+export function ownSourcesOnly({ devices, failure }: State, gateway: Gateway): string[] {
+  const isAway = failure?.gateway === gateway && failure.kind !== "cut-off";
+  const own = isAway ? [] : devices.filter(({ device }) => device?.gateway === gateway);
+  const sender = ({ device }: Lan) => `ether saddr ${macOf(device?.name ?? gateway)}`;
+  return [
+    `iifname != "${DEVICE_LINK}" accept`,
+    ...own.map((lan) => `${sender(lan)} ip saddr ${realCidrOf(lan)} accept`),
+    "drop",
+  ];
+}
