@@ -56,14 +56,17 @@ function rankOf(host: string): number {
   return address === undefined ? 0 : PRIVATE.some((one) => contains(one, address)) ? 3 : 1;
 }
 
-/** All networks, so that a later rule needs no new file. The gateway's own have their real addresses, as for any machine there. */
+/**
+ * All networks, so that a later rule needs no new file. The gateway's own have their real addresses, as for any machine there.
+ * Clients that come through a network's other gateway have its mapped ones.
+ */
 function routesOf({ name, peer_id }: Device, { networks }: Access, range: string, endpoint = ""): string[] {
   const others = networks.filter(
     ({ isInternet, device, addresses }) => !isInternet && device !== name && addresses.family === 4,
   );
   const all = [
     range,
-    ...others.map(({ cidr, as = cidr, peer_ids }) => (peer_ids.includes(peer_id) ? cidr : as)),
+    ...others.flatMap(({ cidr, as = cidr, peer_ids }) => peer_ids.map((peer) => (peer === peer_id ? cidr : as))),
   ].flatMap((text) => parseCidr(text) ?? []);
   const outermost = all.filter((one, at) => all.findIndex((other) => contains(other, one)) === at);
   return outermost.flatMap((one) => without(one, [parseCidr(`${endpoint}/32`) ?? []].flat())).map(formatCidr);
