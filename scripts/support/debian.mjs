@@ -37,6 +37,7 @@ export const benchPackages = {
   release: [...trafficPackages, "iperf3"],
   kernel: trafficPackages,
   access: trafficPackages,
+  devices: trafficPackages,
   hub: trafficPackages,
   memory: trafficPackages,
   limits: trafficPackages,

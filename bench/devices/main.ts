@@ -1,0 +1,35 @@
+import { parseArgs } from "node:util";
+import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
+import { withCleanup } from "../../test/support/cleanup.ts";
+import { placesOf } from "../../test/system/networks/sites.ts";
+import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { type Row, report } from "../support/report.ts";
+import { joinRows, rateRows } from "./measures.ts";
+import { SETUP, startTestbed } from "./testbed.ts";
+
+/** Many devices on one gateway: how soon a new one works, whether that disturbs another, and one's rate beside bare WireGuard. */
+
+const { values } = parseArgs({
+  options: {
+    part: { type: "string", multiple: true },
+    devices: { type: "string", default: "250" },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "3" },
+    json: { type: "boolean" },
+  },
+});
+const parts = choiceFlag("part", values.part, ["join", "rate"] as const);
+const size = {
+  devices: numberFlag("devices", values.devices, 2),
+  rounds: numberFlag("rounds", values.rounds, 1),
+  seconds: numberFlag("seconds", values.seconds, 1),
+};
+
+process.env.ARCTIC_TEST_BUILT = "1";
+const sites = await makeHosts(placesOf(SETUP));
+const rows: Row[] = [];
+await withCleanup(sites.destroy, async () => {
+  const testbed = await startTestbed(sites, size.devices);
+  for (const part of parts) rows.push(...(await (part === "join" ? joinRows : rateRows)(testbed, size)));
+});
+report(rows);
