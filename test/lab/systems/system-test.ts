@@ -3,6 +3,7 @@ import type { Machine } from "../emulator.ts";
 import type { Host } from "../host.ts";
 import { LEAK_PROBE_PORT, packetsInCleartext, watchForCleartext } from "../network.ts";
 import { echoed, openLongConnection, serverOf } from "../site.ts";
+import { testDevice } from "./device-test.ts";
 
 /** A system that the manual names. */
 export interface System {
@@ -45,6 +46,7 @@ export async function testSystem(
     await other.run("arctic access allow --name all --from all --to all");
   });
   await checks.check("TCP and UDP pass in both directions", () => expectTraffic(own, other));
+  await testDevice(checks, own, other);
   await checks.check("the same by services, the first of which gives the exit no route to its clients", async () => {
     await other.run("arctic access delete all --yes; for name in a b; do arctic networks delete $name --yes; done");
     await other.run("arctic services create --name in --target-peer site-a --dest-cidr 192.168.1.0/24");
