@@ -17,6 +17,7 @@ import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { specsIn } from "../../examples/quickstart/steps.ts";
 import { download, downloadTransparently, echo, startServer } from "../../examples/quickstart/traffic.ts";
 import type { Checks } from "../../examples/quickstart/view/result.ts";
+import { expectDeviceBesideRelease } from "./device.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { Networks } from "./networks.ts";
 import { formCluster, licenseRootsOf, waitUntilSettled } from "./released-cluster.ts";
@@ -80,6 +81,11 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     if (step.programs.includes("agent")) withOldAgent.delete(step.spec);
     const [old, upgraded] = [[...withOldAgent].at(-1), specs.findLast((spec) => !withOldAgent.has(spec))];
     if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
+    const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("agent");
+    if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded)
+      await checks.need(`a device at ${step.spec.name} reaches old ${old.name} as its rule allows`, logs, () =>
+        expectDeviceBesideRelease(run, world, step.spec, old),
+      );
   }
 
   await checks.need("the connections that were open during the upgrades lost no byte", [], () => held.expectWhole());
