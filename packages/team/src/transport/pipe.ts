@@ -61,13 +61,27 @@ function socketPipe(socket: SocketLike): Pipe {
   };
 }
 
-/** Not every runtime reports that the other end of a port was closed, so an empty message signals that. */
+/** How long a closing port waits for the other end, which may be gone. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+/**
+ * Not every runtime reports that the other end of a port was closed, so an empty message signals that. The other end answers with
+ * one, as in a WebSocket's closing handshake: once the pipe has ended, all earlier messages have been read.
+ */
 function portPipe(port: PortLike): Pipe {
   let isOpen = true;
+  let closeTimer: ReturnType<typeof setTimeout> | undefined;
   let closed: () => void = () => undefined;
+  const close = () => {
+    if (!isOpen || closeTimer !== undefined) return;
+    port.postMessage(new Uint8Array());
+    closeTimer = setTimeout(end, CLOSE_TIMEOUT_MS);
+  };
   const end = () => {
     if (!isOpen) return;
+    close();
     isOpen = false;
+    clearTimeout(closeTimer);
     port.close();
     closed();
   };
@@ -75,19 +89,14 @@ function portPipe(port: PortLike): Pipe {
     start(onMessage, onClose) {
       closed = onClose;
       port.addEventListener("message", ({ data }) => {
-        if (!isOpen) return;
-        if (data instanceof Uint8Array && data.length > 0) onMessage(data);
-        else end();
+        if (!(data instanceof Uint8Array && data.length > 0)) end();
+        else if (closeTimer === undefined) onMessage(data);
       });
       port.addEventListener("close", end);
       port.start();
     },
     send: (message) => port.postMessage(message),
-    close() {
-      if (!isOpen) return;
-      port.postMessage(new Uint8Array());
-      queueMicrotask(end);
-    },
+    close,
     bufferedBytes: 0,
   };
 }

@@ -73,6 +73,27 @@ describe("team's transport", () => {
     await close();
   });
 
+  it("reports a port as closed only when the other end has read everything, or is silent", async () => {
+    const { port1, port2 } = new MessageChannel();
+    const [near, far, lonely] = [pipeOf(port1), pipeOf(port2), pipeOf(new MessageChannel().port1)];
+    const log: string[] = [];
+    far.start(
+      () => log.push("read"),
+      () => log.push("far closed"),
+    );
+    near.start(
+      () => undefined,
+      () => log.push("near closed"),
+    );
+    near.send(Uint8Array.of(1));
+    near.close();
+    await expect.poll(() => log).toEqual(["read", "far closed", "near closed"]);
+    await new Promise<void>((resolve) => {
+      lonely.start(() => undefined, resolve);
+      lonely.close();
+    });
+  });
+
   it("accepts members while silent strangers fill the limit of handshakes", async () => {
     const far = started(connectWebSocket);
     const accept = (host: string) => {

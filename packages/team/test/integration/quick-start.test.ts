@@ -8,7 +8,7 @@ import { format, promisify } from "node:util";
 import { openTeam } from "@arctic/team";
 import { build } from "esbuild";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as z from "zod";
 import { describeInBrowser, launchBrowser } from "../../../../test/support/browser.ts";
 import { backendContract } from "../support/backend-contract.ts";
@@ -75,6 +75,7 @@ describeInBrowser("in a page", () => {
         : route.fulfill({ contentType: "text/html", body: '<script type="module" src="/page.js"></script>' }),
     );
   });
+  afterEach(() => said.splice(0));
   afterAll(() => browser?.close());
 
   it("the quick start runs unchanged as a bundle, and again after a reload", async () => {
@@ -90,7 +91,6 @@ describeInBrowser("in a page", () => {
     script = await bundle(program, project.folder);
     await page.goto("http://localhost/");
     await expect.poll(lines).toEqual(output.trimEnd().split("\n"));
-    said.splice(0);
   });
 
   it("joins a member in Node, on the port of its web server", async () => {
@@ -111,7 +111,6 @@ describeInBrowser("in a page", () => {
     } finally {
       // The page would dial the closed server, and the browser would log that during the next test.
       await page.goto("about:blank");
-      said.splice(0);
       await anna.close();
       server.close();
     }
@@ -123,7 +122,7 @@ describeInBrowser("in a page", () => {
     await page.context().grantPermissions(["microphone"]);
     await page.goto("http://localhost/");
     await expect.poll(async () => (await lines()).length).toBeGreaterThan(0);
-    expect(await Promise.all(said.splice(0))).toEqual(["400000 offline"]);
+    expect(await lines()).toEqual(["400000 offline"]);
   });
 
   it("asks the browser to keep its store", async () => {
@@ -134,7 +133,6 @@ describeInBrowser("in a page", () => {
     script = await bundle(program, project.folder);
     await page.goto("http://localhost/");
     await expect.poll(lines).toEqual(["asked"]);
-    said.splice(0);
   });
 
   it("a store in IndexedDB keeps the contract of stores", async () => {
