@@ -4,7 +4,7 @@ import type { Site } from "../contract/gateway-report.ts";
 import { realRules } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
-import { AddressSets, TO_CLIENT, TO_SERVER } from "../nftables/access-chains.ts";
+import { AddressSets, AS_ANSWERED, AS_BEGUN, TO_CLIENT, TO_SERVER } from "../nftables/access-chains.ts";
 import { allowedHostMatches } from "../nftables/exit-chains.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { addressIn, IS_FIRST, intervalSet } from "../nftables/nft-objects.ts";
@@ -13,6 +13,7 @@ import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { ALIAS_PREFIX, DEVICE_LINK, DEVICE_TABLES } from "../planning/names.ts";
 import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
+import { keepSource } from "./own-networks.ts";
 import { hook, LAST, setMark, VETH_NAME } from "./return-path.ts";
 
 /**
@@ -62,6 +63,7 @@ export function deviceObjects({ devices }: RouteTable): Partial<DesiredObjects> 
 export function deviceParts(
   table: RouteTable,
   site: Pick<Site, "links" | "lans">,
+  portForwards: readonly Cidr[],
   { exitPolicy }: HostConfig,
 ): TableParts {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
@@ -81,6 +83,9 @@ export function deviceParts(
   const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => `"${name}"`);
   const masquerade = `ct label set ${MASQUERADE_LABEL}`;
   const refuse = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
+  const forwarded = addressIn("daddr", portForwards).flatMap((match) =>
+    match.startsWith("ip ") ? `ct status dnat ct original ${match}` : [],
+  );
   const chains = [
     {
       name: "device_marks",
@@ -102,6 +107,7 @@ export function deviceParts(
         "fib daddr type local accept",
         ...ipv4("daddr", masqueraded).map((match) => `${IS_FIRST} iifname ${LINK} ${match} ${masquerade}`),
         "ip daddr @own4 accept",
+        ...forwarded.map((match) => `${match} accept`),
         ...ipv4("daddr", site.lans).map((match) => `${match} return`),
         ...(has_internet ? [`${IS_FIRST} ${masquerade}`, "accept"] : []),
       ],
@@ -113,7 +119,15 @@ export function deviceParts(
         "ct state related accept",
         ...sets.conditionsOf(rules, TO_CLIENT).map((condition) => `ct direction reply ${condition} accept`),
         ...sets.conditionsOf(rules, TO_SERVER).map((condition) => `${condition} goto device_request`),
+        ...forwarded.map((match) => `${match} goto device_port_forward`),
       ],
+    },
+    {
+      // The internet contains the uplink's port forwards, so the rules apply to the address that the device has dialled.
+      name: "device_port_forward",
+      rules: sets
+        .conditionsOf(forwarded.length === 0 ? [] : rules, AS_BEGUN)
+        .flatMap((condition) => [`ct direction reply ${condition} accept`, `${condition} goto device_request`]),
     },
     {
       name: "device_forward",
@@ -131,13 +145,22 @@ export function deviceParts(
       rules: [
         hook("filter", "input", -10),
         `iifname != ${LINK} return`,
-        ...["ct direction reply", ...allowedHostMatches(exitPolicy)].map((match) => `${match} jump device_rules`),
+        "ct direction reply ct state related accept",
+        // The gateway's own programs get their address from `own_source`.
+        ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
+        ...allowedHostMatches(exitPolicy).map((match) => `${match} jump device_rules`),
         ...refuse,
       ],
     },
     {
       name: "device_own_source",
-      rules: [hook("nat", "postrouting", 89), `oifname ${LINK} fib saddr type local jump own_source`],
+      rules: [
+        hook("nat", "postrouting", 89),
+        `oifname != ${LINK} return`,
+        "fib saddr type local jump own_source",
+        // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
+        `iifname ${VETH_NAME} ${keepSource(4)}`,
+      ],
     },
     {
       name: "device_own",

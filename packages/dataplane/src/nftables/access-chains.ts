@@ -23,10 +23,23 @@ const REFUSED = markText(REFUSE_ROLE);
 const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
 
-/** Where a packet has its client's address, its server's address and its server's port. */
-export const TO_SERVER = { client: "saddr", server: "daddr", port: "dport" } as const;
-export const TO_CLIENT = { client: "daddr", server: "saddr", port: "sport" } as const;
-type Direction = typeof TO_SERVER | typeof TO_CLIENT;
+/** Where a packet has its client's address, its server's address and its server's port. `*` stands for `ip` or `ip6`. */
+interface Direction {
+  readonly client: string;
+  readonly server: string;
+  readonly port: string;
+}
+export const TO_SERVER: Direction = { client: "* saddr", server: "* daddr", port: "th dport" };
+export const TO_CLIENT: Direction = { client: "* daddr", server: "* saddr", port: "th sport" };
+/** The client is the address that the server has answered to. Source NAT may have been undone since. */
+export const AS_ANSWERED: Direction = { ...TO_CLIENT, client: "ct reply * daddr" };
+/** The flow as its client began it, before any NAT. It fits the packets of both directions. */
+export const AS_BEGUN: Direction = {
+  client: "ct original * saddr",
+  server: "ct original * daddr",
+  port: "ct original proto-dst",
+};
+const fieldIn = (family: 4 | 6, field: string): string => field.replace("*", FAMILY[family].ip);
 
 /** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */
 const SIGNED = ["tcp option 19 exists", "tcp option 29 exists"];
@@ -63,7 +76,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
   const edition = digestOf(allowed.join("\n"));
   const cache = (family: 4 | 6) => `allowed${family}_${edition}`;
   const keyIn = (family: 4 | 6, { client, server, port }: Direction) =>
-    `${FAMILY[family].ip} ${client} . ${FAMILY[family].ip} ${server} . meta l4proto . th ${port}`;
+    `${fieldIn(family, client)} . ${fieldIn(family, server)} . meta l4proto . ${port}`;
   const deciding = (name: string, direction: Direction, conditions: readonly string[]): Chain[] => [
     {
       name: `${name}_allowed`,
@@ -168,11 +181,11 @@ export class AddressSets {
         const from = this.#textOf(sources, family);
         const to = from && this.#textOf(destinations, family);
         if (to === undefined) return [];
-        const addresses = `${FAMILY[family].ip} ${client} ${from} ${FAMILY[family].ip} ${server} ${to}`;
+        const addresses = `${fieldIn(family, client)} ${from} ${fieldIn(family, server)} ${to}`;
         if (ports === undefined) return [addresses];
         return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
           const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
-          return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `th ${port} ${portsText(ranges)} `}${addresses}`;
+          return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `${port} ${portsText(ranges)} `}${addresses}`;
         });
       }),
     );
