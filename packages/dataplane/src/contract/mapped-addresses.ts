@@ -11,7 +11,7 @@ export function withMapped({ mapped }: RouteTable, networks: readonly Cidr[]): C
 }
 
 /** The rules for packets that have this site's real addresses. The table's own list if nothing is mapped. */
-export function realRules({ mapped, rules }: RouteTable): readonly Rule[] {
+export function realRules({ mapped, networks, rules }: RouteTable): readonly Rule[] {
   if (mapped.length === 0) return rules;
   const reals = mapped.map(({ real }) => real);
   const own = (list: readonly Cidr[]): Cidr[] =>
@@ -25,7 +25,11 @@ export function realRules({ mapped, rules }: RouteTable): readonly Rule[] {
     const { sources, destinations } = rule;
     // Another site may have this one's real addresses. Its clients come here, but this site's never go there.
     const lookalikes = reals.flatMap((real) => partsIn(real, sources));
+    // A network's other gateway sends this site's clients here with their mapped addresses.
+    const throughTwin = mapped.flatMap(({ seen, twins }) => (twins === undefined ? [] : partsIn(seen, sources)));
+    const ownServers = networks.flatMap(({ real }) => partsIn(real, here.get(destinations) ?? []));
     return [
+      { ...rule, sources: outermost(throughTwin), destinations: outermost(ownServers) },
       { ...rule, sources: here.get(sources) ?? [], destinations: here.get(destinations) ?? [] },
       { ...rule, sources: outermost(lookalikes), destinations: outermost(own(destinations)) },
     ];
