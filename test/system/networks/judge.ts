@@ -217,6 +217,8 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
   if (to.type === "public-address" && activeGateway(state, "b") !== "b") return true;
   // The hub sends what is in no network to its default route.
   if (to.type === "served" && networkNamed(state, to.lan.name) === undefined) return true;
+  // It cannot know the site of a client in no network, and says so.
+  if (to.type === "served" && networkNamed(state, from.name) === undefined && from.site !== "a") return true;
   const isBetweenFirstLans = to.type === "machine" && from.link === "lan0" && to.lan.link === "lan0";
   return setup.hosts.some(({ name, configuration }) => {
     const { isFirewall }: Configuration = HOST_CONFIGURATIONS[configuration];

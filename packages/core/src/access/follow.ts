@@ -91,7 +91,9 @@ export function followConnection(traffic: Traffic, topology: Topology): Followed
   const rules = lan && to && isCarried(lan, to) ? [...allowing] : [];
   const by = [...rules.map((name) => `the rule ${name}`), ...first.services.map((name) => `the service ${name}`)];
   const others = outcomes.flatMap(({ type, reason }) => (lan && type !== "carried" ? `but ${reason}` : []));
-  const reason = [`allowed by ${by.join(", ")}`, ...others, ...notes].join("; ");
+  const entry = topology.gateways(first.entry).name;
+  const assumed = lan ? [] : [`the client is in no network, so this holds only if its packets reach ${entry}`];
+  const reason = [`allowed by ${by.join(", ")}`, ...others, ...assumed, ...notes].join("; ");
   return { is_allowed: true, ...ends, rules, services: first.services, reason };
 }
 
@@ -122,6 +124,7 @@ interface Asked {
 interface Outcome {
   readonly type: HopVerdict["type"];
   readonly reason: string;
+  readonly entry: PeerId;
   readonly services: string[];
   /** What makes the verdict less than certain. */
   readonly notes: readonly string[];
@@ -134,7 +137,7 @@ function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topol
   const { gateways, hopAt } = topology;
   const [services, visited]: [string[], PeerId[]] = [[], [first]];
   const ended = (type: Outcome["type"], reason = ""): Outcome => ({
-    ...{ type, services, notes: visited.flatMap((peer) => notesOn(peer, topology)) },
+    ...{ type, entry: first, services, notes: visited.flatMap((peer) => notesOn(peer, topology)) },
     reason: `at ${gateways(visited.at(-1) ?? first).name}, ${reason}`,
   });
   let [entry, flow] = [first, { ...traffic, source: hopAt(first).atItsSite(traffic.source) }];
