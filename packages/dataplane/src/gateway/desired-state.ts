@@ -98,7 +98,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? untrackedReplyChains(routes.legs, uplinksOf(hostInfo)) : [])] },
     ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
-    ...(hasDevices ? [deviceParts(routes, site, portForwards, config)] : []),
+    ...(hasDevices ? [deviceParts(routes, site, config)] : []),
   );
   const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);

@@ -62,8 +62,7 @@ export function deviceObjects({ devices }: RouteTable): Partial<DesiredObjects> 
 /** The kernel's counterpart of `decide` for traffic between a device and its own site. */
 export function deviceParts(
   table: RouteTable,
-  site: Pick<Site, "links" | "lans">,
-  portForwards: readonly Cidr[],
+  site: Pick<Site, "links" | "lans" | "port_forwards">,
   { exitPolicy }: HostConfig,
 ): TableParts {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
@@ -83,9 +82,8 @@ export function deviceParts(
   const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => `"${name}"`);
   const masquerade = `ct label set ${MASQUERADE_LABEL}`;
   const refuse = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
-  const forwarded = addressIn("daddr", portForwards).flatMap((match) =>
-    match.startsWith("ip ") ? `ct status dnat ct original ${match}` : [],
-  );
+  const ownAddresses = (has_internet ? site.port_forwards : []).map((address) => `${address}/32`);
+  const forwarded = ipv4("daddr", ownAddresses).map((match) => `ct status dnat ct original ${match}`);
   const chains = [
     {
       name: "device_marks",
