@@ -61,7 +61,9 @@ export async function joinByRouters(sites: Sites, setup: Setup): Promise<(state:
       ]),
     ),
   );
-  await Promise.all(setup.hosts.map(({ name }) => shell(sites, name, cableScript(setup, name))));
+  // The other gateway of a site sends that site's own addresses through the core, which a strict filter would drop.
+  const loose = "sysctl -qw net.ipv4.conf.arx-0.rp_filter=2";
+  await Promise.all(setup.hosts.map(({ name }) => shell(sites, name, cableScript(setup, name), loose)));
   await cableDevices(sites, setup);
   const scriptByPlace = new Map<Place, string>();
   const run = async (place: Place, script: string) => {
