@@ -67,6 +67,8 @@ export class ReachabilityReports {
   readonly #relay: ReportRelay;
   readonly #receivedByOwner = new Map<PeerId, ReceivedReport>();
   readonly #suspectorsByPeer = new Map<PeerId, Set<PeerId>>();
+  /** The owners whose latest report calls a peer reachable. A list of all peers would otherwise read every report for each. */
+  readonly #reachersByPeer = new Map<string, Set<PeerId>>();
   readonly #ownByPeer = new Map<PeerId, OwnReport>();
   readonly #sentVersion = new PerLink((): { version?: number } => ({}));
   #own: OwnRecord | undefined;
@@ -82,8 +84,7 @@ export class ReachabilityReports {
   /** How many members reach a peer, this one included, and which of them suspect it. */
   about(peer: PeerId): { readonly reachedBy: number; readonly unreachedBy: readonly PeerId[] } {
     let reachedBy = this.#state.links.to(peer) === undefined ? 0 : 1;
-    for (const [owner, { entryByPeer }] of this.#receivedByOwner)
-      if (entryByPeer.get(peer)?.reachable === true && this.#state.isMember(owner)) reachedBy += 1;
+    for (const owner of this.#reachersByPeer.get(peer) ?? []) if (this.#state.isMember(owner)) reachedBy += 1;
     const suspectors = [...(this.#suspectorsByPeer.get(peer) ?? [])];
     return { reachedBy, unreachedBy: suspectors.filter((suspector) => this.#state.isMember(suspector)).sort() };
   }
@@ -114,6 +115,12 @@ export class ReachabilityReports {
     const entryByPeer = new Map(record.body.peers.map((entry) => [entry.peer_id as string, entry]));
     const receivedAt = this.#state.now.monotonic;
     this.#receivedByOwner.set(owner, { version: record.version, receivedAt, entryByPeer });
+    for (const peer of before?.keys() ?? []) {
+      const reachers = this.#reachersByPeer.get(peer);
+      if (reachers?.delete(owner) === true && reachers.size === 0) this.#reachersByPeer.delete(peer);
+    }
+    for (const [peer, { reachable }] of entryByPeer)
+      if (reachable) this.#reachersByPeer.set(peer, (this.#reachersByPeer.get(peer) ?? new Set()).add(owner));
     let isNew = false;
     for (const [peer, entry] of entryByPeer) {
       // Reports about peers that are not members are neither kept nor passed on.
