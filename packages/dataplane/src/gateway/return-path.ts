@@ -1,5 +1,7 @@
 import { type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST, type NftSet, setOf } from "../nftables/nft-objects.ts";
+import { ANSWER_KEY, REQUEST_EXPIRY, REQUEST_KEY, REQUEST_TYPE } from "../nftables/udp-answers.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
+import { DEVICE_LINK } from "../planning/names.ts";
 import { INNER_ADDRESS, VETH } from "../planning/veth.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, VETH_ZONE } from "./host-marks.ts";
 
@@ -118,3 +120,22 @@ export const RETURN_PATH_CHAINS: readonly Chain[] = [
     ],
   },
 ];
+
+/**
+ * The host's table leads a server's answer from another port to its client, if it has seen the request. If it was flushed meanwhile,
+ * the answer would take the default route. This chain drops such an answer, and the client asks again.
+ */
+export const ANSWER_GUARD: { readonly set: NftSet; readonly chain: Chain } = {
+  set: setOf("requests", `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, []),
+  chain: {
+    name: "answer_guard",
+    rules: [
+      hook("filter", "postrouting", LAST),
+      `oifname { ${VETH_NAME}, "lo" } return`,
+      `iifname "${DEVICE_LINK}" return`,
+      "ct state != new return",
+      `meta l4proto udp ct label ${LABEL.fromVeth} update @requests { ${REQUEST_KEY} } return`,
+      `meta l4proto udp ${ANSWER_KEY} @requests drop`,
+    ],
+  },
+};

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
-import { RETURN_PATH_CHAINS, RETURN_PATH_SETS } from "../gateway/return-path.ts";
+import { ANSWER_GUARD, RETURN_PATH_CHAINS, RETURN_PATH_SETS } from "../gateway/return-path.ts";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
 import { openPipe } from "../linux/runner.ts";
 import { setText } from "../nftables/nft-objects.ts";
@@ -16,8 +16,8 @@ export interface ReturnPathKeeper {
   set(isWanted: boolean): Promise<void>;
 }
 
-const SETS = RETURN_PATH_SETS.map((set) => `${setText(set)};`);
-const CHAINS = RETURN_PATH_CHAINS.map(
+const SETS = [...RETURN_PATH_SETS, ANSWER_GUARD.set].map((set) => `${setText(set)};`);
+const CHAINS = [...RETURN_PATH_CHAINS, ANSWER_GUARD.chain].map(
   ({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`,
 );
 /** `nft -i` reads one command from each line. */

@@ -348,6 +348,24 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
   });
 
+  test("its answer from another port does not leave in the clear while the exit's table is gone", async () => {
+    await applyTransparent();
+    const onB = (script: string) => pair.world.inside("b", "sh", "-ec", script);
+    const chain = (name: string, hook: string) =>
+      `chain ${name} { type filter hook ${hook} priority 500; ip daddr 10.71.1.2 udp dport 7400 oifname != "arx-0" counter; }`;
+    pair.process("b").process.kill("SIGSTOP");
+    try {
+      await onB(`nft 'table ip answers { ${chain("routed", "forward")}; ${chain("sent", "postrouting")}; }'
+        nft delete table inet arctic; ip route add 10.71.1.2 via 10.71.2.1`);
+      await datagram("10.71.1.2", "10.71.3.2", 6969, "hello", 7400);
+      await expect.poll(() => onB("nft list chain ip answers routed")).toContain("packets 1 ");
+      expect(await onB("nft list chain ip answers sent")).toContain("packets 0 ");
+    } finally {
+      await onB("ip route delete 10.71.1.2; nft delete table ip answers");
+      pair.process("b").process.kill("SIGCONT");
+    }
+  });
+
   test("a datagram that poses as a server's answer does not bypass the exit's checks", async () => {
     await applyTransparent();
     await datagram("10.71.1.2", "10.71.3.2", AGENT_PORT, "the-request", PORT);
