@@ -141,8 +141,10 @@ describeUnlessMissing(await missingForWorld(), "devices with stock wg-quick", ()
   test("devices that are added at once on two peers get different addresses", async () => {
     await arctic("devices range 10.99.0.0/29");
     await expect.poll(() => arctic("devices range --peer site-b"), PATIENT).toContain("10.99.0.0/29");
-    const add = (peer: string, number: number) =>
-      arctic(`devices add ${peer}-${number} --peer site-b --url https://203.0.113.${peer === "a" ? 1 : 2}:8080`);
+    const { tls_fingerprint } = JSON.parse(await must("site-b", "arctic cluster identity --json"));
+    const through = { a: "", b: `--url https://203.0.113.2:8080 --tls-fingerprint ${tls_fingerprint}` };
+    const add = (peer: "a" | "b", number: number) =>
+      arctic(`devices add ${peer}-${number} --peer site-b ${through[peer]}`);
     await Promise.all([1, 2].flatMap((number) => [add("a", number), add("b", number)]));
     const addresses = async () => new Set((await arctic("devices list")).match(/10\.99\.0\.\d/g)).size;
     await expect.poll(addresses, PATIENT).toBe(4);

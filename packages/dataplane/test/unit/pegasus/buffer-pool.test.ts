@@ -28,7 +28,7 @@ test("a copy does not take a buffer of more than twice its size", () => {
 
 test("the pool keeps a bounded amount, however many buffers are returned", () => {
   const pool = new BufferPool();
-  const returned = Array.from({ length: 200 }, () => pool.copy(Buffer.alloc(LARGE)));
+  const returned = Array.from({ length: 800 }, () => pool.copy(Buffer.alloc(LARGE)));
   for (const { giveBack } of returned) giveBack();
   const known = new Set(returned.map(({ bytes }) => bytes.buffer));
   const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
