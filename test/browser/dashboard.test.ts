@@ -312,6 +312,13 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
       await page.evaluate((hash) => location.assign(hash), path);
       await page.locator("main :is(h1, h2)").first().waitFor();
       expect([path, await page.evaluate(() => document.documentElement.scrollWidth)]).toEqual([path, 360]);
+      if (path !== "#/access") continue;
+      const edits = page.getByRole("link", { name: "Edit" });
+      await edits.first().waitFor();
+      for (const edit of await edits.all()) {
+        const { x = 0, width = 360 } = (await edit.boundingBox()) ?? {};
+        expect(x + width).toBeLessThan(340);
+      }
     }
   });
 
