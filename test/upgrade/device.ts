@@ -21,20 +21,24 @@ export async function expectDeviceBesideRelease(run: Run, world: World, upgraded
   const lan = LANS.find(({ gateway }) => gateway === old.name) as Lan;
   const [laptop, machine] = ["laptop", lan.name].map((name) => `arctic-${run.id}-${name}`) as [string, string];
   const server = `${lan.as ?? lan.prefix}.10`;
-  const ways = async () => {
+  const ways = async (isKnown: boolean) => {
     const tcp = (port: number) => ["timeout", "2", "bash", "-c", `head -c 1 </dev/tcp/${server}/${port} | grep -q .`];
     const tried = {
       ping: within(laptop, ["ping", "-c1", "-W1", server]),
       "open port": within(laptop, tcp(PORTS.open)),
       "switched port": within(laptop, tcp(PORTS.switched)),
-      "ping back": within(machine, ["ping", "-c1", "-W1", ADDRESS]),
     };
     const open = Object.entries(tried).map(async ([name, argv]) => ((await finish(argv)).code === 0 ? name : []));
-    return (await Promise.all(open)).flat().join(", ");
+    const found = (await Promise.all(open)).flat();
+    // An address that a gateway does not know follows its default route, which the run would count as a leak.
+    const mayPingBack = isKnown && found.includes("ping");
+    if (mayPingBack && (await finish(within(machine, ["ping", "-c1", "-W1", ADDRESS]))).code === 0)
+      found.push("ping back");
+    return found.join(", ");
   };
   const expectWays = (wanted: string) =>
     poll(LIMIT_MS, async () => {
-      const open = await ways();
+      const open = await ways(wanted !== "");
       return open === wanted ? undefined : `open must be "${wanted}", but is "${open}"`;
     });
 
