@@ -66,7 +66,8 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     ...{ routes, site },
     outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
     needsReturnPath: config.hasInnerNamespace && plan.services.some(({ role }) => role === "exit"),
-    exitNetworks: networks.map(formatCidr),
+    // The routes to devices come and go with the plan, so they are not remembered.
+    exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     interfaces: kernel.interfaces.made,
   };
   const stun = { sets: [], chains: [...stunChains(config), ...lineProbeChains(config)] };

@@ -97,6 +97,11 @@ describe("a device whose rule names its own site and the internet", () => {
     expect(ask(planWith(false), "entry 10.213.0.1 200.1.1.1")).toMatch(/^proxy/);
   });
 
+  test("is not remembered as a LAN, whose route would then count as lost", () => {
+    const services = [leg(IN, "exit", "10.2.0.0/24", "0.0.0.0/0")];
+    expect(stateOf({ ...planWith(true), services }).exitNetworks).toEqual(["10.1.0.0/24", "203.0.113.0/24"]);
+  });
+
   test("reaches the port forwards of its gateway, if that offers the internet", () => {
     expect(ask(planWith(true), "entry 10.213.0.1 203.0.113.2")).toMatch(/a rule allows it within this site/);
     expect(ask(planWith(true), "entry 10.213.0.1 10.1.0.1")).toMatch(/is this host itself/);
