@@ -16,8 +16,8 @@ export interface PooledBuffer {
 /** Smaller copies come from Node's own pool. */
 const MIN_BYTES = 4 * 1024;
 const MAX_BYTES = 512 * 1024;
-/** The free buffers of one size keep at most this much memory. One acknowledgement of a fast link can free megabytes. */
-const MAX_FREE_BYTES = 32 * 1024 * 1024;
+/** The free buffers of one size keep at most this much memory. */
+const MAX_FREE_BYTES = 8 * 1024 * 1024;
 
 export class BufferPool {
   /** Free buffers by their size, a power of two. In each stack, the last one is the most likely to be in the processor's caches. */

@@ -26,11 +26,11 @@ test("a copy does not take a buffer of more than twice its size", () => {
     expect(pool.copy(Buffer.alloc(length, 2)).bytes.buffer.byteLength).toBeLessThan(2 * length);
 });
 
-test("the pool keeps a bounded amount, however many buffers are returned", () => {
+test("the pool keeps a few megabytes, however many buffers are returned", () => {
   const pool = new BufferPool();
-  const returned = Array.from({ length: 800 }, () => pool.copy(Buffer.alloc(LARGE)));
+  const returned = Array.from({ length: 200 }, () => pool.copy(Buffer.alloc(LARGE)));
   for (const { giveBack } of returned) giveBack();
   const known = new Set(returned.map(({ bytes }) => bytes.buffer));
   const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
-  expect(reused * LARGE).toBe(32 * 1024 * 1024);
+  expect(reused * LARGE).toBe(8 * 1024 * 1024);
 });
