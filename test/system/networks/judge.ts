@@ -217,8 +217,6 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
   if (to.type === "public-address" && activeGateway(state, "b") !== "b") return true;
   // The hub sends what is in no network to its default route.
   if (to.type === "served" && networkNamed(state, to.lan.name) === undefined) return true;
-  // It cannot know the site of a client in no network, and says so.
-  if (to.type === "served" && networkNamed(state, from.name) === undefined && from.site !== "a") return true;
   const isBetweenFirstLans = to.type === "machine" && from.link === "lan0" && to.lan.link === "lan0";
   return setup.hosts.some(({ name, configuration }) => {
     const { isFirewall }: Configuration = HOST_CONFIGURATIONS[configuration];
@@ -230,5 +228,8 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
 
 export function wrongAnswerOf({ probe, question, verdict }: Inquiry, answer: Answer | undefined): string | undefined {
   if (answer?.verdict === verdict || answer?.verdict === "unknown") return undefined;
+  // It cannot know the site of a client in no network. It must then name the gateway that it assumes.
+  const assumed = /holds only if its packets reach (\w+)/.exec(answer?.text ?? "")?.[1];
+  if (verdict === "fails" && assumed !== undefined && assumed !== question.peer) return undefined;
   return `${probe.name} ${verdict}, but ${question.command} on ${question.peer} says: ${answer?.text}`;
 }
