@@ -74,6 +74,8 @@ async function rotateTunnelKey({ controlSocket }: Config): Promise<void> {
 }
 
 async function run(config: Config): Promise<void> {
+  // A signal during the start waits for its end. Without a handler it would end the process and skip the stop.
+  const signalled = nextSignal();
   const recent = new RecentLines();
   const write = (line: string) => {
     recent.add(line);
@@ -112,7 +114,7 @@ async function run(config: Config): Promise<void> {
     "dataplane_started",
   );
   returnMemoryWhenQuiet();
-  const signal = await nextSignal();
+  const signal = await signalled;
   log.info({ signal, removes: config.removeOnStop }, "dataplane_stopping");
   await control.close();
   await dataplane.stop(config.removeOnStop);

@@ -110,6 +110,18 @@ describeUnlessMissing(missing, "a data plane with the rights of its unit file", 
 
   test("ends within the time that the unit gives it, and leaves nothing", async () => {
     await child.end("SIGTERM", 10_000);
+    expect(child.output()).toContain("dataplane_stopped");
+    expect(await world.inside("a", "nft", "list", "tables")).toBe("");
+  });
+
+  test.each([
+    ["SIGTERM", /kernel_ready/],
+    ["SIGINT", /pegasus_started/],
+  ] as const)("leaves nothing if %s comes during its start, after %s", async (signal, step) => {
+    child = start();
+    await child.waitFor(step);
+    await child.end(signal, 10_000);
+    expect(child.output()).toContain("dataplane_stopped");
     expect(await world.inside("a", "nft", "list", "tables")).toBe("");
   });
 });
