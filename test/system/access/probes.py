@@ -76,19 +76,24 @@ def probe(connections, expected):
 
 
 def hold(address, port):
+    def say(line):
+        # print writes each word by itself, so the lines of two threads would mix.
+        sys.stdout.write(f"{line}\n")
+        sys.stdout.flush()
+
     def follow(protocol):
         client = opened(address, protocol)
         client.connect((address, int(port)))
         client.send(b"push")
         client.recv(99)
-        print(protocol, "flows", flush=True)
+        say(f"{protocol} flows")
         client.settimeout(2 if protocol == "udp" else None)
         try:
             while client.recv(99):
                 pass
         except OSError:
             pass
-        print(protocol, "ended", flush=True)
+        say(f"{protocol} ended")
 
     for thread in [start(follow, protocol) for protocol in ("tcp", "udp")]:
         thread.join()
