@@ -205,9 +205,10 @@ function checkDestination(
   if (kind !== undefined) return `the destination ${text(destination)} is ${kind}`;
   if (host.isHostAddress(real.destination)) {
     const protocol = flow.protocol === ICMPV6 ? PROTOCOLS.icmp : flow.protocol;
+    const forms = [real.destination, atOtherSites(table, real.destination)];
     const isOpen = allowHost.some(
       (one) =>
-        (isIn(one.cidr, destination) || isIn(one.cidr, real.destination)) &&
+        forms.some((address) => isIn(one.cidr, address)) &&
         (one.protocol === undefined || PROTOCOL_BY_NAME[one.protocol] === protocol) &&
         (one.port === undefined || one.port === flow.port),
     );

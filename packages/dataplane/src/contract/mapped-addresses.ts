@@ -1,5 +1,6 @@
 import { contains, overlaps, without } from "@arctic/core/match";
-import { type Cidr, moved, outermost } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, moved, outermost, parseCidr } from "../addresses/cidr.ts";
+import type { ExitPolicy } from "./plan.ts";
 import type { RouteTable, Rule } from "./route-table.ts";
 
 /** Rewrites lists of addresses for packets on one side of the mapping. */
@@ -8,6 +9,16 @@ import type { RouteTable, Rule } from "./route-table.ts";
 export function withMapped({ mapped }: RouteTable, networks: readonly Cidr[]): Cidr[] {
   const parts = mapped.flatMap(({ real, seen }) => partsIn(real, networks).map((part) => moved(part, real, seen)));
   return [...networks, ...parts];
+}
+
+/** The settings with each entry of exit_allow_host in its real and its mapped form: the operator may give either. */
+export function inBothForms(table: RouteTable, policy: ExitPolicy): ExitPolicy {
+  const allowHost = policy.allowHost.flatMap((one) => {
+    const given = [parseCidr(one.cidr) ?? []].flat();
+    const reals = table.mapped.flatMap(({ real, seen }) => partsIn(seen, given).map((part) => moved(part, seen, real)));
+    return [...withMapped(table, given), ...reals].map((network) => ({ ...one, cidr: formatCidr(network) }));
+  });
+  return { ...policy, allowHost };
 }
 
 /** The rules for packets that have this site's real addresses. The table's own list if nothing is mapped. */

@@ -95,11 +95,12 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   );
   const ways = { routes: hostInfo.routes, lans: lansOf(plan, hostInfo), exitNetworks: losses.guarded };
   const portForwards = kernel.ruleset.access?.portForwards ?? [];
+  const { exitPolicy } = kernel.ruleset;
   const guards = joined(
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? untrackedReplyChains(routes.legs, uplinksOf(hostInfo)) : [])] },
-    ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, config }),
-    ...(hasDevices ? [deviceParts(routes, site, config)] : []),
+    ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, exitPolicy }),
+    ...(hasDevices ? [deviceParts(routes, site, exitPolicy)] : []),
   );
   const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);

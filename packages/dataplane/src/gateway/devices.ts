@@ -2,7 +2,7 @@ import { overlaps } from "@arctic/core/match";
 import { type Cidr, formatCidr, outermost, parseCidr } from "../addresses/cidr.ts";
 import type { Site } from "../contract/gateway-report.ts";
 import { realRules } from "../contract/mapped-addresses.ts";
-import type { NetworkPlan } from "../contract/plan.ts";
+import type { ExitPolicy, NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { AddressSets, AS_ANSWERED, AS_BEGUN, TO_CLIENT, TO_SERVER } from "../nftables/access-chains.ts";
 import { allowedHostMatches } from "../nftables/exit-chains.ts";
@@ -63,7 +63,7 @@ export function deviceObjects({ devices }: RouteTable): Partial<DesiredObjects> 
 export function deviceParts(
   table: RouteTable,
   site: Pick<Site, "links" | "lans" | "port_forwards">,
-  { exitPolicy }: HostConfig,
+  exitPolicy: ExitPolicy,
 ): TableParts {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
   const own = outermost(table.networks.map(({ real }) => real));

@@ -1,11 +1,11 @@
 import { type Cidr, everything, formatAddress, type IpAddress, isInCidr, single } from "../addresses/cidr.ts";
 import { realRules } from "../contract/mapped-addresses.ts";
+import type { ExitPolicy } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { AddressSets, TO_SERVER } from "../nftables/access-chains.ts";
 import { allowedHostMatches } from "../nftables/exit-chains.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { addressIn, FAMILIES, FAMILY, intervalSet } from "../nftables/nft-objects.ts";
-import type { HostConfig } from "../planning/host-info.ts";
 import { addressesOn, type HostLink } from "../planning/host-links.ts";
 import type { Captures } from "./captures.ts";
 import { hook, LAST, VETH_NAME } from "./return-path.ts";
@@ -26,11 +26,11 @@ interface OwnNetworksInput {
   readonly captures: Captures;
   readonly links: readonly HostLink[];
   readonly portForwards: readonly Cidr[];
-  readonly config: HostConfig;
+  readonly exitPolicy: ExitPolicy;
 }
 
 /** Pure. */
-export function ownNetworkParts({ table, captures, links, portForwards, config }: OwnNetworksInput): TableParts {
+export function ownNetworkParts({ table, captures, links, portForwards, exitPolicy }: OwnNetworksInput): TableParts {
   const own = table.networks.map(({ real }) => real);
   const addressSets = new AddressSets();
   const addresses = own.flatMap((real) => links.flatMap(addressesOn).filter((address) => isInCidr(real, address)));
@@ -67,7 +67,7 @@ export function ownNetworkParts({ table, captures, links, portForwards, config }
     {
       name: "not_forwarded",
       rules: [
-        ...allowedHostMatches(config.exitPolicy).map((match) => `${match} return`),
+        ...allowedHostMatches(exitPolicy).map((match) => `${match} return`),
         "meta l4proto tcp reject with tcp reset",
         "reject with icmpx type admin-prohibited",
       ],

@@ -3,7 +3,7 @@ import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addre
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { hostFactsOf } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
-import { realRules, withMapped } from "../contract/mapped-addresses.ts";
+import { inBothForms, realRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { atOtherSites, type RouteTable, routeTableOf } from "../contract/route-table.ts";
 import type { Allocations } from "./allocation.ts";
@@ -158,9 +158,6 @@ function rulesetFrom(
     table.routes("entry"),
     byLeg(entries, ({ mark }) => ({ mark })),
   );
-  const allowHost = config.exitPolicy.allowHost.flatMap((one) =>
-    withMapped(table, parsed([one.cidr])).map((network) => ({ ...one, cidr: formatCidr(network) })),
-  );
   return {
     countedMarks: services.filter(({ service }) => service.refuse === undefined).map(({ mark }) => mark),
     entryMaps: entryMaps.maps,
@@ -192,7 +189,7 @@ function rulesetFrom(
       ...connectedNetworksOf(hostInfo.links).map(({ network }) => network),
       ...table.networks.map(({ real }) => real),
     ],
-    exitPolicy: { ...config.exitPolicy, allowHost },
+    exitPolicy: inBothForms(table, config.exitPolicy),
     access: plan.access === undefined && !table.legs.some(({ byRules }) => byRules) ? undefined : accessOf(table, site),
     ruleMarks: marksWhere(({ byRules }) => byRules),
     mapped: config.hasInnerNamespace ? table.mapped : [],

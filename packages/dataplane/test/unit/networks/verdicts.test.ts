@@ -97,6 +97,14 @@ describe("a device whose rule names its own site and the internet", () => {
     expect(ask(planWith(false), "entry 10.213.0.1 200.1.1.1")).toMatch(/^proxy/);
   });
 
+  test.each(["10.1.0.1/32", "10.201.0.1/32", "10.201.0.0/16"])("reaches its gateway if that allows %s", (cidr) => {
+    const exitPolicy = { allowHost: [{ cidr }], allow: [], sources: [] };
+    for (const gateway of ["10.1.0.1", "10.201.0.1"])
+      expect(ask(planWith(false), `entry 10.213.0.1 ${gateway}`, {}, exitPolicy)).toMatch(/a rule allows it/);
+    const { chains = [] } = stateOf(planWith(false), {}, { exitPolicy }).host.table?.() ?? {};
+    expect(chains.find(({ name }) => name === "device_input")?.rules.join()).toMatch(/ip daddr 10\.1\.0\./);
+  });
+
   test("is not remembered as a LAN, whose route would then count as lost", () => {
     const services = [leg(IN, "exit", "10.2.0.0/24", "0.0.0.0/0")];
     expect(stateOf({ ...planWith(true), services }).exitNetworks).toEqual(["10.1.0.0/24", "203.0.113.0/24"]);
