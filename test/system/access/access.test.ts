@@ -10,7 +10,7 @@ import {
   type World,
 } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
-import { type Gateways, hold, network, PEERS, probe, rule, serve, startGateways, talk } from "./gateways.ts";
+import { forge, type Gateways, hold, network, PEERS, probe, rule, serve, startGateways, talk } from "./gateways.ts";
 
 const CLIENTS = ["10.71.1.2", "10.71.1.200", "fd71:1::2"];
 const SERVERS = ["10.71.3.2", "10.71.3.200", "fd71:3::2"];
@@ -51,6 +51,7 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     for (const address of ["10.71.3.200", ...BEYOND])
       await world.inside("server", "ip", "address", "add", address, "dev", "s0");
     await world.inside("b", "ip", "route", "add", "default", "via", "10.71.3.2");
+    await world.inside("b", "sysctl", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=2");
     await serve(world, "server", [...SERVERS, ...BEYOND], PORTS);
     for (const host of ["client", "twin"] as const) await serve(world, host, ["10.71.1.2"], PORTS);
     gateways = await startGateways(world, { ab: "10.71.2.2", ba: "10.71.2.1", cb: "10.71.4.2", bc: "10.71.4.1" });
@@ -129,6 +130,23 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     const halves = [network("office", "10.71.1.0/25", ["a"]), network("other", "10.71.1.128/25", ["c"])];
     await gateways.apply([...halves, network("hq", "10.71.3.0/24", ["b"])], MESH, { only: ["b"] });
     await expectSeen("client", { ...both("10.71.1.2 10.71.3.2", "10.71.1.2"), ...both("10.71.1.200 10.71.3.2", null) });
+  });
+
+  // A network's other gateway puts such packets on the LAN. The error's source is the gateway's first address, not one of the LAN.
+  test.each([
+    ["its lifetime ends", "10.71.3.77", 1],
+    ["no machine has its address", "10.71.3.78", 64],
+  ])("the error for a far client's packet from the LAN is not sent in the clear if %s", async (_, to, ttl) => {
+    await gateways.apply(NETWORKS, MESH);
+    const watch = `table ip watch { chain in { type filter hook prerouting priority -300; ip daddr 10.71.1.9 counter; }; }`;
+    await world.inside("server", "nft", watch);
+    await world.inside("server", "ip", "route", "add", to, "via", "10.71.3.1");
+    const errors = async () => Number(/IcmpOutMsgs +(\d+)/.exec(await world.inside("b", "nstat", "-asz"))?.[1]);
+    const before = await errors();
+    await forge(world, "server", "10.71.1.9", to, ttl);
+    await expect.poll(errors, { timeout: 10_000 }).toBeGreaterThan(before);
+    const seen = await world.inside("server", "sh", "-c", "nft list table ip watch; nft delete table ip watch");
+    expect(seen).toContain("counter packets 0 ");
   });
 
   test("a service carries what no rule allows, and a gateway's own programs count as its network", async () => {

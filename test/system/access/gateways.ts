@@ -118,6 +118,11 @@ export function hold(world: World<string>, host: string, address: string, port: 
   return world.start(host, "python3", PROBES, "hold", address, String(port));
 }
 
+/** Sends one datagram from an address that the host does not have. */
+export function forge(world: World<string>, host: string, from: string, to: string, ttl: number): Promise<string> {
+  return world.inside(host, "python3", PROBES, "forge", from, to, String(ttl));
+}
+
 /** Sends datagrams without a pause, from and to the port. Prints `hears` when the other side's arrive, and `silence` when they stop. */
 export function talk(world: World<string>, host: string, address: string, port: number): Child {
   return world.start(host, "python3", PROBES, "talk", address, String(port));

@@ -121,4 +121,12 @@ def talk(address, port):
             print("silence", flush=True)
 
 
-{"serve": serve, "probe": probe, "hold": hold, "talk": talk}[sys.argv[1]](*sys.argv[2:])
+def forge(source, destination, ttl):
+    sender = opened(source, "udp")
+    sender.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)
+    sender.setsockopt(socket.SOL_IP, socket.IP_TTL, int(ttl))
+    sender.bind((source, 0))
+    sender.sendto(b"word", (destination, 7000))
+
+
+{"serve": serve, "forge": forge, "probe": probe, "hold": hold, "talk": talk}[sys.argv[1]](*sys.argv[2:])

@@ -210,10 +210,12 @@ function outsideChains({ routes }: Captures): Chain[] {
       rules: [
         hook("filter", "prerouting", LAST - 1),
         ...notBetweenSites,
+        `iifname != ${OUR_LINKS} ${answer}`,
+        // Such a packet comes from the network's other gateway. The host's error about it has the uplink's address.
+        ...FAMILIES.map((family) => `${betweenSites(family, "daddr")} return`),
         ...fromDestinations.map(
           (match) => `ct state new iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
         ),
-        `iifname != ${OUR_LINKS} ${answer}`,
       ],
     },
     { name: "own_outside", rules: [hook("route", "output", LAST - 1), ...notBetweenSites, answer] },
