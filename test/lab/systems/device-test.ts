@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import type { Checks } from "../checks.ts";
 import { until } from "../command.ts";
 import type { Host } from "../host.ts";
@@ -8,14 +9,14 @@ const FILE = "/etc/wireguard/laptop.conf";
 const ON_LAPTOP = "nsenter --net=/run/netns/laptop";
 
 /**
- * Tests a device with the kernel's WireGuard at both ends. The hosts are the gateways of the networks `a` and `b`. The laptop is
- * a namespace on `other`, behind its NAT, and joins at `gateway`, the peer site-a.
+ * Tests a device with the kernel's WireGuard at both ends. The hosts are the gateways of the networks `a` and `b`. The laptop
+ * joins at `gateway`, the peer site-a. It is a namespace on that host, because `other` is a container on this machine's kernel.
  */
 export async function testDevice(checks: Checks, gateway: Host, other: Host): Promise<void> {
   if (!gateway.hasOwnKernel) return;
   const echoes = async (protocol: "TCP" | "UDP", site: Host) => {
     const socat = `timeout ${4 * other.slowness} socat -t ${2 * other.slowness} - ${protocol}:${serverOf(site)}:7000`;
-    const { output } = await other.try(`bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | ${ON_LAPTOP} ${socat})'`);
+    const { output } = await gateway.try(`bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | ${ON_LAPTOP} ${socat})'`);
     return output === "hello";
   };
   const expectEcho = (protocol: "TCP" | "UDP", site: Host, isWanted = true) =>
@@ -25,12 +26,14 @@ export async function testDevice(checks: Checks, gateway: Host, other: Host): Pr
       async () => (await echoes(protocol, site)) === isWanted || undefined,
     );
   await checks.check("a device with the kernel's WireGuard reaches both sites, as far as its rules allow", async () => {
-    await other.run(`set -e; mkdir -p /etc/wireguard; ${LAPTOP}`);
-    await other.run(`arctic devices add laptop --peer site-a --out ${FILE}`);
+    await gateway.run(`set -e; mkdir -p /etc/wireguard; ${LAPTOP}`);
+    await other.run("arctic devices add laptop --peer site-a --out laptop.conf");
+    const file = await other.run("cat laptop.conf; rm laptop.conf");
+    await gateway.run(`umask 077; cat >${FILE}`, { input: Readable.from(`${file}\n`) });
     await other.run("arctic access allow --name laptop-near --from laptop --to a --ports tcp/7000");
     await other.run("arctic access allow --name laptop-far --from laptop --to b");
-    await other.run(`${ON_LAPTOP} wg-quick up ${FILE}`);
-    await other.waitForOutput(`${ON_LAPTOP} ip -details link show laptop`, /^\s+wireguard /m);
+    await gateway.run(`${ON_LAPTOP} wg-quick up ${FILE}`);
+    await gateway.waitForOutput(`${ON_LAPTOP} ip -details link show laptop`, /^\s+wireguard /m);
     await gateway.waitForOutput("ip -details link show arctic-dev", /^\s+wireguard /m);
     for (const protocol of ["TCP", "UDP"] as const) await expectEcho(protocol, other);
     await expectEcho("TCP", gateway);
@@ -44,12 +47,11 @@ export async function testDevice(checks: Checks, gateway: Host, other: Host): Pr
     await expectEcho("TCP", gateway, false);
     await gateway.waitForOutput("ip link show arctic-dev", /does not exist/);
     await other.run("for name in laptop-near laptop-far; do arctic access delete $name --yes; done");
-    await other.run(`ip netns delete laptop; nft delete table ip laptop; rm ${FILE}`);
+    await gateway.run(`ip netns delete laptop; rm ${FILE}`);
   });
 }
 
 const LAPTOP = `ip netns add laptop
 ip link add laptop0 up type veth peer name eth0 netns laptop
 ip address add 172.30.0.1/24 dev laptop0
-${ON_LAPTOP} sh -ec 'ip link set eth0 up; ip address add 172.30.0.2/24 dev eth0; ip route add default via 172.30.0.1'
-nft 'table ip laptop { chain out { type nat hook postrouting priority srcnat; ip saddr 172.30.0.2 masquerade; }; }'`;
+${ON_LAPTOP} sh -ec 'ip link set eth0 up; ip address add 172.30.0.2/24 dev eth0; ip route add default via 172.30.0.1'`;
