@@ -13,7 +13,6 @@ const ON_LAPTOP = "nsenter --net=/run/netns/laptop";
  * joins at `gateway`, the peer site-a. It is a namespace on that host, because `other` is a container on this machine's kernel.
  */
 export async function testDevice(checks: Checks, gateway: Host, other: Host): Promise<void> {
-  if (!gateway.hasOwnKernel) return;
   const echoes = async (protocol: "TCP" | "UDP", site: Host) => {
     const socat = `timeout ${4 * other.slowness} socat -t ${2 * other.slowness} - ${protocol}:${serverOf(site)}:7000`;
     const { output } = await gateway.try(`bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | ${ON_LAPTOP} ${socat})'`);

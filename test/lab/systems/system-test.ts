@@ -3,7 +3,6 @@ import type { Machine } from "../emulator.ts";
 import type { Host } from "../host.ts";
 import { LEAK_PROBE_PORT, packetsInCleartext, watchForCleartext } from "../network.ts";
 import { echoed, openLongConnection, serverOf } from "../site.ts";
-import { testDevice } from "./device-test.ts";
 
 /** A system that the manual names. */
 export interface System {
@@ -12,6 +11,8 @@ export interface System {
   readonly setUp: string;
   /** Absent: by apt. Afterwards, `arctic` is a command on the host. */
   readonly install?: (host: Host, deb: string) => Promise<unknown>;
+  /** Runs while a rule connects the two hosts' networks. */
+  readonly moreChecks?: (checks: Checks, own: Host, other: Host) => Promise<void>;
   /** Shell commands that run under traffic, by what they do. */
   readonly events?: Readonly<Record<string, string>>;
   /** Shell commands at the end, by what they prove. */
@@ -50,7 +51,7 @@ export async function testSystem(
     await echoed("TCP", own, other, FIRST_PLAN_SECONDS);
   });
   await checks.check("TCP and UDP pass in both directions", () => expectTraffic(own, other));
-  await testDevice(checks, own, other);
+  await system.moreChecks?.(checks, own, other);
   await checks.check("the same by services, the first of which gives the exit no route to its clients", async () => {
     await other.run("arctic access delete all --yes; for name in a b; do arctic networks delete $name --yes; done");
     await other.run("arctic services create --name in --target-peer site-a --dest-cidr 192.168.1.0/24");

@@ -1,6 +1,7 @@
 import { must } from "../command.ts";
 import { DEBIAN, type Machine } from "../emulator.ts";
 import { GATEWAY } from "../network.ts";
+import { testDevice } from "./device-test.ts";
 import { installByPodman } from "./podman.ts";
 import type { System } from "./system-test.ts";
 
@@ -102,6 +103,7 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
         "ping -c 1 -W 20 -I red 192.168.2.10 | grep ttl=99; ip netns exec red-near ping -c 1 -W 20 192.168.2.10 | grep ttl=98",
     },
   },
+  devices: { machine: EQUIPPED, setUp: "modinfo wireguard", moreChecks: testDevice },
   podman: {
     machine: EQUIPPED,
     setUp: "podman --version",
