@@ -13,9 +13,17 @@ const LOST_ADDRESS: Scenario = {
   ...{ routes: "everything", configured: "after", event: "exit-address-gone", mode: "masquerading" },
 };
 
+/** The exit's firewall assigns a helper, so the client's connections have no zone. They must keep that through a flush. */
+const RELOADED_HELPER: Scenario = {
+  ...{ entry: "blank", exit: "shorewall", layout: "gateways" },
+  ...{ routes: "destination", configured: "after", event: "firewall-reload", mode: "transparent" },
+};
+
+const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER];
+
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.
-  test.each([...sampleOf(1, 4, names), LOST_ADDRESS].map((scenario) => [scenarioText(scenario), scenario] as const))(
+  test.each(SCENARIOS.map((scenario) => [scenarioText(scenario), scenario] as const))(
     "clients and servers see no difference with %s",
     async (_, scenario) => expect(await compare(scenario)).toEqual([]),
     240_000,

@@ -36,16 +36,17 @@ const AFTER_RAW = -201;
 /**
  * In a zone of their own, a peer's packets cannot take over a connection of the host's that has the same addresses. If a `raw` rule
  * of the owner has chosen a helper, the kernel ignores the zone. The connections that the helper expects must then have none either.
+ * A connection that changed its zone would be reset. The first zone that a packet gets counts, so it is enough if one of the two
+ * tables with these chains remembers the connection.
  */
-const ZONE_RULES = [
-  ...FAMILIES.flatMap((family) => {
-    const { ip } = FAMILY[family];
-    const [pair, flow] = [`${ip} saddr . ${ip} daddr`, `${ip} saddr . ${ip} daddr . tcp sport . tcp dport`];
-    const keep = `update @zoneless${family} { ${flow} } return`;
-    return [`${flow} @zoneless${family} ${keep}`, `tcp flags & (syn | ack) == syn ${pair} @helped${family} ${keep}`];
-  }),
-  `ct original zone set ${VETH_ZONE}`,
-];
+const ZONELESS_RULES = FAMILIES.flatMap((family) => {
+  const { ip } = FAMILY[family];
+  const [pair, flow] = [`${ip} saddr . ${ip} daddr`, `${ip} saddr . ${ip} daddr . tcp sport . tcp dport`];
+  return [
+    `${flow} @zoneless${family} ct zone set 0`,
+    `tcp flags & (syn | ack) == syn ${pair} @helped${family} ct zone set 0`,
+  ];
+});
 
 export const RETURN_PATH_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
   const pair = `${FAMILY[family].type} . ${FAMILY[family].type}`;
@@ -62,8 +63,12 @@ export const RETURN_PATH_CHAINS: readonly Chain[] = [
     rules: [hook("filter", "prerouting", FIRST), `iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`],
   },
   {
+    name: "veth_zoneless",
+    rules: [hook("filter", "prerouting", AFTER_RAW - 1), `iifname != ${VETH_NAME} return`, ...ZONELESS_RULES],
+  },
+  {
     name: "veth_zone",
-    rules: [hook("filter", "prerouting", AFTER_RAW), `iifname != ${VETH_NAME} return`, ...ZONE_RULES],
+    rules: [hook("filter", "prerouting", AFTER_RAW), `iifname ${VETH_NAME} ct original zone set ${VETH_ZONE}`],
   },
   // A masqueraded client must not take over a connection that has the same addresses, but does not lead to it.
   { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
@@ -72,10 +77,14 @@ export const RETURN_PATH_CHAINS: readonly Chain[] = [
     rules: [
       hook("filter", "prerouting", LAST),
       `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
-      ...FAMILIES.map((family) => {
-        const { ip } = FAMILY[family];
-        const remember = `update @helped${family} { ${ip} saddr . ${ip} daddr }`;
-        return `iifname ${VETH_NAME} ct direction original ct original zone 0 ${remember}`;
+      ...FAMILIES.flatMap((family) => {
+        const { ip, nf } = FAMILY[family];
+        const isZoneless = `iifname ${VETH_NAME} ct direction original ct original zone 0`;
+        const flow = [`${ip} saddr`, `${ip} daddr`, "proto-src", "proto-dst"].map((field) => `ct original ${field}`);
+        return [
+          `${isZoneless} update @helped${family} { ${ip} saddr . ${ip} daddr }`,
+          `${isZoneless} meta nfproto ${nf} meta l4proto tcp update @zoneless${family} { ${flow.join(" . ")} }`,
+        ];
       }),
       `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
       `iifname ${VETH_NAME} ${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${MASQUERADE_LABEL}`,
