@@ -120,6 +120,8 @@ describeUnlessMissing(missing, "a data plane with the rights of its unit file", 
   ] as const)("leaves nothing if %s comes during its start, after %s", async (signal, step) => {
     child = start();
     await child.waitFor(step);
+    child.process.kill(signal);
+    await child.waitFor(/dataplane_stopping/);
     await child.end(signal, 10_000);
     expect(child.output()).toContain("dataplane_stopped");
     expect(await world.inside("a", "nft", "list", "tables")).toBe("");
