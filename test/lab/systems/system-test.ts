@@ -19,9 +19,6 @@ export interface System {
   readonly proofs?: Readonly<Record<string, string>>;
 }
 
-/** The first plans load the kernel's modules. Beside other work, that takes an emulated host three minutes. */
-const FIRST_PLAN_SECONDS = 40;
-
 const installByApt = async (host: Host, deb: string): Promise<string> =>
   host.run(`DEBIAN_FRONTEND=noninteractive apt-get install -qy ${await host.put(deb)}`);
 
@@ -48,7 +45,6 @@ export async function testSystem(
     await other.run("arctic networks add 192.168.2.0/24 --peer site-b --name b");
     await other.run("arctic networks add 192.168.1.0/24 --peer site-a --name a");
     await other.run("arctic access allow --name all --from all --to all");
-    await echoed("TCP", own, other, FIRST_PLAN_SECONDS);
   });
   await checks.check("TCP and UDP pass in both directions", () => expectTraffic(own, other));
   await system.moreChecks?.(checks, own, other);
