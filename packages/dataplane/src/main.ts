@@ -12,7 +12,7 @@ import { checkHost, inspectHost, traceHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { returnMemoryWhenQuiet } from "./linux/memory-return.ts";
-import { HERE, type InnerNamespace, openInnerNamespace } from "./linux/namespace.ts";
+import { HERE, type InnerNamespace, openInnerNamespace, type Within } from "./linux/namespace.ts";
 import { openPacketLog, receivePackets } from "./linux/netlink/packet-log.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { runOrThrow } from "./linux/runner.ts";
@@ -126,7 +126,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
   const withDenials = (observation: Observation): Observation =>
     dataplane.plan.access === undefined
       ? observation
-      : { ...observation, denied_packets: readDenials((options.inner ?? options).setCounters) };
+      : { ...observation, denied_packets: readDenials(options, options.inner) };
   return {
     get identity() {
       return dataplane.identity;
@@ -157,10 +157,16 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
 }
 
 function withDenialLog(options: DataplaneOptions): DataplaneOptions {
-  const packets = options.denialLog === true ? (options.inner?.within ?? HERE)(openPacketLog) : undefined;
-  if (packets === undefined) return options;
-  receivePackets(packets.fd, ({ bytes }) => options.log.info(denialFields(bytes) ?? {}, "access_denied"));
-  return { ...options, host: { ...options.host, denialLogGroup: packets.group } };
+  if (options.denialLog !== true) return options;
+  const groupIn = (within: Within): number | undefined => {
+    const packets = within(openPacketLog);
+    if (packets !== undefined)
+      receivePackets(packets.fd, ({ bytes }) => options.log.info(denialFields(bytes) ?? {}, "access_denied"));
+    return packets?.group;
+  };
+  const denialLogGroup = groupIn(options.inner?.within ?? HERE);
+  const hostDenialLogGroup = options.inner && groupIn(HERE);
+  return { ...options, host: { ...options.host, denialLogGroup, hostDenialLogGroup } };
 }
 
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {

@@ -115,6 +115,19 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     await Promise.all([caller, callee].map((one) => one.waitFor(/hears\n$/, 20_000).finally(() => one.end("SIGKILL"))));
   });
 
+  test("a refused datagram opens neither the firewall nor the rules for the way back", async () => {
+    await gateways.apply(NETWORKS, [rule("hq", "office", "udp/5061")]);
+    const firewall = "add table inet site; add chain inet site in { type filter hook forward priority 0; }";
+    await world.inside("a", "nft", `${firewall}; add rule inet site in iifname arx-0 ct state new counter drop`);
+    const phones = [talk(world, "client", "10.71.3.2", 5061), talk(world, "server", "10.71.1.2", 5061)];
+    await gateways.process("a").waitFor(/"port":"udp\/5061"/);
+    const listing = () => world.inside("a", "nft", "list table inet site");
+    await expect.poll(listing, { timeout: 20_000 }).toMatch(/packets \d{4}/);
+    expect(phones.map((one) => one.output())).toEqual(["", ""]);
+    await world.inside("a", "nft", "delete table inet site");
+    await Promise.all(phones.map((one) => one.waitFor(/hears/).finally(() => one.end("SIGKILL"))));
+  });
+
   test("without a rule, the entry refuses, counts and logs what it would have routed in the clear", async () => {
     await world.inside("a", "ip", "route", "add", "default", "via", "10.71.2.2");
     await gateways.apply(NETWORKS, []);

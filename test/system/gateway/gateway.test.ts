@@ -19,7 +19,13 @@ const RELOADED_HELPER: Scenario = {
   ...{ routes: "destination", configured: "after", event: "firewall-reload", mode: "transparent" },
 };
 
-const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER];
+/** Both gateways have the same address on a VPN, and the exit sends its ICMP errors from it. */
+const SAME_ADDRESS: Scenario = {
+  ...{ entry: "wg-quick", exit: "wg-quick", layout: "one-armed" },
+  ...{ routes: "source-and-destination", configured: "before", event: "rules-flushed", mode: "transparent" },
+};
+
+const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER, SAME_ADDRESS];
 
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.

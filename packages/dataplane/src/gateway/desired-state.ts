@@ -22,6 +22,7 @@ import { hostRouting } from "./host-routing.ts";
 import { hostTable, stunChains } from "./host-table.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
 import { ownNetworkParts } from "./own-networks.ts";
+import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { hook } from "./return-path.ts";
 import { untrackedReplyChains } from "./untracked-replies.ts";
 import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
@@ -100,6 +101,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
     { sets: [], chains: [...stun.chains, ...(hasExits ? untrackedReplyChains(routes.legs, uplinksOf(hostInfo)) : [])] },
     ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, exitPolicy }),
+    ...(config.hasInnerNamespace ? [refusedDatagramParts(routes, config.hostDenialLogGroup)] : []),
     ...(hasDevices ? [deviceParts(routes, site, exitPolicy)] : []),
   );
   const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
@@ -169,6 +171,8 @@ function hostEnd(
     sysctls: [
       setting(disableIpv6Path(name), families.includes(6) ? "0" : "1"),
       setting(`net/ipv4/conf/${name}/src_valid_mark`, "1"),
+      // A far gateway's ICMP error may come from an address that this host has, too. `own_source_forged` drops the rest.
+      ...links.map((link) => setting(`net/ipv4/conf/${link}/accept_local`, "1")),
       // The kernel uses the larger value of the link and `all`. 2 accepts any source that has a route.
       ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, hasRpFilter ? "2" : "0")),
     ],

@@ -308,6 +308,13 @@ const SERVER_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1h";
 
 const VETH_CHAINS: readonly Chain[] = [
   {
+    name: "own_source_forged",
+    rules: [
+      hook("filter", "prerouting", -191),
+      `iifname ${OUR_LINKS} ct state new,invalid,untracked meta nfproto ipv4 fib saddr type local drop`,
+    ],
+  },
+  {
     // These labels tell later which flows are older than their route.
     name: "entering_veth",
     rules: [

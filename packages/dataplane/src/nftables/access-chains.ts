@@ -19,6 +19,16 @@ export const DENIALS = "denials";
 
 /** Denied packets that are logged in a second, at most. */
 const LOGGED_PER_SECOND = 20;
+export const DENIAL_SET = setOf(DENIALS, "nf_proto; counter", ["ipv4", "ipv6"]);
+
+/** Counts a denied packet, and logs it if there is a group. */
+export const denialRules = (group: number | undefined): string[] => [
+  `meta nfproto @${DENIALS}`,
+  ...(group === undefined
+    ? []
+    : [`limit rate ${LOGGED_PER_SECOND}/second log group ${group} snaplen 64 queue-threshold 1`]),
+];
+
 const REFUSED = markText(REFUSE_ROLE);
 const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
@@ -95,13 +105,9 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       ],
     },
   ];
-  const log =
-    denialLogGroup === undefined
-      ? []
-      : [`limit rate ${LOGGED_PER_SECOND}/second log group ${denialLogGroup} snaplen 64 queue-threshold 1`];
   const chains = [
     ...tcp,
-    { name: "denied", rules: [`meta nfproto @${DENIALS}`, ...log] },
+    { name: "denied", rules: denialRules(denialLogGroup) },
     ...deciding("to_server", TO_SERVER, allowed),
     ...deciding("to_client", TO_CLIENT, sets.conditionsOf(real, TO_CLIENT)),
     ...(mapped === real ? [] : deciding("to_mapped_server", TO_SERVER, sets.conditionsOf(mapped, TO_SERVER))),
@@ -129,7 +135,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
         const key = `${FAMILY[family].type} . ${FAMILY[family].type} . inet_proto . inet_service`;
         return setOf(cache(family), `${key}; size 65535; flags dynamic,timeout; timeout 1m`, []);
       }),
-      setOf(DENIALS, "nf_proto; counter", ["ipv4", "ipv6"]),
+      DENIAL_SET,
     ],
     chains,
   };

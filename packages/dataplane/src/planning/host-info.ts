@@ -22,7 +22,9 @@ export interface HostConfig {
   /** The group to which nftables logs the first packets of connections. Undefined if the kernel has no such log. */
   readonly packetLogGroup?: number;
   /** The group to which nftables logs the packets that no access rule allows. Undefined if they are not logged. */
-  readonly denialLogGroup?: number;
+  readonly denialLogGroup?: number | undefined;
+  /** The same for the packets that the host's namespace denies. */
+  readonly hostDenialLogGroup?: number | undefined;
   /** The table for the routes that take every source. A routing daemon can import only a table with a small number. */
   readonly routeTable?: number | undefined;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */

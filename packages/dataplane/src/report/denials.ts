@@ -6,9 +6,10 @@ import { NFT_TABLE } from "../planning/names.ts";
 
 /** Packets that no access rule allows: their count, and their lines in the log. */
 
-/** The denied packets since the table was created. */
-export function readDenials(setCounters: SetCounters): number {
-  return setCounters(NFT_TABLE, DENIALS).reduce((sum, { packets }) => sum + packets, 0);
+/** The denied packets since the tables of these namespaces were created. */
+export function readDenials(...namespaces: readonly ({ readonly setCounters: SetCounters } | undefined)[]): number {
+  const counters = namespaces.flatMap((one) => one?.setCounters(NFT_TABLE, DENIALS) ?? []);
+  return counters.reduce((sum, { packets }) => sum + packets, 0);
 }
 
 /** The fields of a denied packet for the log, as `arctic access check` takes them. `bytes` begin at the IP header. */
