@@ -265,8 +265,9 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),
       "drop",
     ]),
-    // The host's own source NAT spares what goes to other sites, as docs/firewalls.md says.
+    // The host's own source NAT spares what goes to other sites and to devices, as docs/firewalls.md says.
     chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
+      `oifname ${DEVICES} iifname { "lan0", "guest0" } snat ip to ip saddr`,
       'oifname != "arx-0" accept',
       ...entering.map((match) => `${match} masquerade`),
       ...ownPrograms,

@@ -158,6 +158,7 @@ export function deviceParts(
         "fib saddr type local jump own_source",
         // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
         `iifname ${VETH_NAME} ${keepSource(4)}`,
+        `ip saddr @own4 ${keepSource(4)}`,
       ],
     },
     {
