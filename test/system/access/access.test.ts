@@ -128,6 +128,14 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     await Promise.all(phones.map((one) => one.waitFor(/hears/).finally(() => one.end("SIGKILL"))));
   });
 
+  test("a client is masqueraded, also if its server has just sent it a datagram", async () => {
+    await gateways.apply([...NETWORKS.slice(0, 2), network("hq", "10.71.3.0/24", ["b"], { masquerade: true })], MESH);
+    const header = "struct.pack('!4H', 7001, 9, 8, 0)";
+    const send = `import socket, struct; socket.socket(2, 3, 17).sendto(${header}, ('10.71.1.2', 0))`;
+    await world.inside("server", "python3", "-c", send);
+    await expectSeen("client", both("10.71.1.2 10.71.3.2", "10.71.3.1", 7001));
+  });
+
   test("without a rule, the entry refuses, counts and logs what it would have routed in the clear", async () => {
     await world.inside("a", "ip", "route", "add", "default", "via", "10.71.2.2");
     await gateways.apply(NETWORKS, []);

@@ -105,6 +105,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       ],
     },
   ];
+  const decideAtExit = `jump ${mapped === real ? "to_server" : "to_mapped_server"}`;
   const chains = [
     ...tcp,
     { name: "denied", rules: denialRules(denialLogGroup) },
@@ -116,12 +117,13 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
     {
       name: "rule_exit",
       rules: [
-        `jump ${mapped === real ? "to_server" : "to_mapped_server"}`,
+        decideAtExit,
         `${IS_ALLOWED} goto rule_exit_allowed`,
         // An open flow keeps its mark, by which outdated-flows.ts finds its entry.
         `${FORGET_REFUSAL} ${IS_FIRST} ct mark set ${markText(0)}`,
       ],
     },
+    { name: "rule_masquerade", rules: [decideAtExit, `${IS_ALLOWED} goto exit_masqueraded`] },
     {
       name: "rule_exit_allowed",
       rules: [...addressIn("daddr", access.closed).map((match) => `${match} goto exit_denied`), "goto exit_allowed"],

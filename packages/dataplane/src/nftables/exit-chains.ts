@@ -47,6 +47,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
         });
   return [
     ...refusalChains(ruleset),
+    ...answerChains(ruleset),
     {
       name: "exit_masqueraded",
       // The mark tells the host across the veth. The label does so if this part runs in the host's namespace.
@@ -116,6 +117,20 @@ export function exitChains(ruleset: Ruleset): Chain[] {
       ],
     },
   ];
+}
+
+/** Accepts a server's answer from another port. If a rule allows it anyway, it is masqueraded like any flow of that rule. */
+function answerChains({ exitMaps, access }: Ruleset): Chain[] {
+  const masquerading = exitMaps
+    .filter(({ byRules, family, destinationLength }) => byRules && family === 4 && destinationLength !== 0)
+    .map((map) => `meta mark set iifname . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`);
+  // The request may have taken a leg that is gone, or another gateway. The packet then needs a route of its own.
+  const rules = [
+    "iifname . ct mark != @tunnel_flows return",
+    ...(access === undefined ? [] : masquerading.map((match) => `${match} jump rule_masquerade`)),
+    "meta mark set 0 accept",
+  ];
+  return [{ name: "udp_answer", rules }];
 }
 
 /** Matches the packets that exit_allow_host lets reach the host. */

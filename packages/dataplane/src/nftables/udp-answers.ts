@@ -47,8 +47,6 @@ export const RETURN_ANSWERS = [
 ];
 
 export const ANSWER_CHAINS: readonly Chain[] = [
-  // The request may have taken a leg that is gone, or another gateway. The packet then needs a route of its own.
-  { name: "udp_answer", rules: ["iifname . ct mark @tunnel_flows accept"] },
   {
     // Records requests with the address and the port that they leave with.
     name: "record_udp_requests",
