@@ -1,5 +1,5 @@
 import type { Client, Hop, Peer, TraceRequest } from "@arctic/agent/client";
-import { deadGatewayHop, entryFor, gatewayFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
 import type { PeerId, ServiceId } from "@arctic/core";
 import { networksOfDevice } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
@@ -110,6 +110,6 @@ function traceText(
   const to = port === undefined ? destination : `${destination} port ${port}`;
   return [
     `${source ?? "a client"} → ${to}, over ${entry}`,
-    ...hops.map(({ name, status, text }) => `  ${paint(COLORS[status], MARKS[status])} ${name.padEnd(11)}  ${text}`),
+    ...hops.map((hop) => `  ${paint(COLORS[hop.status], MARKS[hop.status])} ${hopTitle(hop).padEnd(11)}  ${hop.text}`),
   ].join("\n");
 }

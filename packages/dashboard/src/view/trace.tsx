@@ -1,5 +1,5 @@
 import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import { deadGatewayHop, entryFor, gatewayFor, traceBothEnds } from "@arctic/agent/client/portable";
+import { deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
 import { networksOfDevice } from "@arctic/core/access";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -78,7 +78,7 @@ function Hops({ traced: { entry, asked, source, hops } }: { readonly traced: Tra
         rows={hops}
         keyOf={({ name }) => name}
         columns={[
-          { head: "Hop", cell: ({ name }) => name },
+          { head: "Hop", cell: hopTitle },
           { head: "Result", cell: ({ status }) => <StateBadge state={STATUS_TEXT[status]} /> },
           { head: "Finding", cell: ({ text }) => text },
         ]}

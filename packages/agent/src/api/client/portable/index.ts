@@ -32,4 +32,4 @@ export {
   type Ticket,
   ticketText,
 } from "./ticket.ts";
-export { deadGatewayHop, entryFor, gatewayFor, joinHops, traceBothEnds } from "./trace.ts";
+export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

@@ -27,6 +27,9 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   return { ...near, hops: joinHops(near.hops, far) };
 }
 
+/** The word that people see for a hop. The first one finds the route, whether a rule or a service has made it. */
+export const hopTitle = ({ name }: Pick<Hop, "name">): string => (name === "service" ? "route" : name);
+
 const exitHop = (status: Hop["status"], text: string): Hop => ({ name: "exit", status, text });
 
 async function hopsAtExit(tracer: Tracer, exit: Pick<Peer, "id" | "name">, request: TraceRequest): Promise<Hop[]> {
