@@ -227,11 +227,13 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     chain("device_rules", "", [
       ...(state.failure?.gateway === host.name && state.failure.kind !== "cut-off" ? ["drop"] : []),
       KNOWN,
+      ...toPublic.map((match) => `iifname ${DEVICES} ${match}`),
+      // As at another site, a rule to the server does not open the port forward that leads there.
+      `iifname ${DEVICES} ct original ip daddr ${PUBLIC_ADDRESS} drop`,
       ...local
         .filter(({ to }) => to !== "internet")
         .flatMap((one) => matches(one))
         .map(accept),
-      ...toPublic.map((match) => `iifname ${DEVICES} ${match}`),
       "drop",
     ]),
     chain("device_nat", "nat hook postrouting priority srcnat + 10", [

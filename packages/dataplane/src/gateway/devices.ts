@@ -82,8 +82,10 @@ export function deviceParts(
   const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => `"${name}"`);
   const masquerade = `ct label set ${MASQUERADE_LABEL}`;
   const refuse = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
-  const ownAddresses = (has_internet ? site.port_forwards : []).map((address) => `${address}/32`);
-  const forwarded = ipv4("daddr", ownAddresses).map((match) => `ct status dnat ct original ${match}`);
+  const ownAddresses = site.port_forwards.map((address) => `${address}/32`);
+  const forwarded = ipv4("daddr", ownAddresses).map(
+    (match) => `ct status dnat ct original ip saddr @devices4 ct original ${match}`,
+  );
   const chains = [
     {
       name: "device_marks",
@@ -115,16 +117,16 @@ export function deviceParts(
       name: "device_rules",
       rules: [
         "ct state related accept",
+        ...forwarded.map((match) => `${match} goto device_port_forward`),
         ...sets.conditionsOf(rules, TO_CLIENT).map((condition) => `ct direction reply ${condition} accept`),
         ...sets.conditionsOf(rules, TO_SERVER).map((condition) => `${condition} goto device_request`),
-        ...forwarded.map((match) => `${match} goto device_port_forward`),
       ],
     },
     {
       // The internet contains the uplink's port forwards, so the rules apply to the address that the device has dialled.
       name: "device_port_forward",
       rules: sets
-        .conditionsOf(forwarded.length === 0 ? [] : rules, AS_BEGUN)
+        .conditionsOf(has_internet && forwarded.length > 0 ? rules : [], AS_BEGUN)
         .flatMap((condition) => [`ct direction reply ${condition} accept`, `${condition} goto device_request`]),
     },
     {
