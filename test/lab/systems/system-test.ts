@@ -73,9 +73,10 @@ export async function testSystem(
   for (const [what, commands] of Object.entries(system.proofs ?? {})) await checks.check(what, () => script(commands));
 }
 
-async function expectTraffic(a: Host, b: Host): Promise<void> {
-  await expectTrafficFrom(a, b);
-  await expectTrafficFrom(b, a);
+/** The other host begins. Attempts from the emulated one would take its only processor while it applies its plan. */
+async function expectTraffic(own: Host, other: Host): Promise<void> {
+  await expectTrafficFrom(other, own);
+  await expectTrafficFrom(own, other);
 }
 
 /** Many packets on one connection, because a fast path takes over only after the first ones. */
