@@ -22,7 +22,7 @@ import { holdFormerWorkers } from "./pegasus/workers/former-workers.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { returnPathKeeper } from "./reconcile/return-path-keeper.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
-import { denialFields, readDenials } from "./report/denials.ts";
+import { denialCounter, denialFields } from "./report/denials.ts";
 import { Uplinks } from "./uplinks/uplinks.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
@@ -123,10 +123,11 @@ async function run(config: Config): Promise<void> {
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
 function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
+  const counters = [options, options.inner ?? []].flat().map(({ setCounters }) => denialCounter(setCounters));
   const withDenials = (observation: Observation): Observation =>
     dataplane.plan.access === undefined
       ? observation
-      : { ...observation, denied_packets: readDenials(options, options.inner) };
+      : { ...observation, denied_packets: counters.reduce((sum, read) => sum + read(), 0) };
   return {
     get identity() {
       return dataplane.identity;

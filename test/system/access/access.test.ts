@@ -144,6 +144,10 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     await expectSeen("client", both("10.71.1.2 10.71.3.2", null, 7005));
     expect(await denied()).toBeGreaterThanOrEqual(before + 2);
     await gateways.process("a").waitFor(/"source":"10.71.1.2","destination":"10.71.3.2","port":"udp\/7005"/);
+    const counted = await denied();
+    await world.inside("a", "nft", "flush ruleset");
+    await gateways.apply(NETWORKS, []);
+    expect(await denied()).toBeGreaterThanOrEqual(counted);
   });
 
   test("a peer sends only from its own networks", async () => {

@@ -6,10 +6,17 @@ import { NFT_TABLE } from "../planning/names.ts";
 
 /** Packets that no access rule allows: their count, and their lines in the log. */
 
-/** The denied packets since the tables of these namespaces were created. */
-export function readDenials(...namespaces: readonly ({ readonly setCounters: SetCounters } | undefined)[]): number {
-  const counters = namespaces.flatMap((one) => one?.setCounters(NFT_TABLE, DENIALS) ?? []);
-  return counters.reduce((sum, { packets }) => sum + packets, 0);
+/** Returns a function that reads a namespace's denied packets. A firewall's reload restarts the kernel's count, but not this one. */
+export function denialCounter(setCounters: SetCounters): () => number {
+  let [earlier, last] = [0, 0];
+  return () => {
+    const counters = setCounters(NFT_TABLE, DENIALS);
+    if (counters.length === 0) return earlier + last;
+    const count = counters.reduce((sum, { packets }) => sum + packets, 0);
+    if (count < last) earlier += last;
+    last = count;
+    return earlier + last;
+  };
 }
 
 /** The fields of a denied packet for the log, as `arctic access check` takes them. `bytes` begin at the IP header. */
