@@ -157,6 +157,21 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     await expectSeen("client", { ...both("10.71.1.2 10.71.3.2", "10.71.1.2"), ...both("10.71.1.200 10.71.3.2", null) });
   });
 
+  test("a new flow out of the veth cannot have the gateway's own address", async () => {
+    await gateways.apply(NETWORKS, MESH);
+    const counters = ["10.71.1.1", "10.71.3.9"].map((source) => `ip saddr ${source} udp dport 7000 counter;`).join(" ");
+    await world.inside(
+      "client",
+      "nft",
+      `table ip watch { chain in { type filter hook input priority 0; ${counters} }; }`,
+    );
+    const inner = { ...world, inside: world.behindVeth };
+    for (const source of ["10.71.1.1", "10.71.3.9"]) await forge(inner, "a", source, "10.71.1.2", 64);
+    const listing = () => world.inside("client", "nft", "list table ip watch");
+    await expect.poll(listing, { timeout: 10_000 }).toContain("10.71.3.9 udp dport 7000 counter packets 1 ");
+    expect(await listing()).toContain("10.71.1.1 udp dport 7000 counter packets 0 ");
+  });
+
   // A network's other gateway puts such packets on the LAN. The error's source is the gateway's first address, not one of the LAN.
   test.each([
     ["its lifetime ends", "10.71.3.77", 1],
