@@ -107,7 +107,7 @@ function gatewayProblem(peer: LocalPeer, id: PeerId): string | undefined {
   if (body === undefined || (id !== peer.identity.peerId && !peer.node.peers.isMember(id)))
     return `the gateway ${id} is not a member: name another one with arctic devices update --peer`;
   if (deviceServiceOf(body) !== undefined) return undefined;
-  return `the gateway ${body.name} serves no devices: it needs Arctic 0.4, and a running data plane with WireGuard and CAP_SYS_ADMIN`;
+  return `the gateway ${body.name} serves no devices: it needs Arctic 0.4, and a running data plane with WireGuard and CAP_SYS_ADMIN. If it has just joined, try again`;
 }
 
 /** The networks that a range must stay clear of, by both their addresses. */
