@@ -4,6 +4,7 @@ import type { TableParts } from "../nftables/nft.ts";
 import {
   addressIn,
   type Chain,
+  expiring,
   FAMILIES,
   FAMILY,
   IS_FIRST,
@@ -304,7 +305,7 @@ function withinOne(networks: readonly Cidr[], lans: readonly Cidr[]): string[] {
   });
 }
 
-const SERVER_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1h";
+const SERVER_EXPIRY = expiring("1h");
 
 const VETH_CHAINS: readonly Chain[] = [
   {

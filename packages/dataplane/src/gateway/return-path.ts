@@ -1,4 +1,13 @@
-import { type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST, type NftSet, setOf } from "../nftables/nft-objects.ts";
+import {
+  type Chain,
+  expiring,
+  FAMILIES,
+  FAMILY,
+  ICMPV6,
+  IS_FIRST,
+  type NftSet,
+  setOf,
+} from "../nftables/nft-objects.ts";
 import { ANSWER_KEY, REQUEST_EXPIRY, REQUEST_KEY, REQUEST_TYPE } from "../nftables/udp-answers.ts";
 import { MASQUERADE_LABEL, markText } from "../planning/mark.ts";
 import { DEVICE_LINK } from "../planning/names.ts";
@@ -50,10 +59,9 @@ const ZONELESS_RULES = FAMILIES.flatMap((family) => {
 
 export const RETURN_PATH_SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
   const pair = `${FAMILY[family].type} . ${FAMILY[family].type}`;
-  const expiring = "size 65535; flags dynamic,timeout; timeout";
   return [
-    setOf(`helped${family}`, `${pair}; ${expiring} 1m`, []),
-    setOf(`zoneless${family}`, `${pair} . inet_service . inet_service; ${expiring} 1d`, []),
+    setOf(`helped${family}`, `${pair}; ${expiring("1m")}`, []),
+    setOf(`zoneless${family}`, `${pair} . inet_service . inet_service; ${expiring("1d")}`, []),
   ];
 });
 

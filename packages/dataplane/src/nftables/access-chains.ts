@@ -6,7 +6,17 @@ import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.t
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { addressIn, type Chain, FAMILIES, FAMILY, ICMPV6, IS_FIRST, type NftSet, setOf } from "./nft-objects.ts";
+import {
+  addressIn,
+  type Chain,
+  expiring,
+  FAMILIES,
+  FAMILY,
+  ICMPV6,
+  IS_FIRST,
+  type NftSet,
+  setOf,
+} from "./nft-objects.ts";
 
 /**
  * Applies the rules to the packets of their routes. `to_server` and `to_client` set the mark's refuse bit unless a rule allows the
@@ -135,7 +145,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       ...sets.all,
       ...FAMILIES.map((family) => {
         const key = `${FAMILY[family].type} . ${FAMILY[family].type} . inet_proto . inet_service`;
-        return setOf(cache(family), `${key}; size 65535; flags dynamic,timeout; timeout 1m`, []);
+        return setOf(cache(family), `${key}; ${expiring("1m")}`, []);
       }),
       DENIAL_SET,
     ],

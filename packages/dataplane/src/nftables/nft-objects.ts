@@ -144,3 +144,11 @@ export const ICMPV6 = 58;
 
 /** Matches the packet that creates a connection's entry. Later ones have the state `new`, too, until a reply comes. */
 export const IS_FIRST = "ct status & confirmed == 0";
+
+/**
+ * The properties of a set that packets fill. The kernel limits it to 65,535 elements. With a stated size, it would allocate all its
+ * buckets at once, and walk them every second.
+ */
+export function expiring(timeout: string): string {
+  return `flags dynamic,timeout; timeout ${timeout}`;
+}

@@ -1,7 +1,7 @@
 import { markText, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import { type Chain, FAMILIES, FAMILY } from "./nft-objects.ts";
+import { type Chain, expiring, FAMILIES, FAMILY } from "./nft-objects.ts";
 
 /**
  * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last minute. Else it
@@ -12,7 +12,7 @@ import { type Chain, FAMILIES, FAMILY } from "./nft-objects.ts";
 const ROLE_MASK = "0x0000000f";
 /** A SYN without an ACK. */
 export const IS_FIRST_PACKET = "tcp flags & (fin | syn | rst | ack) == syn";
-export const ANSWERED_EXPIRY = "size 65535; flags dynamic,timeout; timeout 1m";
+export const ANSWERED_EXPIRY = expiring("1m");
 
 /** A new connection may follow another one of the same client, whose socket still exists. So this leaves out first packets. */
 export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`;

@@ -1,6 +1,6 @@
 import { ENTRY_ROLE, markText } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
-import type { Chain, NftSet } from "./nft-objects.ts";
+import { type Chain, expiring, type NftSet } from "./nft-objects.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.
@@ -10,7 +10,7 @@ import type { Chain, NftSet } from "./nft-objects.ts";
  */
 
 export const REQUEST_TYPE = "ipv4_addr . ipv4_addr . inet_service";
-export const REQUEST_EXPIRY = "size 65535; flags dynamic,timeout; timeout 2m";
+export const REQUEST_EXPIRY = expiring("2m");
 
 export const requestMap = (name: string, valueType: string, key = REQUEST_TYPE): NftSet => ({
   kind: "map",
