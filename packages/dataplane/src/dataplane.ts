@@ -48,6 +48,8 @@ export class Dataplane {
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
   readonly observer: Observer;
+  /** What to install, if the host had no WireGuard at the start. */
+  readonly missingWireguard: string | undefined;
   readonly lossRepair: LossRepair | undefined;
   readonly #twins = new TwinWatch();
   readonly #stored: StoredPlan;
@@ -64,6 +66,7 @@ export class Dataplane {
     const { state, inner, log } = options;
     this.#stored = new StoredPlan(state, log);
     this.#options = options;
+    this.missingWireguard = found.missing;
     this.pegasus = new PegasusControl(options);
     this.#tunnels = new Tunnels(options, found, {
       onChange: () => void (this.#queue.isClosed || this.#tick()),

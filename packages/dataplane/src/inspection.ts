@@ -11,6 +11,7 @@ import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
 import { desiredState } from "./gateway/desired-state.ts";
 import type { RecentLines } from "./linux/log.ts";
 import type { Runner } from "./linux/runner.ts";
+import { coalesced } from "./operation-queue.ts";
 import { factsOf } from "./pegasus/ends/flow-filter.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
 import { pegasusPlanFrom } from "./pegasus-plan.ts";
@@ -31,22 +32,32 @@ const PROBE_LIMIT_MS = 3_500;
 /** The texts of all peers fit into a relayed answer. */
 const TEXT_CHARS = 40_000;
 
-/** Follows a connection over this host's end of a service. */
-export async function traceHost(
+/** Returns a function that follows a connection over this host's end of a service. Traces at the same time share one reading of the host. */
+export function hostTracer(dataplane: Dataplane, options: DataplaneOptions): (request: TraceRequest) => Promise<Trace> {
+  const survey = coalesced(() => surveyHost(dataplane, options));
+  return async (request) => traceHost(request, await survey(), dataplane, options);
+}
+
+async function surveyHost(dataplane: Dataplane, options: DataplaneOptions) {
+  const [host, observation, chains] = await Promise.all([
+    hostState(dataplane.plan, options, dataplane.missingWireguard),
+    dataplane.observe(),
+    readForeignChains(options.runner),
+  ]);
+  // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
+  const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
+  return { host, observation, chains, conflicts };
+}
+
+async function traceHost(
   request: TraceRequest,
+  { host, observation, chains, conflicts }: Awaited<ReturnType<typeof surveyHost>>,
   dataplane: Dataplane,
   options: DataplaneOptions,
 ): Promise<Trace> {
   const { runner } = options;
-  const { plan } = dataplane;
-  const [host, observation, chains] = await Promise.all([
-    hostState(plan, options),
-    dataplane.observe(),
-    readForeignChains(runner),
-  ]);
+  const { plan } = host;
   const { links, routes, allocations } = host.hostInfo;
-  // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
-  const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
   const findingsFor = (serviceId: string): HostFinding[] => {
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
     // Probes show whether a closed port stops anything.
@@ -75,7 +86,7 @@ export async function inspectHost(
 ): Promise<Inspection> {
   const { state, runner, sysctls } = options;
   const { plan } = dataplane;
-  const problems = await findingsOf(plan, options);
+  const problems = await findingsOf(plan, options, dataplane.missingWireguard);
   const pegasus = await dataplane.pegasus.report();
   const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
   loops.push(...(await packetLoopFindings(runner)));
@@ -100,11 +111,15 @@ export async function checkHost(options: DataplaneOptions): Promise<HostFinding[
   const plan = await readPlan(options.state);
   if (plan === undefined)
     return [{ severity: "error", part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
-  return findingsOf(plan, options);
+  return findingsOf(plan, options, (await findWireguard(options.runner)).missing);
 }
 
-async function findingsOf(plan: NetworkPlan, options: DataplaneOptions): Promise<HostFinding[]> {
-  const host = await hostState(plan, options);
+async function findingsOf(
+  plan: NetworkPlan,
+  options: DataplaneOptions,
+  missingWireguard: string | undefined,
+): Promise<HostFinding[]> {
+  const host = await hostState(plan, options, missingWireguard);
   const { site, faults } = host.desired;
   const ofNetworks = site.faults.map(
     ({ cidr, reason }): HostFinding => ({ severity: "error", part: "exit", text: `network ${cidr}: ${reason}` }),
@@ -113,7 +128,11 @@ async function findingsOf(plan: NetworkPlan, options: DataplaneOptions): Promise
   return [...ofNetworks, ...others.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
 }
 
-async function hostState(plan: NetworkPlan, options: DataplaneOptions): Promise<HostState> {
+async function hostState(
+  plan: NetworkPlan,
+  options: DataplaneOptions,
+  missingWireguard: string | undefined,
+): Promise<HostState> {
   const { state, runner } = options;
   const reading = await readHost(plan, await observeKernel(runner), await readSysctlJournal(state), options);
   const hostInfo: HostInfo = {
@@ -121,7 +140,7 @@ async function hostState(plan: NetworkPlan, options: DataplaneOptions): Promise<
     allocations: allocate(await readAllocations(state), plan),
     exitNetworks: await readExitNetworks(state),
     leasedCidrs: addressesByService(reading.links),
-    missingWireguard: (await findWireguard(runner)).missing,
+    missingWireguard,
     ...{ addressOwners: new Map(), exitReports: new Map(), pathMtus: new Map(), hasWorkersInHostNamespace: false },
   };
   return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };

@@ -8,7 +8,7 @@ import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
-import { checkHost, inspectHost, traceHost } from "./inspection.ts";
+import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { returnMemoryWhenQuiet } from "./linux/memory-return.ts";
@@ -140,7 +140,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     repairs: () => dataplane.lossRepair?.report() ?? [],
     devices: (privateKey) => dataplane.devices(privateKey),
     faults: () => dataplane.observer.faults(),
-    trace: (request) => traceHost(request, dataplane, options),
+    trace: hostTracer(dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };
 }

@@ -32,3 +32,18 @@ export class OperationQueue {
     return this.#last;
   }
 }
+
+/** Lets callers share a reading. It begins after each caller's call, so no caller gets a state from before its call. */
+export function coalesced<T>(read: () => Promise<T>): () => Promise<T> {
+  let running: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | undefined;
+  return () => {
+    if (next !== undefined) return next;
+    next = running.then(() => {
+      next = undefined;
+      return read();
+    });
+    running = next.catch(() => {});
+    return next;
+  };
+}
