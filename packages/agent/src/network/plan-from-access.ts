@@ -203,7 +203,7 @@ const BASE32 = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 /** Begins with 7, which the time in a created service's id does not reach for millennia. */
 function serviceIdOf({ name, entry, exit, isMasked }: Leg): string {
   const hash = createHash("sha256").update(`arctic/network-service/v1 ${entry} ${exit} ${name} ${isMasked}`).digest();
-  return `svc_7${[...hash.subarray(0, 25)].map((byte) => BASE32[byte % 32]).join("")}`;
+  return `svc_7${hash.subarray(0, 25).reduce((text, byte) => text + BASE32[byte % 32], "")}`;
 }
 
 /** This host's clients that a rule sends to the internet through another site. All others keep the host's default route. */

@@ -11,6 +11,7 @@ import {
   type Traffic,
   without,
 } from "./match.ts";
+import { SiteIndex } from "./site-index.ts";
 import { ALL, type Network, type Rule } from "./values.ts";
 
 /** A network in force. */
@@ -67,6 +68,7 @@ export class Access {
   /** The networks in force. They do not overlap, except that the internet surrounds the others. */
   readonly networks: readonly Site[];
   readonly #problemByNetwork = new Map<string, string>();
+  readonly #index = new SiteIndex<Site>();
   readonly #selections = new Map<string, Selection>();
   readonly rules: readonly ResolvedRule[];
 
@@ -74,9 +76,9 @@ export class Access {
   constructor(networks: readonly Network[], rules: readonly Rule[]) {
     const sites: Site[] = [];
     for (const site of networks.flatMap((network) => siteOf(network) ?? [])) {
-      const problem = conflictOf(site, sites);
-      if (problem === undefined) sites.push(site);
-      else this.#problemByNetwork.set(site.name, problem);
+      const problem = conflictOf(site, this.#index.mayConflict(site) ? sites : []);
+      if (problem !== undefined) this.#problemByNetwork.set(site.name, problem);
+      else sites.push(this.#index.add(site));
     }
     this.networks = sites;
     this.rules = rules.map((rule) => this.resolve(rule));
@@ -174,9 +176,8 @@ export class Access {
   }
 
   #named(selector: string): Site[] {
-    return this.networks.filter(({ name, groups, isInternet, device }) =>
-      selector === ALL ? !isInternet && device === undefined : [name, device, ...groups].includes(selector),
-    );
+    if (selector !== ALL) return this.#index.named(selector);
+    return this.networks.filter(({ isInternet, device }) => !isInternet && device === undefined);
   }
 
   /** The network that contains these addresses, if there is one. */

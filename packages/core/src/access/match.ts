@@ -36,6 +36,7 @@ export const PROTOCOLS = { icmp: 1, ipip: 4, tcp: 6, udp: 17, gre: 47, esp: 50, 
 export const ICMPV6 = 58;
 
 const LAST_PORT = 65_535;
+const PROTOCOL_LIST = /* @__PURE__ */ Object.entries(PROTOCOLS);
 
 /** True if the match contains the connection. */
 export function isMatch({ sources, destinations, ports }: Match, traffic: Traffic): boolean {
@@ -63,7 +64,7 @@ export function isWholeProtocol({ first, last }: PortRange): boolean {
 export function parsePorts(text: string): PortRange | undefined {
   const [, name = "", from, to = from] = /^([a-z]+)(?:\/(\d{1,5})(?:-(\d{1,5}))?)?$/.exec(text) ?? [];
   const isNumbered = name === "proto";
-  const protocol = isNumbered ? Number(from) : Object.entries(PROTOCOLS).find(([known]) => known === name)?.[1];
+  const protocol = isNumbered ? Number(from) : PROTOCOL_LIST.find(([known]) => known === name)?.[1];
   if (protocol === undefined || !(protocol >= 1 && protocol <= 255) || protocol === ICMPV6) return undefined;
   const isWhole = isNumbered || from === undefined;
   const range = { protocol, first: isWhole ? 0 : Number(from), last: isWhole ? LAST_PORT : Number(to) };
@@ -74,7 +75,7 @@ export function parsePorts(text: string): PortRange | undefined {
 /** The canonical text of a range. */
 export function formatPorts(range: PortRange): string {
   const { protocol, first, last } = range;
-  const name = Object.entries(PROTOCOLS).find(([, number]) => number === protocol)?.[0] ?? `proto/${protocol}`;
+  const name = PROTOCOL_LIST.find(([, number]) => number === protocol)?.[0] ?? `proto/${protocol}`;
   if (isWholeProtocol(range)) return name;
   return first === last ? `${name}/${first}` : `${name}/${first}-${last}`;
 }

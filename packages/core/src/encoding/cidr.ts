@@ -50,9 +50,12 @@ export function isInCidr(cidr: Cidr, address: IpAddress): boolean {
 
 /** The value of an address with all but its first `prefix` bits zero. */
 export function maskAddress(address: IpAddress, prefix: number): bigint {
-  const hostBits = BigInt(bitsOf(address) - prefix);
-  return (address.value >> hostBits) << hostBits;
+  const hostBits = bitsOf(address) - prefix;
+  return address.value & (MASKS[hostBits] ?? -1n << BigInt(hostBits));
 }
+
+/** By the number of host bits. Each operation on a bigint allocates, and large plans compare many networks. */
+const MASKS = /* @__PURE__ */ Array.from({ length: 129 }, (_, hostBits) => -1n << BigInt(hostBits));
 
 /** True for ::ffff:0:0/96, which a dual-stack socket treats as IPv4. */
 export function isIpv4Mapped(address: IpAddress): boolean {

@@ -1,0 +1,53 @@
+/** Finds networks by their names and addresses, so that hundreds of them need no comparison of all pairs. */
+import type { Cidr } from "../encoding/cidr.ts";
+import { overlaps } from "./match.ts";
+import type { Network } from "./values.ts";
+
+interface Indexed extends Network {
+  readonly addresses: Cidr;
+  readonly isInternet: boolean;
+}
+
+/** The networks that it holds must not overlap, except for the internet. */
+export class SiteIndex<Site extends Indexed> {
+  readonly #sitesBySelector = new Map<string, Site[]>();
+  readonly #names = new Set<string | undefined>();
+  readonly #groups = new Set<string>();
+  /** Without the internet, by family and then by first address. */
+  readonly #sorted: Cidr[] = [];
+
+  add(site: Site): Site {
+    for (const selector of new Set([site.name, site.device ?? site.name, ...site.groups])) {
+      const sites = this.#sitesBySelector.get(selector) ?? [];
+      sites.push(site);
+      this.#sitesBySelector.set(selector, sites);
+    }
+    this.#names.add(site.name).add(site.first_name);
+    for (const group of site.groups) this.#groups.add(group);
+    if (!site.isInternet) this.#sorted.splice(this.#placeOf(site.addresses), 0, site.addresses);
+    return site;
+  }
+
+  /** The networks that have this name, group or device, the oldest first. */
+  named(selector: string): Site[] {
+    return this.#sitesBySelector.get(selector) ?? [];
+  }
+
+  /** False only if the network takes neither a name nor an address of another. */
+  mayConflict({ name, groups, addresses, isInternet }: Site): boolean {
+    if (isInternet || this.#groups.has(name) || [name, ...groups].some((word) => this.#names.has(word))) return true;
+    const place = this.#placeOf(addresses);
+    return this.#sorted.slice(Math.max(0, place - 1), place + 1).some((other) => overlaps(addresses, other));
+  }
+
+  #placeOf({ family, network }: Cidr): number {
+    let [low, high] = [0, this.#sorted.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const other = this.#sorted[middle] as Cidr;
+      if (other.family === family ? other.network < network : other.family < family) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
