@@ -1,4 +1,4 @@
-import { type Cidr, formatCidr, type IpAddress, isInCidr, parseAddress } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
 import { hostFactsOf, type Site } from "../contract/gateway-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -10,7 +10,7 @@ import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } f
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
 import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-networks.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, uplinksOf } from "../planning/host-info.ts";
-import { connectedNetworksOf, type HostLink } from "../planning/host-links.ts";
+import { connectedNetworksOf } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
@@ -133,12 +133,10 @@ const joined = (...parts: readonly TableParts[]): TableParts => ({
 /** A peer's own packets may come from a network that this host is connected to, and go on into another service. */
 function lansOf({ peers }: NetworkPlan, { links }: HostInfo): Cidr[] {
   const addresses = peers.flatMap((peer) => peer.addresses.flatMap((address) => parseAddress(address) ?? []));
-  const uplinks = links.filter((link) => addresses.some((address) => isOnLink(link, address)));
-  return connectedNetworksOf(links.filter((link) => !uplinks.includes(link))).map(({ network }) => network);
+  const connected = connectedNetworksOf(links);
+  const uplinks = connected.filter(({ network }) => addresses.some((address) => isInCidr(network, address)));
+  return connected.filter(({ link }) => !uplinks.some((one) => one.link === link)).map(({ network }) => network);
 }
-
-const isOnLink = (link: HostLink, address: IpAddress): boolean =>
-  connectedNetworksOf([link]).some(({ network }) => isInCidr(network, address));
 
 function usedFamilies({ services, access }: NetworkPlan, hostInfo: HostInfo): (4 | 6)[] {
   const used = new Set(

@@ -30,6 +30,24 @@ export function merged(...parts: readonly Partial<DesiredObjects>[]): DesiredObj
   };
 }
 
+/** Whether two states have the same objects in the same order, apart from settings. Most changes of a plan concern only nftables. */
+export function hasSameObjects(one: DesiredObjects, other: DesiredObjects): boolean {
+  return (["links", "addresses", "neighbours", "routes", "rules", "limits"] as const).every(
+    (kind) =>
+      one[kind].length === other[kind].length && one[kind].every((object, at) => isSameObject(object, other[kind][at])),
+  );
+}
+
+/** Several times as fast as `isDeepStrictEqual`. */
+function isSameObject(one: unknown, other: unknown): boolean {
+  if (!isObject(one) || !isObject(other)) return one === other;
+  for (const key in one) if (!isSameObject(one[key], other[key])) return false;
+  for (const key in other) if (!(key in one)) return false;
+  return true;
+}
+
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
+
 /** The inner part of the kernel state that a plan needs: all that chooses a packet's service and carries it. */
 export interface DesiredKernel extends DesiredObjects {
   /** The WireGuard interface. Absent if no peer has a tunnel. */

@@ -8,7 +8,7 @@ import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
 import type { Runner } from "../linux/runner.ts";
 import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
-import type { DesiredObjects, DesiredSysctl } from "../planning/desired.ts";
+import { type DesiredObjects, type DesiredSysctl, hasSameObjects } from "../planning/desired.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import { type Change, type Changes, changesBetween, FAMILY_FLAG } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";
@@ -57,6 +57,8 @@ export class NamespaceWriter {
   readonly #isInner: boolean;
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
+  /** The observation whose links have GRO. */
+  #observedWithGro: ObservedKernel | undefined;
   #isChangedSinceApply = false;
   /** The last comparison. It is valid until the desired or the observed state changes. */
   #compared:
@@ -93,10 +95,12 @@ export class NamespaceWriter {
     await this.#runIp(changes.additions);
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
+    if (hasLines || this.#observed !== this.#observedWithGro) this.#enableGro(desired);
     // The kernel does not report all changes, for example of aliases and neighbours.
     if (hasLines) this.forget();
     // Until here the changes were our own. Continue if something is missing although no program reported an error.
     const pending = await this.pending(desired);
+    this.#observedWithGro = this.#observed;
     this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
     return {
       added: [...changes.creations, ...changes.foundations, ...changes.additions].map(({ line }) => line),
@@ -138,9 +142,16 @@ export class NamespaceWriter {
 
   async #compare(desired: DesiredObjects): Promise<Changes> {
     const observed = await this.observe();
-    if (this.#compared?.desired !== desired || this.#compared.observed !== observed)
-      this.#compared = { desired, observed, changes: changesBetween(desired, observed) };
+    const last = this.#compared;
+    const isSame = last?.observed === observed && (last.desired === desired || hasSameObjects(last.desired, desired));
+    this.#compared = { desired, observed, changes: isSame ? last.changes : changesBetween(desired, observed) };
     return this.#compared.changes;
+  }
+
+  #enableGro({ links }: DesiredObjects): void {
+    const tunnels = links.filter((link) => link.kind === "vxlan");
+    const names = tunnels.map(({ name }) => name);
+    if (tunnels[0] !== undefined) this.access.udpGro.enable(names, tunnels[0].lower);
   }
 
   #hasKernelChanged(): boolean {

@@ -81,6 +81,9 @@ const FORMER_POLICIES = ["97", "98"];
 /** On a busy host, a packet that is on its way during a change may restore an outdated conntrack entry. */
 const SECOND_LOOK_MS = 1_000;
 
+const FEW_LINKS = 32;
+const REREAD_MS_PER_LINK = 1_000;
+
 /** Makes the host's namespace and the inner one match a plan, and reports their state. Call one method at a time. */
 export class Reconciler {
   readonly #options: ReconcilerOptions;
@@ -92,12 +95,11 @@ export class Reconciler {
   #last: { readonly plan: NetworkPlan; readonly desired: DesiredState; readonly hostInfo: HostInfo } | undefined;
   /** The plan's rate and the current rate, by link and class. */
   readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
-  /** Whether the host changed during the last apply, when changes count as our own. */
   #secondLook: NodeJS.Timeout | undefined;
+  #innerForgottenAt = performance.now();
+  /** Whether the host changed during the last apply, when changes count as our own. */
   #isOutdated = false;
   #hasAddressOwners = false;
-  /** The reading of the links for which GRO was last enabled. */
-  #groLinks: unknown;
 
   constructor(options: ReconcilerOptions) {
     const { state, log, inner } = options;
@@ -140,7 +142,6 @@ export class Reconciler {
       await tunnel.start(desired.tunnel);
       applied.push(await this.#inner.apply(this.#withClassRates(desired.inner)));
     }
-    await this.#enableGro(desired.inner ?? desired.host);
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (!desired.needsReturnPath) await returnPath.set(false);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
@@ -181,9 +182,16 @@ export class Reconciler {
     return this.#host.table.isMissing();
   }
 
-  /** Forgets the last observations, so that everything is read again. */
+  /**
+   * Forgets the last observations, so that the changes that the kernel does not report are found. No other program has a reason to
+   * write in the inner namespace, so the pause between two readings of it grows with its links.
+   */
   forgetObserved(): void {
-    for (const writer of [this.#host, this.#inner]) writer.forget();
+    this.#host.forget();
+    const links = this.#last?.desired.inner?.links.length ?? 0;
+    if (links > FEW_LINKS && performance.now() - this.#innerForgottenAt < links * REREAD_MS_PER_LINK) return;
+    this.#innerForgottenAt = performance.now();
+    this.#inner.forget();
   }
 
   /** Gives a limit's class another rate until the plan changes. */
@@ -217,14 +225,6 @@ export class Reconciler {
     this.#hasAddressOwners = addressOwners.size > 0;
     if (!this.#hasAddressOwners) return { desired, hostInfo };
     return { desired: desiredState(plan, { ...hostInfo, addressOwners }, config), hostInfo };
-  }
-
-  async #enableGro({ links }: DesiredNamespace): Promise<void> {
-    const observed = await this.#inner.observe();
-    if (this.#groLinks === observed.links) return;
-    this.#groLinks = observed.links;
-    const names = links.flatMap(({ kind, name }) => (kind === "vxlan" ? name : []));
-    if (names.length > 0) this.#inner.access.udpGro.enable(names, this.#options.host.tunnelInterface);
   }
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */

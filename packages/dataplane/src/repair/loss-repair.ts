@@ -9,7 +9,7 @@ import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE, vxlanName } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
-import { type LinkCounters, readLinks } from "../uplinks/link-traffic.ts";
+import { type LinkCounters, LinkReading } from "../uplinks/link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
 import { copiesOf, copyRules, readPacket } from "./copies.ts";
@@ -69,7 +69,7 @@ export class LossRepair {
   #packets: PacketLog | undefined;
   #copied: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
-  #links = { at: Number.NEGATIVE_INFINITY, counters: new Map<string, LinkCounters>() };
+  #links: { readonly at: number; readonly counters: LinkReading } | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: LossRepairOptions) {
@@ -254,8 +254,8 @@ export class LossRepair {
   /** A hub reads the counters of all its tunnels at once, so a reading lasts as long as they are many. */
   #tunnelCounters(peerId: string, msPerLink: number = PROBE_MS_PER_LINK): LinkCounters | undefined {
     const now = performance.now();
-    if (now - this.#links.at > this.#links.counters.size * msPerLink)
-      this.#links = { at: now, counters: this.#options.within(readLinks) };
+    if (this.#links === undefined || now - this.#links.at > this.#links.counters.size * msPerLink)
+      this.#links = { at: now, counters: this.#options.within(() => new LinkReading()) };
     return this.#links.counters.get(vxlanName(peerId));
   }
 }

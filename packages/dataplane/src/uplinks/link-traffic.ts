@@ -17,7 +17,7 @@ export interface LinkCounters extends Traffic {
 
 interface Sample {
   readonly at: number;
-  readonly byLink: ReadonlyMap<string, Traffic>;
+  readonly byLink: LinkReading;
 }
 
 const RATE_WINDOW_MS = 2_000;
@@ -45,10 +45,15 @@ export class LinkTraffic {
   }
 
   sample(now: number): void {
-    this.#samples = [...this.#samples.filter(({ at }) => now - at <= RATE_WINDOW_MS), { at: now, byLink: readLinks() }];
-    const tunnelBytes = [...this.#within(readLinks)]
-      .filter(([name]) => name.startsWith(VXLAN_PREFIX) && name !== VETH.host.name && name !== VETH.inner.name)
-      .reduce((sum, [, { bytesIn, bytesOut }]) => sum + bytesIn + bytesOut, 0);
+    this.#samples = [
+      ...this.#samples.filter(({ at }) => now - at <= RATE_WINDOW_MS),
+      { at: now, byLink: new LinkReading() },
+    ];
+    const inner = this.#within(() => new LinkReading());
+    const tunnelBytes = inner.names
+      .filter((name) => name.startsWith(VXLAN_PREFIX) && name !== VETH.host.name && name !== VETH.inner.name)
+      .map((name) => inner.get(name) ?? NONE)
+      .reduce((sum, { bytesIn, bytesOut }) => sum + bytesIn + bytesOut, 0);
     const isLoaded = this.#uplinks.some((name) => Math.max(...this.bitsPerSecond(name)) > BUSY_BPS);
     if (isLoaded || tunnelBytes > (this.#tunnelBytes ?? tunnelBytes)) this.#busyAt = now;
     this.#tunnelBytes = tunnelBytes;
@@ -69,14 +74,26 @@ export class LinkTraffic {
   }
 }
 
-/** After two lines of headings, each line has a name, eight counters for receiving and eight for sending. */
-export function readLinks(): Map<string, LinkCounters> {
-  const lines = readFileSync("/proc/thread-self/net/dev", "utf8").trim().split("\n").slice(2);
-  return new Map(
-    lines.map((line) => {
-      const [name = "", ...counters] = line.trim().split(/[:\s]+/);
-      const [bytesIn = 0, packetsIn = 0, bytesOut = 0, packetsOut = 0] = [0, 1, 8, 9].map((at) => Number(counters[at]));
-      return [name, { bytesIn, packetsIn, bytesOut, packetsOut }];
-    }),
-  );
+/** The counters of this thread's links. A hub has hundreds, so each line is parsed when it is asked for. */
+export class LinkReading {
+  /** After two lines of headings, each line has a name, a colon, eight counters for receiving and eight for sending. */
+  readonly #lines = readFileSync("/proc/thread-self/net/dev", "utf8").trim().split("\n").slice(2);
+  readonly #lineByName = new Map(this.#lines.map((line) => [line.slice(0, line.indexOf(":")).trimStart(), line]));
+
+  get names(): string[] {
+    return [...this.#lineByName.keys()];
+  }
+
+  get size(): number {
+    return this.#lines.length;
+  }
+
+  get(name: string): LinkCounters | undefined {
+    const fields = this.#lineByName
+      .get(name)
+      ?.trim()
+      .split(/[:\s]+/);
+    const at = (column: number): number => Number(fields?.[column] ?? 0);
+    return fields && { bytesIn: at(1), packetsIn: at(2), bytesOut: at(9), packetsOut: at(10) };
+  }
 }
