@@ -3,6 +3,9 @@ import { defineConfig } from "tsup";
 import { writeLauncher } from "../../packaging/bundle/launcher.ts";
 import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 
+/** After one large plan, V8 would let its young generation grow to 128 MB. The workers do not inherit this. */
+const NODE_OPTIONS = "--max-semi-space-size=4";
+
 const common = {
   format: "esm",
   target: "node22",
@@ -30,7 +33,7 @@ export default defineConfig(() => {
       esbuildPlugins: [noticesPlugin],
       onSuccess: async () => {
         renameSync("dist/main.js", "dist/program.js");
-        writeLauncher("dist/main.js", "arctic-dataplane", "program.js");
+        writeLauncher("dist/main.js", "arctic-dataplane", "program.js", NODE_OPTIONS);
       },
     },
   ];

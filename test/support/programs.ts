@@ -25,8 +25,11 @@ export function baseEnvironment(): Record<string, string> {
 export function programArguments(name: keyof typeof SOURCES): string[] {
   if (process.env.ARCTIC_TEST_BUILT !== "1")
     return ["--conditions=arctic-source", "--disable-warning=ExperimentalWarning", fileURLToPath(SOURCES[name])];
-  const file = fileURLToPath(BUILT[name]);
-  // Pass the Node options of the program's first line (#!).
+  return withNodeOptions(fileURLToPath(BUILT[name]));
+}
+
+/** A built program, after the Node options of its first line (#!). */
+export function withNodeOptions(file: string): string[] {
   const [, options = ""] = /^#!.*\bnode\b ?(.*)/.exec(readFileSync(file, "utf8")) ?? [];
   return [...options.split(" ").filter((option) => option !== ""), file];
 }

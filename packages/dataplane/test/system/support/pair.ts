@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient, type Observation, type PlanService } from "@arctic/dataplane";
-import { programArguments } from "../../../../../test/support/programs.ts";
+import { programArguments, withNodeOptions } from "../../../../../test/support/programs.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "./plans.ts";
 import { type Child, type Host, makeWorld, type World } from "./world.ts";
 
@@ -41,7 +41,7 @@ export async function startPair(
 ): Promise<Pair> {
   const world = await makeWorld();
   try {
-    const program = main === undefined ? programArguments("arctic-dataplane") : [main];
+    const program = main === undefined ? programArguments("arctic-dataplane") : withNodeOptions(main);
     return await pairIn(world, [...wrapper, process.execPath, ...program, ...flags]);
   } catch (error) {
     await world.destroy();
