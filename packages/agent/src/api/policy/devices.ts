@@ -38,7 +38,8 @@ export const deviceHandlers: Pick<
     return reply({ devices, range: rangeOf(peer), is_range_set: peer.policy.deviceRange !== undefined, ...next });
   },
   getDevice: (call) => reply(withTunnel(call)),
-  putDevice: (call) => {
+  putDevice: async (call) => {
+    await announcementOf(call, call.body.peer_id);
     const [peer, { name }] = [call.peer(), call.params];
     const before = current(call, "device", peer.policy.devices);
     const address = call.body.address ?? before?.address ?? newAddress(peer, call.body.public_key);
@@ -100,6 +101,17 @@ async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue
   const byKey = new Map(report?.peers.map(({ public_key, ...status }) => [public_key, status]));
   return (device: DeviceValue): Device["status"] =>
     report && isOwn(device) ? (byKey.get(device.public_key) ?? { bytes_in: 0, bytes_out: 0 }) : undefined;
+}
+
+/** A gateway adds its data plane to its record some seconds after it has joined. */
+const ANNOUNCEMENT = { limitMs: 5_000, pollMs: 100 } as const;
+
+/** Waits while a member has said nothing of its data plane. */
+async function announcementOf({ peer, context: { clock } }: Call<"putDevice">, id: PeerId): Promise<void> {
+  const endsAt = clock.elapsedMs() + ANNOUNCEMENT.limitMs;
+  const isAwaited = (body = peer().bodyOf(id)) => body !== undefined && body.pegasus === undefined;
+  while (isAwaited() && clock.elapsedMs() < endsAt)
+    await new Promise<void>((resolve) => void clock.after(ANNOUNCEMENT.pollMs, resolve));
 }
 
 function gatewayProblem(peer: LocalPeer, id: PeerId): string | undefined {
