@@ -7,6 +7,8 @@ export interface ScriptedDataplane {
   /** Without one it answers as 0.3 does. */
   report: GatewayReport | undefined;
   repairs: readonly PathRepair[];
+  /** Without one it serves no devices. */
+  devicePort?: number;
   /** The last ones that the agent sent. */
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
@@ -40,6 +42,7 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
     if (method === "apply") dataplane.plan = params.plan;
     if (method === "apply" || method === "observe") return OBSERVATION;
     if (method === "repairs") return dataplane.report && dataplane.repairs;
+    if (method === "devices" && dataplane.devicePort !== undefined) return { port: dataplane.devicePort, peers: [] };
     if (method !== "gateway") return undefined;
     dataplane.twins = params.twins;
     return dataplane.report;
