@@ -40,6 +40,16 @@ describeUnlessMissing(missing, "a data plane protects its host", () => {
     }
   });
 
+  test("bounds every set that packets fill", async () => {
+    const listings = await Promise.all([
+      pair.world.inside("a", "nft", "-t", "list", "sets"),
+      pair.world.behindVeth("a", "nft", "-t", "list", "sets"),
+    ]);
+    const filled = listings.flatMap((text) => text.split(/\bset /)).filter((set) => set.includes("dynamic"));
+    expect(filled).not.toEqual([]);
+    for (const set of filled) expect(Number(/size (\d+)/.exec(set)?.[1]), set).toBeLessThanOrEqual(65_535);
+  });
+
   test("accepts VXLAN frames only through WireGuard", async () => {
     const { world } = pair;
     const device = vxlanName(PEER_B);
