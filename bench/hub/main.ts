@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { processorSeconds, residentMb } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { numberFlag } from "../support/flags.ts";
-import { limited, type Row, report, row, shown } from "../support/report.ts";
+import { limited, median, type Row, report, row, shown } from "../support/report.ts";
 import { type BranchProcess, openStar, type Star } from "./testbed.ts";
 
 /** Headquarters with live branches: idle, under traffic from all, after its restart, and when half of them vanish and return. */
@@ -26,11 +26,17 @@ const say = (step: string) => process.stderr.write(`${Math.round(performance.now
 
 /** The seconds until every branch has had answers by TCP and by UDP. Infinite if one has not within the limit. */
 async function reach(processes: readonly BranchProcess[], limitMs: number): Promise<number> {
-  const startedAt = performance.now();
-  const missing = await Promise.all(processes.map((one) => one.ask<number>({ type: "reach", limitMs })));
-  if (missing.every((count) => count === 0)) return (performance.now() - startedAt) / 1000;
-  say(`branches without an answer, by process: ${missing.join(" ")}`);
-  return Number.POSITIVE_INFINITY;
+  const asked = processes.map((one) => one.ask<(number | null)[][]>({ type: "reach", limitMs }));
+  const branches = (await Promise.all(asked)).flat();
+  const slowest = ["TCP", "UDP"].map((protocol, at) => {
+    const times = branches.map((both) => (both[at] ?? Number.POSITIVE_INFINITY) / 1000);
+    const last = Math.max(...times);
+    say(
+      `${protocol} passes after ${median(times).toFixed(1)} s at half of the branches, and ${last.toFixed(1)} s at all`,
+    );
+    return last;
+  });
+  return Math.max(...slowest);
 }
 
 async function requests(processes: readonly BranchProcess[]) {

@@ -1,23 +1,25 @@
 import { mkdtempSync, openSync, rmSync } from "node:fs";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { License, PeerId } from "@arctic/core";
 import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
 import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/linux/namespace.ts";
-import { type Child, makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
+import { makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
 import { MAIN, programEnvironment, programOptions } from "../agent/program.ts";
 import { namespaceNamed, pidsOf } from "../dataplane/load.ts";
 import { makeMemoryGroup } from "../dataplane/memory-group.ts";
 import { BUILT, NODE } from "../dataplane/testbeds.ts";
-import type { Command, StartedBranch } from "./branches.ts";
+import type { StartAgents, StartedBranch } from "./branch-agents.ts";
+import type { Command } from "./branches.ts";
+import { type Ask, commandsTo } from "./commands.ts";
 import { addressOfProcess, BRANCHES_PER_PROCESS, HUB, lanOf } from "./site-plan.ts";
 
 /** A real hub with its agent in a control group, a server in its LAN, and processes with branches. A router joins them. */
 
 export interface BranchProcess {
-  ask<T>(command: Command): Promise<T>;
+  readonly ask: Ask<Command>;
+  readonly askAgents: Ask<StartAgents>;
   /** Makes the router drop all its packets without a word, or pass them again. */
   setCut(isCut: boolean): Promise<unknown>;
 }
@@ -67,10 +69,10 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       const license = authority.issue({ max_nodes: count + 1 });
       const { client, hubId } = await bootstrapHub(await startHub(), license);
       const all = sites.map((site, at) => branchProcess(world, site, at, folder));
-      const started = all.map((one, at) => {
+      const started = all.map(async (one, at) => {
         const numbers = Array.from({ length: count }, (_, number) => number).filter((n) => n % processes === at);
-        const address = addressOfProcess(at);
-        return one.ask<StartedBranch[]>({ type: "start", numbers, address, folder, rootsPath, license });
+        await one.ask({ type: "start", numbers, folder });
+        return one.askAgents<StartedBranch[]>({ numbers, address: addressOfProcess(at), folder, rootsPath, license });
       });
       await join(client, hubId, (await Promise.all(started)).flat());
       client.close();
@@ -161,15 +163,11 @@ async function withRetries(branch: StartedBranch, step: (branch: StartedBranch) 
 }
 
 function branchProcess(world: World<string>, site: string, at: number, folder: string): BranchProcess {
-  const child: Child = world.start(site, "env", `TMPDIR=${folder}`, ...NODE, script("branches"));
-  const answers = createInterface({ input: child.process.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+  const start = (...argv: string[]) => world.start(site, "env", `TMPDIR=${folder}`, ...argv);
   return {
-    ask: async (command) => {
-      child.process.stdin?.write(`${JSON.stringify(command)}\n`);
-      const { value, done } = await answers.next();
-      if (done === true) throw new Error(`the branches of ${site} have ended:\n${child.output().slice(-2000)}`);
-      return JSON.parse(value);
-    },
+    ask: commandsTo(start(...NODE, script("branches"))),
+    // A real branch has processors of its own, so its agent delays neither the hub nor another branch's traffic.
+    askAgents: commandsTo(start("nice", "-n", "19", ...NODE, script("branch-agents"))),
     setCut: (isCut) => {
       const rule = (side: string) => `ip rule ${isCut ? "add" : "delete"} ${side} ${addressOfProcess(at)} blackhole`;
       return world.inside("router", "sh", "-c", `${rule("from")} && ${rule("to")}`);

@@ -1,0 +1,60 @@
+import * as nodeCrypto from "node:crypto";
+import { type Crypto, cryptoFromNode, type License, type PeerId } from "@arctic/core";
+import { createClient } from "../../packages/agent/src/api/client/index.ts";
+import { createAgent } from "../../packages/agent/src/index.ts";
+import { testConfig } from "../../packages/agent/test/helpers/agents.ts";
+import { answerCommands } from "./commands.ts";
+
+/** A process with the real agents of several branches. Their data planes have another process, as on a real host. */
+
+export interface StartAgents {
+  readonly numbers: readonly number[];
+  readonly address: string;
+  readonly folder: string;
+  readonly rootsPath: string;
+  readonly license: License;
+}
+
+export interface StartedBranch {
+  readonly number: number;
+  readonly peerId: PeerId;
+  readonly address: string;
+}
+
+/** Every agent checks every record. Those of one process share the results, and leave the processors to the hub. */
+function sharingResults(crypto: Crypto): Crypto {
+  const resultByCheck = new Map<string, boolean>();
+  const verify: Crypto["verify"] = (key, message, signature) => {
+    const check = nodeCrypto.hash("sha256", Buffer.concat([key, signature, message]));
+    const result = resultByCheck.get(check) ?? crypto.verify(key, message, signature);
+    resultByCheck.set(check, result);
+    return result;
+  };
+  return { ...crypto, verify };
+}
+
+const crypto = sharingResults(cryptoFromNode(nodeCrypto));
+
+async function start(
+  number: number,
+  { address: host, folder, rootsPath, license }: StartAgents,
+): Promise<StartedBranch> {
+  const config = testConfig(rootsPath, {
+    ...{ apiHost: host, apiPort: 10_000 + number, heartbeatEveryMs: 60_000, logLevel: "error" },
+    dataplaneSocket: `${folder}/branch${number}/control.sock`,
+  });
+  const agent = createAgent(config, { crypto, writeLog: () => {} });
+  await agent.start();
+  const address = `${host}:${config.apiPort}`;
+  const trust = { type: "fingerprints", sha256: [agent.status().tlsFingerprint ?? ""] } as const;
+  const client = createClient({ endpoints: [`https://${address}`], trust, timeoutMs: 120_000 });
+  const made = await client.bootstrap({ license, name: `branch${number}`, addresses: [address], accept_anybody: true });
+  client.close();
+  return { number, peerId: made.peer_id, address };
+}
+
+await answerCommands(async (command: StartAgents) => {
+  const started: StartedBranch[] = [];
+  for (const number of command.numbers) started.push(await start(number, command));
+  return started;
+});

@@ -1,0 +1,23 @@
+import { createInterface } from "node:readline";
+import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
+
+/** The benchmark sends its processes one command in a line of JSON, and each answers with one. */
+
+export type Ask<Command> = <T>(command: Command) => Promise<T>;
+
+/** Ends the process when its input ends. */
+export async function answerCommands<Command>(perform: (command: Command) => Promise<unknown>): Promise<void> {
+  for await (const line of createInterface({ input: process.stdin }))
+    process.stdout.write(`${JSON.stringify((await perform(JSON.parse(line))) ?? null)}\n`);
+  process.exit(0);
+}
+
+export function commandsTo<Command>(child: Child): Ask<Command> {
+  const answers = createInterface({ input: child.process.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+  return async (command) => {
+    child.process.stdin?.write(`${JSON.stringify(command)}\n`);
+    const { value, done } = await answers.next();
+    if (done === true) throw new Error(`a process with branches has ended:\n${child.output().slice(-2000)}`);
+    return JSON.parse(value);
+  };
+}
