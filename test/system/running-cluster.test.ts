@@ -15,6 +15,8 @@ import { describeSystem } from "../support/system.ts";
 
 const SEED = "running-cluster";
 const BYTES = 100_000_000;
+/** Beside other clusters, each step is several times slower. Each has a limit of its own, which says what has stalled. */
+const LONG = { timeout: 360_000 };
 
 let folder = "";
 let cluster: RunningCluster;
@@ -29,7 +31,7 @@ describeSystem("a running cluster", allCapabilities, () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("a download, UDP and ICMP lose nothing while agents are killed and restarted", async () => {
+  test("a download, UDP and ICMP lose nothing while agents are killed and restarted", LONG, async () => {
     const endPing = await cluster.startPing();
     const datagrams = cluster.startInClient(DATAGRAMS);
     await expect.poll(datagrams.output).toContain("sending");
@@ -94,7 +96,10 @@ async function flowsOpen(): Promise<number> {
   return (await metricsAt(cluster.world, "alpha")).sum("service_flows_open", { service: "network server-lan" });
 }
 
-/** Reads about 1 MB a second, which takes longer than the restarts. SIGTERM makes it read the rest at full speed. */
+/**
+ * Reads about 1 MB a second, which takes longer than the restarts. SIGTERM makes it read the rest at full speed. It gives up
+ * after 30 s without a byte.
+ */
 const SLOW_DOWNLOAD = [
   process.execPath,
   "-e",
@@ -109,6 +114,7 @@ const SLOW_DOWNLOAD = [
      socket.pause();
      setTimeout(() => socket.resume(), 60);
    });
+   socket.setTimeout(30_000, () => { console.log(JSON.stringify({ stalledAt: socket.bytesRead })); process.exit(); });
    socket.on("end", () => { console.log(JSON.stringify({ sha256: hash.digest("hex") })); process.exit(); });`,
 ];
 
