@@ -12,10 +12,13 @@ export const RETRY_BURST = 32;
 const MANY_FAILURES = 8;
 const INTERVAL_MS = 1000 / RETRIES_PER_SECOND;
 
+/** Returns `false` if it did not have to dial, which spends nothing. */
+type Retry = () => unknown;
+
 export class RetryQueue {
   readonly #clock: Clock;
   /** By the number of failures, the oldest first. */
-  readonly #waiting = Array.from({ length: MANY_FAILURES + 1 }, () => new Set<() => void>());
+  readonly #waiting = Array.from({ length: MANY_FAILURES + 1 }, () => new Set<Retry>());
   /** When the token bucket is full again. */
   #fullAt = Number.NEGATIVE_INFINITY;
   #isPaused = false;
@@ -25,7 +28,7 @@ export class RetryQueue {
   }
 
   /** Calls `dial` after `delayMs`, or later if the budget is spent. Returns a function that cancels it. */
-  after(delayMs: number, failures: number, dial: () => void): () => void {
+  after(delayMs: number, failures: number, dial: Retry): () => void {
     const queue = this.#waiting[Math.min(failures, MANY_FAILURES)];
     const cancel = this.#clock.after(delayMs, () => {
       queue?.add(dial);
@@ -47,9 +50,8 @@ export class RetryQueue {
         this.#pause();
         return;
       }
-      this.#fullAt = Math.max(this.#fullAt, now) + INTERVAL_MS;
       queue?.delete(dial);
-      dial();
+      if (dial() !== false) this.#fullAt = Math.max(this.#fullAt, now) + INTERVAL_MS;
     }
   }
 

@@ -29,7 +29,7 @@ export class ReverseDialer {
   constructor(peer: PegasusPeer, options: ReverseDialerOptions) {
     this.#peer = peer;
     this.#options = options;
-    this.#dialIn(TIMERS.reverseDialFirstMs);
+    this.lost();
   }
 
   get fingerprint(): string {
@@ -46,7 +46,7 @@ export class ReverseDialer {
   /** Dials again soon: a link of the peer was lost, or its addresses have changed. */
   lost(): void {
     this.#failures = 0;
-    if (this.#cancelDial === undefined) this.#dialIn(TIMERS.reverseDialFirstMs);
+    if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
   }
 
   close(): void {
@@ -60,15 +60,11 @@ export class ReverseDialer {
     if (!this.#isClosed) this.#cancelWait = this.#options.network.clock.after(delayMs, () => this.#dial());
   }
 
-  /** Also dials while a link is in reserve: that one leads to a single worker of the peer, and the others need theirs. */
-  #dialAgain(): void {
-    this.#dialIn(this.#backOff(TIMERS.reverseDialLongestMs));
-  }
-
-  #retry(): void {
+  /** Keeps to the retry budget, because hundreds of peers are lost together, and most of them dial by themselves. */
+  #retryIn(delayMs: number): void {
     this.#cancelWait?.();
-    const delayMs = this.#backOff(TIMERS.reverseRetryLongestMs);
-    this.#cancelWait = this.#options.network.retries.after(delayMs, this.#failures, () => this.#dial());
+    if (!this.#isClosed)
+      this.#cancelWait = this.#options.network.retries.after(delayMs, this.#failures, () => this.#dial());
   }
 
   #backOff(longestMs: number): number {
@@ -77,22 +73,25 @@ export class ReverseDialer {
     return fullMs * (0.5 + this.#options.network.random() / 2);
   }
 
-  #dial(): void {
+  /** Returns whether a dial was needed. */
+  #dial(): boolean {
     const { network, uplink, isDialledBy, serve } = this.#options;
     const peer = this.#peer;
     if (isDialledBy(peer)) {
-      this.#dialAgain();
-      return;
+      this.#dialIn(this.#backOff(TIMERS.reverseDialLongestMs));
+      return false;
     }
     const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);
     this.#cancelDial = dialPeer(peer, { network, ...way }, (result) => {
       this.#cancelDial = undefined;
-      if (isDialError(result)) return this.#retry();
+      if (isDialError(result)) return this.#retryIn(this.#backOff(TIMERS.reverseRetryLongestMs));
       serve(result, () => {
         this.#failures = 0;
         if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : TIMERS.reverseDialFirstMs);
       });
-      this.#dialAgain();
+      // A link in reserve leads to a single worker of the peer, and the others need theirs.
+      this.#retryIn(this.#backOff(TIMERS.reverseDialLongestMs));
     });
+    return true;
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { RETRIES_PER_SECOND, RETRY_BURST, RetryQueue } from "../../../src/pegasus/peers/retry-queue.ts";
+import { ReverseDialer } from "../../../src/pegasus/peers/reverse-dialer.ts";
 import { EndpointSearch, MAX_SEARCHES } from "../../../src/tempest/endpoint-search.ts";
 import { Time } from "../pegasus/lines/simulated-network.ts";
 
@@ -46,4 +47,36 @@ test("retries keep to their budget, and a fresh failure goes first", () => {
   retries.after(0, 0, () => dialled.push("cancelled"))();
   time.run(500);
   expect(dialled.filter((one) => one !== "old")).toEqual(["fresh"]);
+});
+
+test.each([
+  ["do not answer", { error: "no answer" }],
+  ["answer, but do not use the link", { kind: "reverse", fingerprint: "" }],
+])("reverse dials to peers that %s keep to the budget", (_, result) => {
+  const [time, peers, seconds] = [new Time(), 200, 60];
+  let dials = 0;
+  const connect = (_target, done) => {
+    dials += 1;
+    return time.after(10, () => done(result));
+  };
+  const network = { clock: time, retries: new RetryQueue(time), random: () => 0.5, connect };
+  for (let at = 0; at < peers; at += 1)
+    new ReverseDialer({ addresses: ["192.0.2.1"], port: at }, { network, isDialledBy: () => false, serve: () => {} });
+  time.run(seconds * 1000);
+  expect(dials).toBeGreaterThan(peers);
+  expect(dials).toBeLessThanOrEqual(RETRY_BURST + seconds * RETRIES_PER_SECOND + 1);
+});
+
+test("the one peer of hundreds that cannot dial gets its reverse link at once", () => {
+  const time = new Time();
+  const dialled: number[] = [];
+  const connect = ({ port }) => {
+    dialled.push(port);
+    return () => {};
+  };
+  const network = { clock: time, retries: new RetryQueue(time), random: () => 0.5, connect };
+  for (let port = 1; port <= 500; port += 1)
+    new ReverseDialer({ addresses: ["192.0.2.1"], port }, { network, isDialledBy: () => port < 500, serve: () => {} });
+  time.run(400);
+  expect(dialled).toEqual([500]);
 });
