@@ -2,7 +2,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { formatAddress } from "../../src/addresses/cidr.ts";
 import { encodeSegmentHeader } from "../../src/pegasus/flows/channel.ts";
 import { encodeFin } from "../../src/pegasus/flows/frame.ts";
@@ -10,6 +10,7 @@ import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { PROTOCOLS } from "../../src/pegasus/link/handshake.ts";
 import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
+import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
 import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
 import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/peers/preface.ts";
 import { serveLinks } from "./pegasus/served.ts";
@@ -105,6 +106,25 @@ describe("links", () => {
     expect(await isUpWithin(links, 60_000)).toBe(true);
     await expect.poll(() => [links.openCount, server.links.size], { timeout: 60_000 }).toEqual([2, 2]);
     expect(links.lastError).toBeUndefined();
+  });
+
+  test.each([
+    ["auto", "X25519MLKEM768"],
+    ["X25519", "X25519"],
+    ["P-256", "prime256v1"],
+    ["P-384", "secp384r1"],
+  ])("to a peer that knows the groups %s agree on a key by %s", async (ecdhCurve, name) => {
+    const { privateKey: key, certificate: cert, tlsFingerprint: fingerprint } = identities.dialled;
+    const server = tls.createServer({ key, cert, ecdhCurve, ALPNProtocols: [...PROTOCOLS.link] });
+    cleanUps.push(() => server.close());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const checked = vi.spyOn(tls.TLSSocket.prototype, "getPeerX509Certificate");
+    cleanUps.push(() => checked.mockRestore());
+    const target = { host: "127.0.0.1", port: (server.address() as net.AddressInfo).port, kind: "link", fingerprint };
+    const link = await new Promise((resolve) => systemNetwork(identities.dialler).connect(target, resolve));
+    expect(link).toMatchObject({ fingerprint });
+    cleanUps.push(() => link.close());
+    expect(checked.mock.contexts[0].getEphemeralKeyInfo()).toMatchObject({ name });
   });
 
   test("do not open to a peer whose certificate differs from its record", async () => {
@@ -285,5 +305,28 @@ describe("links", () => {
     expect(closed.slice(0, surplus).sort((a, b) => a - b)).toEqual(oldest);
     const links = dial(port, identities.dialler, identities.dialled.tlsFingerprint);
     expect(await isUpWithin(links, 60_000)).toBe(true);
+  });
+
+  test.each([
+    [2, 64],
+    [50, 200],
+  ])("of %i peers that dial at once have room for %i handshakes", async (count, room) => {
+    const port = await freePort();
+    const network = await PeerNetwork.listen({
+      ...{ identity: identities.dialled, linkPort: port, worker: 0, workers: 1, memory: new MemoryBudget() },
+      ...{ hasFormerWorkers: () => false, onConnection: () => {}, onRefused: () => {} },
+    });
+    cleanUps.push(() => network.close());
+    const peerAt = (_, at) => ({ peerId: `${at}`, tlsFingerprint: `${at}`, addresses: ["127.0.0.1"], port: 1 });
+    network.apply({ peers: Array.from({ length: count }, peerAt), services: [] });
+    const closed: number[] = [];
+    for (let at = 0; at < room + 3; at += 1) {
+      const socket = net.connect({ port, host: "127.0.0.1" }).on("error", () => {});
+      socket.on("close", () => closed.push(at));
+      cleanUps.push(() => socket.destroy());
+    }
+    await expect.poll(() => closed.length).toBeGreaterThanOrEqual(3);
+    await sleep(200);
+    expect(closed.toSorted((a, b) => a - b)).toEqual([0, 1, 2]);
   });
 });

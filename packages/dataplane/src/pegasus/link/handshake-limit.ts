@@ -13,12 +13,12 @@ interface Handshake {
  * source that has the most. A source with many connections therefore blocks only itself.
  */
 export class HandshakeLimit {
-  readonly #limit: number;
+  limit: number;
   /** By id, the oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
 
   constructor(limit: number) {
-    this.#limit = limit;
+    this.limit = limit;
   }
 
   /**
@@ -26,7 +26,7 @@ export class HandshakeLimit {
    * @param abort closes the connection. It may call {@link free}.
    */
   take(id: string, address: IpAddress, abort: () => void): void {
-    if (this.#handshakes.size >= this.#limit) this.#evictOldest();
+    if (this.#handshakes.size >= this.limit) this.#evictOldest();
     this.#handshakes.set(id, { source: sourceOf(address), abort });
   }
 

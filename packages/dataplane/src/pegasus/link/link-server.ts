@@ -21,8 +21,10 @@ export interface LinkServerOptions {
   onConnection(connection: AuthenticatedSocket): void;
 }
 
-/** The most handshakes in progress with unknown addresses, and the most with addresses of peers. */
+/** The most handshakes in progress with unknown addresses, and the most with the addresses of a few peers. */
 const MAX_HANDSHAKES = 64;
+/** After this host's restart all peers dial at once: two links, a reverse link, and a retry each. */
+const HANDSHAKES_PER_PEER = 4;
 
 export class LinkServer {
   readonly #options: LinkServerOptions;
@@ -62,6 +64,11 @@ export class LinkServer {
     }
     await enlargeBuffers(server.#server);
     return server;
+  }
+
+  /** Makes room for the handshakes of this many peers, so that they do not abort each other's. */
+  expectPeers(count: number): void {
+    this.#peerHandshakes.limit = Math.max(MAX_HANDSHAKES, count * HANDSHAKES_PER_PEER);
   }
 
   /** Accepts a connection that a peer has opened over a relay. TLS begins now. */

@@ -94,12 +94,21 @@ export function handshake(
   return cancel;
 }
 
+/**
+ * A dial offers key shares for the groups with a star. Node's default adds one for P-384, which no peer chooses, and which costs more
+ * than the rest of the dial. OpenSSL knows this form of the list, and the post-quantum group, from 3.5 on.
+ */
+const GROUPS =
+  process.versions.openssl.localeCompare("3.5", "en", { numeric: true }) >= 0
+    ? { ecdhCurve: "*X25519MLKEM768/*X25519:P-256:P-384" }
+    : {};
+
 const contextByIdentity = new WeakMap<TlsIdentity, SecureContext>();
 
 /** Parsing the key and the certificate takes longer than a handshake. */
 function contextOf(identity: TlsIdentity): SecureContext {
   const { privateKey: key, certificate: cert } = identity;
-  const context = contextByIdentity.get(identity) ?? createSecureContext({ ...LINK_TLS, key, cert });
+  const context = contextByIdentity.get(identity) ?? createSecureContext({ ...LINK_TLS, ...GROUPS, key, cert });
   contextByIdentity.set(identity, context);
   return context;
 }

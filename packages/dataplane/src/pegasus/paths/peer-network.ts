@@ -121,6 +121,7 @@ export class PeerNetwork {
     this.#plan = plan;
     this.#peersByFingerprint = new Map(plan.peers.map((peer) => [peer.tlsFingerprint, peer]));
     this.#peerAddresses = new Set(plan.peers.flatMap(({ addresses }) => addresses.map(canonicalAddress)));
+    this.#server?.expectPeers(plan.peers.length);
     this.#served.dropRemovedPeers();
     this.#relay.dropRemovedPeers();
     const relays = relaysOf(plan);
