@@ -296,16 +296,18 @@ export class LocalPeer {
   /** The input of this peer's plan. */
   planSource(): PlanSource {
     const { node } = this;
+    const views = node.peers.list();
+    const viewByPeer = new Map(views.map((view) => [view.peerId, view]));
     return {
       self: this.identity.peerId,
       services: node.registry.live("service"),
       policy: this.policy,
       peerRecord: (peer) => this.peerRecord(peer),
-      peerView: (peer) => node.peers.get(peer),
+      peerView: (peer) => viewByPeer.get(peer),
       reportOf: (peer) => gatewayReportOf(this, peer),
       linkEndOf: (peer) => this.#addresses.linkEndOf(peer),
       resolved: (name) => this.#addresses.resolved(name),
-      members: this.otherMembers(),
+      members: views.filter(({ standing }) => standing === "member"),
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
