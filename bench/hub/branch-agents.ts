@@ -1,6 +1,7 @@
 import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type License, type PeerId } from "@arctic/core";
 import { createClient } from "../../packages/agent/src/api/client/index.ts";
+import { type Clock, systemClock } from "../../packages/agent/src/host/clock.ts";
 import { createAgent } from "../../packages/agent/src/index.ts";
 import { testConfig } from "../../packages/agent/test/helpers/agents.ts";
 import { answerCommands } from "./commands.ts";
@@ -35,15 +36,27 @@ function sharingResults(crypto: Crypto): Crypto {
 
 const crypto = sharingResults(cryptoFromNode(nodeCrypto));
 
+/**
+ * Hundreds of agents on a few processors answer each other's pings too late, and then spend those processors on new connections.
+ * So their timers run this many times slower. The hub's agent and all data planes keep the real time.
+ */
+const SLOWER = 8;
+const clock: Clock = {
+  now: systemClock.now,
+  elapsedMs: () => systemClock.elapsedMs() / SLOWER,
+  after: (delayMs, callback) => systemClock.after(delayMs * SLOWER, callback),
+  every: (intervalMs, callback) => systemClock.every(intervalMs * SLOWER, callback),
+};
+
 async function start(
   number: number,
   { address: host, folder, rootsPath, license }: StartAgents,
 ): Promise<StartedBranch> {
   const config = testConfig(rootsPath, {
-    ...{ apiHost: host, apiPort: 10_000 + number, heartbeatEveryMs: 60_000, logLevel: "error" },
+    ...{ apiHost: host, apiPort: 10_000 + number, heartbeatEveryMs: 60_000 / SLOWER, logLevel: "error" },
     dataplaneSocket: `${folder}/branch${number}/control.sock`,
   });
-  const agent = createAgent(config, { crypto, writeLog: () => {} });
+  const agent = createAgent(config, { crypto, clock, writeLog: () => {} });
   await agent.start();
   const address = `${host}:${config.apiPort}`;
   const trust = { type: "fingerprints", sha256: [agent.status().tlsFingerprint ?? ""] } as const;

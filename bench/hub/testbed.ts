@@ -48,8 +48,9 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       ...programEnvironment(),
       ...{ ARCTIC_DATAPLANE_SOCKET: `${world.folder}/hub.sock`, ARCTIC_LICENSE_ROOTS: rootsPath, API_PORT: "8080" },
     };
-    const start = (...argv: string[]) =>
-      world.start("hub", "sh", "-c", `echo $$ > ${group.processesFile}; exec "$@"`, "sh", "env", ...argv);
+    // A real hub does not share its processors with its branches, so it goes first.
+    const inGroup = `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`;
+    const start = (...argv: string[]) => world.start("hub", "sh", "-c", inGroup, "sh", "env", ...argv);
     const node = [...Object.entries(settings).map((pair) => pair.join("=")), process.execPath];
     const plane = start(...node.slice(-4), dataplane, "--state-dir", `${world.folder}/hub`, "--workers", "1");
     const agent = start(`ARCTIC_STATE_DIR=${world.folder}/agent`, ...node, ...programOptions(), MAIN);
