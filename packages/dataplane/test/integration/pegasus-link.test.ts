@@ -11,6 +11,7 @@ import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/cert
 import { PROTOCOLS } from "../../src/pegasus/link/handshake.ts";
 import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
 import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
+import type { AuthenticatedSocket } from "../../src/pegasus/peers/network.ts";
 import { PeerLinks } from "../../src/pegasus/peers/peer-links.ts";
 import { decodeReply, encodePreface, type Preface, REPLY_BYTES } from "../../src/pegasus/peers/preface.ts";
 import { serveLinks } from "./pegasus/served.ts";
@@ -120,11 +121,16 @@ describe("links", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
     const checked = vi.spyOn(tls.TLSSocket.prototype, "getPeerX509Certificate");
     cleanUps.push(() => checked.mockRestore());
-    const target = { host: "127.0.0.1", port: (server.address() as net.AddressInfo).port, kind: "link", fingerprint };
-    const link = await new Promise((resolve) => systemNetwork(identities.dialler).connect(target, resolve));
+    const target = {
+      host: "127.0.0.1",
+      port: (server.address() as net.AddressInfo).port,
+      kind: "link" as const,
+      fingerprint,
+    };
+    const link = await new Promise<object>((resolve) => systemNetwork(identities.dialler).connect(target, resolve));
     expect(link).toMatchObject({ fingerprint });
-    cleanUps.push(() => link.close());
-    expect(checked.mock.contexts[0].getEphemeralKeyInfo()).toMatchObject({ name });
+    cleanUps.push(() => (link as AuthenticatedSocket).close());
+    expect((checked.mock.contexts[0] as tls.TLSSocket).getEphemeralKeyInfo()).toMatchObject({ name });
   });
 
   test("do not open to a peer whose certificate differs from its record", async () => {
@@ -316,9 +322,14 @@ describe("links", () => {
       ...{ identity: identities.dialled, linkPort: port, worker: 0, workers: 1, memory: new MemoryBudget() },
       ...{ hasFormerWorkers: () => false, onConnection: () => {}, onRefused: () => {} },
     });
-    cleanUps.push(() => network.close());
-    const peerAt = (_, at) => ({ peerId: `${at}`, tlsFingerprint: `${at}`, addresses: ["127.0.0.1"], port: 1 });
-    network.apply({ peers: Array.from({ length: count }, peerAt), services: [] });
+    cleanUps.push(() => network.close("the test is over"));
+    const peerAt = (_: unknown, at: number) => ({
+      peerId: `${at}`,
+      tlsFingerprint: `${at}`,
+      addresses: ["127.0.0.1"],
+      port: 1,
+    });
+    network.apply({ peers: Array.from({ length: count }, peerAt), services: [], clusterPorts: [] });
     const closed: number[] = [];
     for (let at = 0; at < room + 3; at += 1) {
       const socket = net.connect({ port, host: "127.0.0.1" }).on("error", () => {});

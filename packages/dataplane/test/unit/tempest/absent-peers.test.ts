@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { AuthenticatedSocket, Network } from "../../../src/pegasus/peers/network.ts";
 import { RETRIES_PER_SECOND, RETRY_BURST, RetryQueue } from "../../../src/pegasus/peers/retry-queue.ts";
 import { ReverseDialer } from "../../../src/pegasus/peers/reverse-dialer.ts";
 import { EndpointSearch, MAX_SEARCHES } from "../../../src/tempest/endpoint-search.ts";
@@ -49,34 +50,37 @@ test("retries keep to their budget, and a fresh failure goes first", () => {
   expect(dialled.filter((one) => one !== "old")).toEqual(["fresh"]);
 });
 
+/** Starts a reverse dialer for each of the ports from 1 on. Returns the ports that get dialled. */
+function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_port: number) => false): number[] {
+  const dialled: number[] = [];
+  const network: Network = {
+    ...{ clock: time, retries: new RetryQueue(time), random: () => 0.5, randomId: () => "" },
+    connect: ({ port }, done) => {
+      dialled.push(port);
+      return time.after(10, () => done(result as AuthenticatedSocket));
+    },
+  };
+  for (let port = 1; port <= peers; port += 1) {
+    const peer = { peerId: `${port}`, tlsFingerprint: `${port}`, addresses: ["192.0.2.1"], port };
+    new ReverseDialer(peer, { network, isDialledBy: () => isDialledBy(port), serve: () => {} });
+  }
+  return dialled;
+}
+
 test.each([
   ["do not answer", { error: "no answer" }],
   ["answer, but do not use the link", { kind: "reverse", fingerprint: "" }],
 ])("reverse dials to peers that %s keep to the budget", (_, result) => {
   const [time, peers, seconds] = [new Time(), 200, 60];
-  let dials = 0;
-  const connect = (_target, done) => {
-    dials += 1;
-    return time.after(10, () => done(result));
-  };
-  const network = { clock: time, retries: new RetryQueue(time), random: () => 0.5, connect };
-  for (let at = 0; at < peers; at += 1)
-    new ReverseDialer({ addresses: ["192.0.2.1"], port: at }, { network, isDialledBy: () => false, serve: () => {} });
+  const dialled = dialReverse(time, peers, result);
   time.run(seconds * 1000);
-  expect(dials).toBeGreaterThan(peers);
-  expect(dials).toBeLessThanOrEqual(RETRY_BURST + seconds * RETRIES_PER_SECOND + 1);
+  expect(new Set(dialled).size).toBe(peers);
+  expect(dialled.length).toBeLessThanOrEqual(RETRY_BURST + seconds * RETRIES_PER_SECOND + 1);
 });
 
 test("the one peer of hundreds that cannot dial gets its reverse link at once", () => {
   const time = new Time();
-  const dialled: number[] = [];
-  const connect = ({ port }) => {
-    dialled.push(port);
-    return () => {};
-  };
-  const network = { clock: time, retries: new RetryQueue(time), random: () => 0.5, connect };
-  for (let port = 1; port <= 500; port += 1)
-    new ReverseDialer({ addresses: ["192.0.2.1"], port }, { network, isDialledBy: () => port < 500, serve: () => {} });
+  const dialled = dialReverse(time, 500, { error: "no answer" }, (port) => port < 500);
   time.run(400);
   expect(dialled).toEqual([500]);
 });
