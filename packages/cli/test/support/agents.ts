@@ -8,6 +8,7 @@ import { baseEnvironment, programArguments } from "../../../../test/support/prog
 
 const START_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 5_000;
+const LISTENING = "agent.listening";
 
 export interface RunningAgent {
   readonly address: string;
@@ -21,7 +22,12 @@ export async function startAgent(
   given?: number,
 ): Promise<RunningAgent> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const port = given ?? (await freePort());
+  const start = async () => startOn(given ?? (await freePort()), directory, rootsPath);
+  // Another test's agent may take a free port before this one listens there.
+  return given === undefined ? start().catch(start) : start();
+}
+
+async function startOn(port: number, directory: string, rootsPath: string | undefined): Promise<RunningAgent> {
   const address = `127.0.0.1:${port}`;
   const child = spawn(process.execPath, programArguments("arctic-agent"), {
     env: {
@@ -50,9 +56,20 @@ export async function startAgent(
 
 async function untilAlive(address: string, child: ChildProcess): Promise<void> {
   const endAt = Date.now() + START_LIMIT_MS;
-  let last: unknown;
+  let last: unknown = "it does not listen";
+  let output = "";
+  const collect = (text: Buffer) => {
+    if (!output.includes(LISTENING)) output += text;
+  };
+  child.stdout?.on("data", collect);
+  child.stderr?.on("data", collect);
   while (Date.now() < endAt) {
     if (child.exitCode !== null) throw new Error(`the agent ended with ${child.exitCode} before it answered`);
+    // Until then, an answer would be another agent's.
+    if (!output.includes(LISTENING)) {
+      await sleep(20);
+      continue;
+    }
     try {
       const trust = { type: "fingerprints" as const, sha256: [await fetchTlsFingerprint(address, 2000)] };
       const client = createClient({ endpoints: [address], trust, timeoutMs: 2000 });
