@@ -15,8 +15,6 @@ import { describeSystem } from "../support/system.ts";
 
 const SEED = "running-cluster";
 const BYTES = 100_000_000;
-/** Beside other clusters, each step is several times slower. Each has a limit of its own, which says what has stalled. */
-const LONG = { timeout: 360_000 };
 
 let folder = "";
 let cluster: RunningCluster;
@@ -31,7 +29,7 @@ describeSystem("a running cluster", allCapabilities, () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("a download, UDP and ICMP lose nothing while agents are killed and restarted", LONG, async () => {
+  test("a download, UDP and ICMP lose nothing while agents are killed and restarted", async () => {
     const endPing = await cluster.startPing();
     const datagrams = cluster.startInClient(DATAGRAMS);
     await expect.poll(datagrams.output).toContain("sending");
