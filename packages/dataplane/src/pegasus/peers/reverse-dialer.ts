@@ -78,7 +78,7 @@ export class ReverseDialer {
     const { network, uplink, isDialledBy, serve } = this.#options;
     const peer = this.#peer;
     if (isDialledBy(peer)) {
-      this.#dialIn(this.#backOff(TIMERS.reverseDialLongestMs));
+      this.#retryIn(this.#backOff(TIMERS.reverseDialLongestMs));
       return false;
     }
     const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);

@@ -78,6 +78,14 @@ test.each([
   expect(dialled.length).toBeLessThanOrEqual(RETRY_BURST + seconds * RETRIES_PER_SECOND + 1);
 });
 
+test("so do those to peers that stop dialling without a lost link", () => {
+  const time = new Time();
+  const dialled = dialReverse(time, 500, { error: "no answer" }, () => time.nowMs() < 100_000);
+  time.run(130_000);
+  expect(dialled.length).toBeGreaterThan(RETRY_BURST);
+  expect(dialled.length).toBeLessThanOrEqual(RETRY_BURST + 30 * RETRIES_PER_SECOND + 1);
+});
+
 test("the one peer of hundreds that cannot dial gets its reverse link at once", () => {
   const time = new Time();
   const dialled = dialReverse(time, 500, { error: "no answer" }, (port) => port < 500);
