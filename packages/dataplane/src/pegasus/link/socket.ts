@@ -310,14 +310,16 @@ function bindSource(socket: number, source: Endpoint, mark: number): void {
   });
 }
 
+/** An exit asks this for each new source, and the answer is mostly no. So it makes no error with a stack. */
 function canBind(address: IpAddress): boolean {
-  const endpoint = { address, port: 0 };
+  const fd = libc().socket(address.family === 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return false;
+  const local = socketAddress({ address, port: 0 });
   try {
-    const fd = withSocket(address.family, SOCK_DGRAM, "a probe", (probe) => bindTo(probe, endpoint, "a probe"));
+    if (address.family === 6) setOption(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1, "a probe");
+    return libc().bind(fd, local, local.length) === 0;
+  } finally {
     libc().close(fd);
-    return true;
-  } catch {
-    return false;
   }
 }
 

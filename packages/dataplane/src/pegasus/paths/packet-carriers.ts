@@ -64,7 +64,8 @@ export class PacketCarriers {
       whenUp: (take) => {
         const links = this.#linksTo(peerId);
         if (links === undefined) take(undefined);
-        else links.whenUp(TIMERS.packetLinkWaitMs, take);
+        // The tunnel looks for absent peers all the time.
+        else links.whenUp(TIMERS.packetLinkWaitMs, take, true);
       },
       ...(socket === undefined ? {} : { direct: { socket, announced, stunServers } }),
     });

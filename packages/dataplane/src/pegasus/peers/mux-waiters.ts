@@ -5,27 +5,31 @@ import type { Mux } from "../flows/mux.ts";
 export class MuxWaiters {
   readonly #clock: Clock;
   /** Each function removes itself when it is called. */
-  readonly #answers = new Set<(mux: Mux | undefined) => void>();
+  readonly #isUrgentByAnswer = new Map<(mux: Mux | undefined) => void, boolean>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   get size(): number {
-    return this.#answers.size;
+    return this.#isUrgentByAnswer.size;
+  }
+
+  get isUrgent(): boolean {
+    return this.#isUrgentByAnswer.values().some((isUrgent) => isUrgent);
   }
 
   /** Calls `take` once: with the next answer, or with `undefined` after `waitMs`. */
-  add(waitMs: number, take: (mux: Mux | undefined) => void): void {
+  add(waitMs: number, take: (mux: Mux | undefined) => void, isUrgent: boolean): void {
     const answer = (result: Mux | undefined): void => {
       cancel();
-      if (this.#answers.delete(answer)) take(result);
+      if (this.#isUrgentByAnswer.delete(answer)) take(result);
     };
     const cancel = this.#clock.after(waitMs, () => answer(undefined));
-    this.#answers.add(answer);
+    this.#isUrgentByAnswer.set(answer, isUrgent);
   }
 
   answer(mux: Mux | undefined): void {
-    for (const answer of [...this.#answers]) answer(mux);
+    for (const answer of [...this.#isUrgentByAnswer.keys()]) answer(mux);
   }
 }

@@ -177,11 +177,15 @@ export class PeerLinks {
     return this.#session.version !== 2 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
   }
 
-  /** Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves. */
-  whenUp(waitMs: number, take: (mux: Mux | undefined) => void): void {
+  /**
+   * Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves.
+   * @param isBudgeted whether its dials keep to the retry budget. Links that stay open have none.
+   */
+  whenUp(waitMs: number, take: (mux: Mux | undefined) => void, isBudgeted = false): void {
+    const isUrgent = !isBudgeted || this.#options.isKept === true;
     if (this.mux !== undefined) take(this.mux);
-    else this.#waiting.add(waitMs, take);
-    this.#wake(0, TIMERS.redialWakeMs);
+    else this.#waiting.add(waitMs, take, isUrgent);
+    if (isUrgent) this.#wake(0, TIMERS.redialWakeMs);
   }
 
   /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
@@ -370,7 +374,7 @@ export class PeerLinks {
     if (this.#uplinkBySlot[at] === undefined) return;
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;
-    const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.size > 0;
+    const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.isUrgent;
     const { random, retries } = this.#options.network;
     const delayMs = redialDelayMs(failures, isAwaited, random());
     if (isAwaited || this.#options.isKept === true) this.#sleepFor(at, delayMs);

@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
+import { KEPT_PEERS, LinksByPeer } from "../../../src/pegasus/peers/links-by-peer.ts";
 import type { AuthenticatedSocket, Network } from "../../../src/pegasus/peers/network.ts";
 import { RETRIES_PER_SECOND, RETRY_BURST, RetryQueue } from "../../../src/pegasus/peers/retry-queue.ts";
 import { ReverseDialer } from "../../../src/pegasus/peers/reverse-dialer.ts";
@@ -50,8 +52,8 @@ test("retries keep to their budget, and a fresh failure goes first", () => {
   expect(dialled.filter((one) => one !== "old")).toEqual(["fresh"]);
 });
 
-/** Starts a reverse dialer for each of the ports from 1 on. Returns the ports that get dialled. */
-function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_port: number) => false): number[] {
+/** Each dial ends with the result. `dialled` lists their ports. */
+function networkWith(time: Time, result: object) {
   const dialled: number[] = [];
   const network: Network = {
     ...{ clock: time, retries: new RetryQueue(time), random: () => 0.5, randomId: () => "" },
@@ -60,12 +62,43 @@ function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_
       return time.after(10, () => done(result as AuthenticatedSocket));
     },
   };
-  for (let port = 1; port <= peers; port += 1) {
-    const peer = { peerId: `${port}`, tlsFingerprint: `${port}`, addresses: ["192.0.2.1"], port };
-    new ReverseDialer(peer, { network, isDialledBy: () => isDialledBy(port), serve: () => {} });
-  }
+  return { network, dialled };
+}
+
+/** Peers at the ports from 1 on. */
+const peersOf = (count: number) =>
+  Array.from({ length: count }, (_, at) => at + 1).map((port) => ({
+    ...{ peerId: `${port}`, tlsFingerprint: `${port}`, addresses: ["192.0.2.1"], port },
+  }));
+
+/** Starts a reverse dialer for each peer. Returns the ports that get dialled. */
+function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_port: number) => false): number[] {
+  const { network, dialled } = networkWith(time, result);
+  for (const peer of peersOf(peers))
+    new ReverseDialer(peer, { network, isDialledBy: () => isDialledBy(peer.port), serve: () => {} });
   return dialled;
 }
+
+/** The dials for each second, while something waits for a link to each of so many absent peers. */
+function dialsWhileWaiting(count: number, isBudgeted: boolean): number {
+  const [time, peers, seconds] = [new Time(), peersOf(count), 60];
+  const { network, dialled } = networkWith(time, { error: "no answer" });
+  const links = new LinksByPeer({ network, worker: 0, memory: new MemoryBudget() });
+  links.apply(new Map(peers.map((peer) => [peer.peerId, peer])));
+  const wait = (peerId: string): void => links.linksTo(peerId)?.whenUp(5000, () => wait(peerId), isBudgeted);
+  for (const { peerId } of peers) wait(peerId);
+  time.run(10_000);
+  const before = dialled.length;
+  time.run(seconds * 1000);
+  return (dialled.length - before) / seconds;
+}
+
+test("the tunnel's wait for links keeps to the budget if the peers are many, and a client's does not", () => {
+  expect(dialsWhileWaiting(200, true)).toBeLessThanOrEqual(RETRIES_PER_SECOND + 0.1);
+  expect(dialsWhileWaiting(200, true)).toBeGreaterThan(RETRIES_PER_SECOND - 1);
+  expect(dialsWhileWaiting(200, false)).toBeGreaterThan(200);
+  expect(dialsWhileWaiting(KEPT_PEERS, true)).toBeGreaterThan(KEPT_PEERS);
+});
 
 test.each([
   ["do not answer", { error: "no answer" }],
