@@ -17,6 +17,7 @@ const CHECK_EVERY_MS = 5000;
 const QUIET_SHARE = 0.1;
 /** A collection also discards optimised code, so the next load starts slowly. Shorter pauses belong to a load. */
 const QUIET_CHECKS = 4;
+const MOST_QUIET_CHECKS = 64;
 const WORTH_BYTES = 16 * 1024 * 1024;
 
 /** @param release lets go of the memory that the program keeps for reuse. */
@@ -25,18 +26,39 @@ export function returnMemoryWhenQuiet(flowCount = (): number => 0, release = ():
   const startBytes = size().residentBytes;
   // The first collection takes what the start has left.
   let last = { residentBytes: 0, flows: 0 };
-  let quietChecks = QUIET_CHECKS;
+  const quiet = new QuietTime();
   let usedBefore = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(usedBefore);
-    quietChecks = (user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS ? quietChecks + 1 : 0;
-    if (quietChecks >= QUIET_CHECKS && isWorthCollecting(size(), last, startBytes)) {
+    quiet.note((user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS);
+    if (quiet.isLongEnough && isWorthCollecting(size(), last, startBytes)) {
       release();
       returnMemory();
       last = size();
+      quiet.noteCollection();
     }
     usedBefore = process.cpuUsage();
   }, CHECK_EVERY_MS).unref();
+}
+
+/** What a quiet process takes again after a collection, it needs. So the pauses between collections grow until the next load. */
+export class QuietTime {
+  #checksLeft = 0;
+  #nextPause = QUIET_CHECKS;
+
+  get isLongEnough(): boolean {
+    return this.#checksLeft <= 0;
+  }
+
+  note(isQuiet: boolean): void {
+    if (isQuiet) this.#checksLeft -= 1;
+    else this.#checksLeft = this.#nextPause = QUIET_CHECKS;
+  }
+
+  noteCollection(): void {
+    this.#checksLeft = this.#nextPause;
+    this.#nextPause = Math.min(MOST_QUIET_CHECKS, 4 * this.#nextPause);
+  }
 }
 
 /**

@@ -154,11 +154,14 @@ function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   return all;
 }
 
+/** Most answers are tiny, and some come 20 times a second. So each is copied from here. */
+const answerBuffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
+
 /** The messages of each datagram of an answer, until its end. The last item is undefined if the kernel refuses or stays silent. */
 export function* datagramsOn(fd: number): Generator<NetlinkMessage[] | undefined> {
   for (;;) {
-    const buffer = Buffer.allocUnsafe(RECEIVE_BYTES);
-    const messages = messagesFrom(buffer.subarray(0, Math.max(0, Number(libc().recv(fd, buffer, buffer.length, 0)))));
+    const length = Math.max(0, Number(libc().recv(fd, answerBuffer, answerBuffer.length, 0)));
+    const messages = messagesFrom(Buffer.from(answerBuffer.subarray(0, length)));
     const isFailed = messages.length === 0 || messages.some(({ type }) => type === NLMSG_ERROR);
     yield isFailed ? undefined : messages.filter(({ type }) => type !== NLMSG_DONE);
     if (isFailed || messages.at(-1)?.type === NLMSG_DONE) return;

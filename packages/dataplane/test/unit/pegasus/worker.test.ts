@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isWorthCollecting } from "../../../src/linux/memory-return.ts";
+import { isWorthCollecting, QuietTime } from "../../../src/linux/memory-return.ts";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
 import { flowsAtMost } from "../../../src/pegasus/workers/start-pegasus.ts";
@@ -42,6 +42,17 @@ test("a worker collects garbage if it has grown or most of its flows have ended,
   expect(isWorthCollecting(size(150, 10), size(150, 10_000), start.residentBytes)).toBe(true);
   expect(isWorthCollecting(size(155, 9000), size(150, 10_000), start.residentBytes)).toBe(false);
   expect(isWorthCollecting(size(90, 0), size(90, 0), start.residentBytes)).toBe(false);
+});
+
+test("a quiet process that always grows again collects ever more rarely, but soon after a load", () => {
+  const [quiet, collectedAt, loadAt] = [new QuietTime(), [] as number[], 200];
+  for (let check = 1; check <= 210; check += 1) {
+    quiet.note(check !== loadAt);
+    if (!quiet.isLongEnough) continue;
+    collectedAt.push(check);
+    quiet.noteCollection();
+  }
+  expect(collectedAt).toEqual([1, 5, 21, 85, 149, loadAt + 4, loadAt + 8]);
 });
 
 describe("counts", () => {
