@@ -16,7 +16,7 @@ export class MuxWaiters {
   }
 
   get isUrgent(): boolean {
-    return this.#isUrgentByAnswer.values().some((isUrgent) => isUrgent);
+    return [...this.#isUrgentByAnswer.values()].includes(true);
   }
 
   /** Calls `take` once: with the next answer, or with `undefined` after `waitMs`. */
