@@ -27,12 +27,14 @@ const CONNECT = `
   socket.on("connect", () => (said = "connected, ")).on("data", (bytes) => (said += bytes));
   socket.on("error", (error) => (said += error.code ?? error.message)).on("close", () => process.stdout.write(said));
 `;
-/** Begins more connections than the entry keeps for one client. */
+/** Begins more connections than the entry keeps for one client. It goes on slowly, because a short burst may pass the limit. */
 const SCAN = `
 import resource, socket, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
-sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(1050)]
-for port, one in enumerate(sockets, 10000): one.connect_ex(("10.71.3.2", port))
+sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(2000)]
+for port, one in enumerate(sockets, 10000):
+  one.connect_ex(("10.71.3.2", port))
+  if port >= 11050: time.sleep(0.1)
 time.sleep(1000)
 `;
 
