@@ -115,6 +115,23 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     await Promise.all([caller, callee].map((one) => one.waitFor(/hears\n$/, 20_000).finally(() => one.end("SIGKILL"))));
   });
 
+  test("a server reaches its former client's port by the host's own route, once the client's network is gone", async () => {
+    const onB = (script: string) => world.inside("b", "sh", "-ec", script);
+    await gateways.apply(NETWORKS, MESH);
+    const request = `const socket = require("dgram").createSocket("udp4", () => process.exit(0));
+      socket.bind(5061, () => setInterval(() => socket.send("hello", 7000, "10.71.3.2"), 100));`;
+    await world.inside("client", process.execPath, "-e", request);
+    await gateways.apply(NETWORKS.slice(1), MESH);
+    await onB(`ip route add 10.71.1.2 via 10.71.2.1
+      nft 'table ip sent { chain out { type filter hook postrouting priority 500; udp dport 5061 ip daddr 10.71.1.2 counter; }; }'`);
+    try {
+      await world.inside("server", "bash", "-c", "echo hello > /dev/udp/10.71.1.2/5061");
+      await expect.poll(() => onB("nft list table ip sent")).toContain("packets 1 ");
+    } finally {
+      await onB("ip route delete 10.71.1.2; nft delete table ip sent");
+    }
+  });
+
   test("a refused datagram opens neither the firewall nor the rules for the way back", async () => {
     await gateways.apply(NETWORKS, [rule("hq", "office", "udp/5061")]);
     const firewall = "add table inet site; add chain inet site in { type filter hook forward priority 0; }";

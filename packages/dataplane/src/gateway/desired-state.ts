@@ -23,7 +23,7 @@ import { hostTable, stunChains } from "./host-table.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
 import { ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
-import { hook } from "./return-path.ts";
+import { hook, keptReturnPath } from "./return-path.ts";
 import { untrackedReplyChains } from "./untracked-replies.ts";
 import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
 
@@ -32,8 +32,8 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly host: DesiredNamespace;
   /** Undefined if the inner part runs in the host's namespace. `host` then contains it. */
   readonly inner: DesiredNamespace | undefined;
-  /** Whether open connections depend on the host's NAT and on the return path into the veth. */
-  readonly needsReturnPath: boolean;
+  /** Present if open connections depend on the host's NAT and on the return path into the veth. */
+  readonly returnPath: TableParts | undefined;
   /** To remember for the next time. */
   readonly exitNetworks: readonly string[];
   readonly routes: RouteTable;
@@ -66,7 +66,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     faults: [...kernel.faults, ...losses.ofLegs],
     ...{ routes, site },
     outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
-    needsReturnPath: config.hasInnerNamespace && plan.services.some(({ role }) => role === "exit"),
+    returnPath: config.hasInnerNamespace ? keptReturnPath(routes.legs) : undefined,
     // The routes to devices come and go with the plan, so they are not remembered.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     interfaces: kernel.interfaces.made,
@@ -84,7 +84,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     : kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name);
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
-  const hasExits = shared.needsReturnPath;
+  const hasExits = shared.returnPath !== undefined;
   const hasDevices = routes.devices.length > 0 && config.hasInnerNamespace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),

@@ -1,3 +1,5 @@
+import type { Leg } from "../contract/legs.ts";
+import type { TableParts } from "../nftables/nft.ts";
 import {
   type Chain,
   expiring,
@@ -142,7 +144,7 @@ export const RETURN_PATH_CHAINS: readonly Chain[] = [
  * The host's table leads a server's answer from another port to its client, if it has seen the request. If it was flushed meanwhile,
  * the answer would take the default route. This chain drops such an answer, and the client asks again.
  */
-export const ANSWER_GUARD: { readonly set: NftSet; readonly chain: Chain } = {
+const ANSWER_GUARD: { readonly set: NftSet; readonly chain: Chain } = {
   set: setOf("requests", `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, []),
   chain: {
     name: "answer_guard",
@@ -156,3 +158,14 @@ export const ANSWER_GUARD: { readonly set: NftSet; readonly chain: Chain } = {
     ],
   },
 };
+
+/**
+ * What an exit keeps in a table that outlasts a firewall's reload. Undefined if the host is no exit. Only services get the guard,
+ * which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the clients of rules anyway.
+ */
+export function keptReturnPath(legs: readonly Leg[]): TableParts | undefined {
+  const exits = legs.filter(({ role }) => role === "exit");
+  if (exits.length === 0) return undefined;
+  if (exits.every(({ byRules }) => byRules)) return { sets: RETURN_PATH_SETS, chains: RETURN_PATH_CHAINS };
+  return { sets: [...RETURN_PATH_SETS, ANSWER_GUARD.set], chains: [...RETURN_PATH_CHAINS, ANSWER_GUARD.chain] };
+}

@@ -128,7 +128,7 @@ export class Reconciler {
     const { desired, hostInfo } = await this.#desiredFor(plan);
     this.#last = { plan, desired, hostInfo };
     await state.save(EXIT_NETWORKS_FILE, JSON.stringify(desired.exitNetworks));
-    if (desired.needsReturnPath) await returnPath.set(true);
+    if (desired.returnPath !== undefined) await returnPath.set(desired.returnPath);
     await this.#removeOrphanedVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
     await this.#options.devices?.follow(plan.access?.devices);
@@ -143,7 +143,7 @@ export class Reconciler {
       applied.push(await this.#inner.apply(this.#withClassRates(desired.inner)));
     }
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
-    if (!desired.needsReturnPath) await returnPath.set(false);
+    if (desired.returnPath === undefined) await returnPath.set(undefined);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
     if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
       // From that map, a server's next answer would restore its outdated entry.

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
-import { ANSWER_GUARD, RETURN_PATH_CHAINS, RETURN_PATH_SETS } from "../gateway/return-path.ts";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
 import { openPipe } from "../linux/runner.ts";
+import type { TableParts } from "../nftables/nft.ts";
 import { setText } from "../nftables/nft-objects.ts";
 import { RETURN_PATH_TABLE } from "../planning/names.ts";
 
@@ -13,37 +13,44 @@ import { RETURN_PATH_TABLE } from "../planning/names.ts";
  * refuses the flag.
  */
 export interface ReturnPathKeeper {
-  set(isWanted: boolean): Promise<void>;
+  /** `undefined` removes the table. */
+  set(parts: TableParts | undefined): Promise<void>;
 }
 
-const SETS = [...RETURN_PATH_SETS, ANSWER_GUARD.set].map((set) => `${setText(set)};`);
-const CHAINS = [...RETURN_PATH_CHAINS, ANSWER_GUARD.chain].map(
-  ({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`,
-);
-/** `nft -i` reads one command from each line. */
-const COMMAND = `table inet ${RETURN_PATH_TABLE} { flags owner; ${[...SETS, ...CHAINS].join(" ")} }\n`;
 /** Every release finds the keepers of the others by this prefix. */
 const PREFIX = "way-back";
-/** A release with other chains replaces the keeper. */
-const LABEL = `${PREFIX} ${createHash("sha256").update(COMMAND).digest("hex").slice(0, 16)}`;
 
 export function returnPathKeeper(): ReturnPathKeeper {
   let keepers: readonly Keeper[] | undefined;
   return {
-    set: async (isWanted) => {
+    set: async (parts) => {
+      const command = parts && commandFor(parts);
       const found = (keepers ?? findKeepers(PREFIX)).filter(isKeeping);
-      const kept = found.find(({ label }) => isWanted && label === LABEL);
+      const kept = command === undefined ? undefined : found.find(({ label }) => label === labelOf(command));
       await Promise.all(found.filter((keeper) => keeper !== kept).map(endKeeper));
-      keepers = [kept ?? (isWanted ? start() : undefined)].filter((keeper) => keeper !== undefined);
+      keepers = [kept ?? (command === undefined ? undefined : start(command))].filter((keeper) => keeper !== undefined);
     },
   };
 }
 
-function start(): Keeper | undefined {
+/** `nft -i` reads one command from each line. */
+function commandFor({ sets, chains }: TableParts): string {
+  const texts = [
+    ...sets.map((set) => `${setText(set)};`),
+    ...chains.map(({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`),
+  ];
+  return `table inet ${RETURN_PATH_TABLE} { flags owner; ${texts.join(" ")} }\n`;
+}
+
+/** Other chains need another keeper. */
+const labelOf = (command: string): string =>
+  `${PREFIX} ${createHash("sha256").update(command).digest("hex").slice(0, 16)}`;
+
+function start(command: string): Keeper | undefined {
   const [read, write] = openPipe();
-  writeSync(write, COMMAND);
+  writeSync(write, command);
   // nft holds both ends, so its input never ends.
-  const keeper = startKeeper(LABEL, ["nft", "-i"], [read, "ignore", "ignore", write]);
+  const keeper = startKeeper(labelOf(command), ["nft", "-i"], [read, "ignore", "ignore", write]);
   for (const fd of [read, write]) closeSync(fd);
   return keeper;
 }
