@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import net from "node:net";
 import { hasBbr } from "../../linux/bbr.ts";
+import { messageOf } from "../../linux/log.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
 import { workerCommand, workerPathFrom } from "./worker-command.ts";
-import { WorkerPool } from "./worker-pool.ts";
+import { WorkerPool, type WorkerPoolOptions } from "./worker-pool.ts";
 
 /** If fewer flows are possible, the log says how to raise the limit. */
 const FEW_FLOWS = 4_000;
@@ -25,7 +26,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   }
   // Check it here, because workers may not load the kernel module.
   const congestionControl = hasBbr() ? "bbr" : "the host's default";
-  const pool = await WorkerPool.start({
+  const pool = await startPool({
     workers: options.workers,
     command: workerCommand(process.execPath, workerPathFrom(import.meta.url), options.namespacePath),
     log,
@@ -72,6 +73,22 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     probe: (peerId, request, limitMs) => pool.probe(peerId, request, limitMs),
     stop: (drainMs) => pool.stop(drainMs),
   };
+}
+
+/**
+ * Linux shares a port only within one user, and workers run as root if they lack the rights to change it. A pool that
+ * cannot listen ends the former workers, so a second one finds the ports free.
+ */
+async function startPool(options: WorkerPoolOptions): Promise<WorkerPool> {
+  const hadFormerWorkers = options.former.isServing;
+  try {
+    return await WorkerPool.start(options);
+  } catch (error) {
+    if (!hadFormerWorkers || options.former.isServing) throw error;
+    const reason = `the new workers could not listen beside them, so their connections were reset: ${messageOf(error)}`;
+    options.log.warn({ reason }, "former_workers_reset");
+    return WorkerPool.start(options);
+  }
 }
 
 /** Ends the workers that former data planes have left in this state folder, and resets their flows. */

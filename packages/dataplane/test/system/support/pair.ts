@@ -17,8 +17,8 @@ export interface Pair {
   client(host: DataplaneHost): DataplaneClient;
   /** As the host was before its data plane started. */
   kernelBefore(host: DataplaneHost): string;
-  /** Starts a data plane that was ended; `more` flags for this run alone. */
-  restart(host: DataplaneHost, more?: readonly string[]): Promise<void>;
+  /** Starts a data plane that was ended; `more` flags and another `wrapper` for this run alone. */
+  restart(host: DataplaneHost, more?: readonly string[], wrapper?: readonly string[]): Promise<void>;
   /** Starts a data plane that was ended, and kills it after so long, wherever it is then. */
   startAndKill(host: DataplaneHost, afterMs: number): Promise<void>;
   /** Entries on a, exits on b. */
@@ -42,7 +42,7 @@ export async function startPair(
   const world = await makeWorld();
   try {
     const program = main === undefined ? programArguments("arctic-dataplane") : withNodeOptions(main);
-    return await pairIn(world, [...wrapper, process.execPath, ...program, ...flags]);
+    return await pairIn(world, wrapper, [process.execPath, ...program, ...flags]);
   } catch (error) {
     await world.destroy();
     throw error;
@@ -62,7 +62,8 @@ export async function startCarryingPair(): Promise<Pair> {
   }
 }
 
-async function pairIn(world: World, command: readonly string[]): Promise<Pair> {
+async function pairIn(world: World, firstWrapper: readonly string[], node: readonly string[]): Promise<Pair> {
+  const command = [...firstWrapper, ...node];
   const before = { a: await world.kernelStateOf("a"), b: await world.kernelStateOf("b") };
   await world.start("server", process.execPath, SERVER).waitFor(/listening/);
   const [a, b] = await Promise.all([startHost(world, "a", command), startHost(world, "b", command)]);
@@ -73,8 +74,8 @@ async function pairIn(world: World, command: readonly string[]): Promise<Pair> {
     process: (host) => children[host],
     client: (host) => clients[host],
     kernelBefore: (host) => before[host],
-    restart: async (host, more = []) => {
-      children[host] = await startHost(world, host, [...command, ...more]);
+    restart: async (host, more = [], wrapper = firstWrapper) => {
+      children[host] = await startHost(world, host, [...wrapper, ...node, ...more]);
       clients[host] = await connect(world, host);
     },
     startAndKill: async (host, afterMs) => {
