@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { chmod, cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -20,12 +20,16 @@ for (const first of values.first) {
   const run = await openRun(join(folder, "run"), new Screen(process.stdout), new AbortController().signal);
   const checks = new Checks(run.screen, run.signal);
   const close = (): Promise<void> => closeRun(run).finally(() => rm(folder, { recursive: true, force: true }));
-  await withCleanup(close, () =>
-    upgradeCluster(run, checks, releaseCheckout(), first).catch((error: unknown) => {
+  await withCleanup(close, async () => {
+    // Like a package, the copy is readable by all. Otherwise the workers of 0.2 run as root, and the upgrade resets their flows.
+    const release = join(folder, "release");
+    await chmod(folder, 0o711);
+    await cp(releaseCheckout(), release, { recursive: true, verbatimSymlinks: true });
+    await upgradeCluster(run, checks, release, first).catch((error: unknown) => {
       if (!(error instanceof Stopped)) throw error;
       printLogs(run, checks);
-    }),
-  );
+    });
+  });
   results.push(...checks.all.map(({ ok }) => ok));
 }
 
