@@ -25,7 +25,7 @@ import { clientNames } from "../access/client-names.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
 import type { Change } from "../schema/event.ts";
 import { causeOf } from "./causes.ts";
-import { type Subject, subjectsOf } from "./subjects.ts";
+import { type Subject, serviceSubjectsOf, subjectsOf } from "./subjects.ts";
 
 const RETRY_MS = 10_000;
 /** Smaller differences between clocks are noise of the measurement. */
@@ -42,12 +42,15 @@ export function recordHistory(
   let known: { cluster: string; settingsByKey: Map<string, string>; since: Millis } | undefined;
   let cancelRetry: (() => void) | undefined;
 
-  const compare = (arrived: Scene["arrived"]) => {
+  /** @param services if only records of services have arrived. They change no other subject, and may come by the thousand. */
+  const compare = (arrived: Scene["arrived"], services: readonly SignedRecord[] | undefined) => {
     // The space that is left on a full disk belongs to the records.
     if (peer.storageError !== undefined) throw peer.storageError;
     const now = clock.now();
     const cluster = peer.node.cluster.id;
-    const subjectByKey = new Map(subjectsOf(peer).map((subject) => [keyOf(subject), subject]));
+    const only = known?.cluster === cluster && cancelRetry === undefined ? services : undefined;
+    const subjects = only === undefined ? subjectsOf(peer) : serviceSubjectsOf(peer, only);
+    const subjectByKey = new Map(subjects.map((subject) => [keyOf(subject), subject]));
     if (known?.cluster !== cluster) {
       const stored = store.baseline(cluster);
       const present = new Map([...subjectByKey].map(([key, { settings }]) => [key, settings]));
@@ -58,7 +61,8 @@ export function recordHistory(
     const { settingsByKey: before, since } = known;
     const settingsByKey = new Map<string, string | undefined>();
     for (const [key, { settings }] of subjectByKey) if (before.get(key) !== settings) settingsByKey.set(key, settings);
-    for (const key of before.keys()) if (!subjectByKey.has(key)) settingsByKey.set(key, undefined);
+    for (const key of only?.map((record) => keyOf({ type: "service", id: record.id, record })) ?? before.keys())
+      if (before.has(key) && !subjectByKey.has(key)) settingsByKey.set(key, undefined);
     if (settingsByKey.size === 0 && !arrived?.some(({ kind }) => kind === "policy")) return;
     const scene = { peer, arrived, now, since, before, clientNames: clientNames(peer.node) };
     const changes = [...settingsByKey.keys()].flatMap((key) => changeOf(key, subjectByKey.get(key), scene) ?? []);
@@ -72,9 +76,9 @@ export function recordHistory(
     }
   };
 
-  const record = (arrived: Scene["arrived"]) => {
+  const record = (arrived: Scene["arrived"], services?: readonly SignedRecord[]) => {
     try {
-      compare(arrived);
+      compare(arrived, services);
     } catch (error) {
       if (cancelRetry === undefined) log.warn("history.not_written", { reason: messageOf(error) });
       cancelRetry?.();
@@ -87,8 +91,11 @@ export function recordHistory(
 
   const unsubscribe = peer.subscribe((notice) => {
     if (notice.type === "license_changed" || notice.type === "cluster_changed") record([]);
-    if (notice.type === "applied" && (notice.dropped.length > 0 || notice.records.some(({ kind }) => !isReport(kind))))
-      record(notice.records);
+    if (notice.type === "applied") {
+      const written = notice.records.filter(({ kind }) => !isReport(kind));
+      if (notice.dropped.length > 0 || written.some(({ kind }) => kind !== "service")) record(notice.records);
+      else if (written.length > 0) record(notice.records, written);
+    }
     if (notice.type !== "stopped") return;
     unsubscribe();
     cancelRetry?.();
@@ -97,7 +104,7 @@ export function recordHistory(
 }
 
 /** Two peers may use the same id for a service. */
-function keyOf({ type, id, record }: Subject): string {
+function keyOf({ type, id, record }: Pick<Subject, "type" | "id"> & { record: SignedRecord | undefined }): string {
   return `${type} ${id} ${type === "service" ? record?.owner : ""}`;
 }
 

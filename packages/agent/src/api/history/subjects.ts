@@ -1,12 +1,12 @@
 /** Everything that the history follows, with the settings that an operator can change. */
 
-import type { ClientId, LiveRecord, PeerBody, Scope } from "@arctic/core";
+import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
 import type { Settings } from "../../history/describe.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { bodyOf, liveServices } from "../resources/service-records.ts";
+import { bodyOf, liveService, liveServices } from "../resources/service-records.ts";
 import { compact } from "../service-body.ts";
 
 export interface Subject {
@@ -48,7 +48,14 @@ export function subjectsOf(peer: LocalPeer): Subject[] {
   ];
 }
 
-/** Each change is compared with all subjects, and most of their records are the same as before. */
+/** Those of {@link subjectsOf} that these records of services are about. */
+export function serviceSubjectsOf(peer: LocalPeer, services: readonly SignedRecord[]): Subject[] {
+  return services
+    .flatMap(({ owner, id }) => liveService(peer, owner, id) ?? [])
+    .map((record) => subjectOf("service", record, serviceSettings));
+}
+
+/** Most changes are compared with all subjects, and most of their records are the same as before. */
 const subjectByRecord = new WeakMap<LiveRecord, Subject>();
 
 function subjectOf(type: string, record: LiveRecord, settingsOf: (record: LiveRecord) => Settings): Subject {

@@ -2,6 +2,7 @@ import {
   canonicalJson,
   isTombstone,
   type LiveRecord,
+  type OwnerId,
   type PeerId,
   type ServiceBody,
   type ServiceId,
@@ -23,12 +24,18 @@ export function liveServices(peer: LocalPeer): ServiceRecord[] {
 
 /** The services of members, until their sources delete them. Records of strangers do not count. */
 export function heldServices(peer: LocalPeer): ServiceRecord[] {
-  return peer.node.registry
-    .live("service")
-    .filter(
-      (record): record is ServiceRecord =>
-        record.owner === peer.identity.peerId || peer.node.peers.isMember(record.owner),
-    );
+  return peer.node.registry.live("service").filter((record) => isHeld(peer, record));
+}
+
+/** One of {@link liveServices}, found without reading the others. */
+export function liveService(peer: LocalPeer, owner: OwnerId, id: string): ServiceRecord | undefined {
+  const record = peer.node.registry.get("service", owner, id);
+  if (record === undefined || isTombstone(record) || !isHeld(peer, record)) return undefined;
+  return peer.policy.approvalOf(id) === "ended" ? undefined : record;
+}
+
+function isHeld(peer: LocalPeer, record: LiveRecord): record is ServiceRecord {
+  return record.owner === peer.identity.peerId || peer.node.peers.isMember(record.owner);
 }
 
 /** If several owners use one id, this peer's own service wins, or else the smaller owner, as in the network plan. */

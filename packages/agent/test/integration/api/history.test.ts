@@ -1,11 +1,30 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Change } from "../../../src/api/client/index.ts";
 import { HistoryStore } from "../../../src/history/history-store.ts";
 import { clientOf, until } from "../../helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";
+
+it("has each change of a service at once, and a comparison of everything finds no more", async () => {
+  const cluster = await startCluster(2);
+  onTestFinished(() => cluster.remove());
+  const { client } = cluster.at(0);
+  const actions = async () =>
+    (await client.getHistory()).changes
+      .filter(({ type }) => type === "service")
+      .map((one) => `${one.action} ${one.name}`);
+  const create = (name: string) => client.createService({ name, target_peer_id: cluster.at(1).made.peer_id });
+  const [kept, gone] = [await create("kept"), await create("gone")];
+  expect(await actions()).toEqual(["created gone", "created kept"]);
+  await client.deleteService(gone.id);
+  await client.updateService(kept.id, { bandwidth_limit_mbps: 5 });
+  const all = ["changed kept", "deleted gone", "created gone", "created kept"];
+  expect(await actions()).toEqual(all);
+  await client.createCredential({ scopes: ["peers.read"] });
+  expect(await actions()).toEqual(all);
+});
 
 describe("the history of a cluster", () => {
   let cluster: TestCluster;
