@@ -1,4 +1,4 @@
-import { testPackages } from "./support/debian.mjs";
+import { gatewayPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
@@ -9,7 +9,7 @@ import { withTestFolder } from "./support/test-folder.mjs";
  * first word, it compares Arctic's reports with seeded faults.
  */
 await main(async () => {
-  await setup({ debian: process.getuid?.() === 0 ? testPackages : [] });
+  await setup({ debian: process.getuid?.() === 0 ? gatewayPackages : [] });
   const words = process.argv.slice(2);
   const folder = ["reports"].includes(words[0]) ? words.shift() : "gateway";
   return withTestFolder(() => runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...words]));

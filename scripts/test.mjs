@@ -1,25 +1,40 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { testPackages } from "./support/debian.mjs";
-import { main, note } from "./support/progress.mjs";
+import { Failure, main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 import { withTestFolder } from "./support/test-folder.mjs";
+import { readReport, skippedLine } from "./support/test-report.mjs";
+import { packagesOfFiles, packagesOfTier, selectedFiles, VITEST } from "./support/test-selection.mjs";
 
 /** The projects of `npm run test:fast`. They need no root, and run no long search. */
 const FAST_PROJECTS = ["unit", "architecture"];
 
-/** `npm test [-- VITEST ARGUMENTS]`: every test, or with `--fast` the quick ones; the last line is `N passed, N failed`. */
+/**
+ * `npm test [-- VITEST ARGUMENTS]` runs the default tier, or the given files or projects of any tier. `--system` runs
+ * the system tier, and `--fast` the quick projects. The output ends with the line `N passed, N failed`. If tests were
+ * skipped, one more line says why, and how to run them.
+ */
 await main(async () => {
-  const isFast = process.argv[2] === "--fast";
-  const given = process.argv.slice(isFast ? 3 : 2);
+  const words = process.argv.slice(2);
+  const isFast = words.includes("--fast");
+  const isSystem = words.includes("--system");
+  if (isFast && isSystem) throw new Failure("--fast and --system select different tests: give only one of them.");
+  const given = words.filter((word) => word !== "--fast" && word !== "--system");
   const args = isFast ? [...FAST_PROJECTS.map((name) => `--project=${name}`), ...given] : given;
-  await setup({ debian: process.getuid?.() === 0 && !isFast ? testPackages : [] });
+  await setup();
+  delete process.env.ARCTIC_TEST_TIER;
+  if (isSystem) process.env.ARCTIC_TEST_TIER = "system";
+  if (!isFast) {
+    const files = await selectedFiles(args);
+    if (files === undefined) process.env.ARCTIC_TEST_TIER ??= "default";
+    const debian = await (files === undefined ? packagesOfTier(process.env.ARCTIC_TEST_TIER) : packagesOfFiles(files));
+    await setup({ debian, build: false });
+  }
   return withTestFolder(async (folder) => {
     const report = join(folder, "report.json");
     const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
-    const code = await runPinnedNode(["node_modules/vitest/vitest.mjs", "run", ...reporters, ...args]);
-    return conclude(code, read(report));
+    const code = await runPinnedNode([VITEST, "run", ...reporters, ...args]);
+    return conclude(code, readReport(report));
   });
 });
 
@@ -30,22 +45,6 @@ function conclude(code, report) {
   if (passed + failed === 0) note("no test ran");
   const counted = errored ? 1 : failed;
   process.stdout.write(`${passed} passed, ${counted} failed${skipped > 0 ? `, ${skipped} skipped` : ""}\n`);
+  if (report.skippedByReason.size > 0) process.stdout.write(`${skippedLine(report.skippedByReason)}\n`);
   return code === 0 && counted === 0 && passed > 0 ? 0 : 1;
-}
-
-/** A file that could not be loaded has no test of its own that failed: it counts as one. */
-function read(path) {
-  try {
-    const report = JSON.parse(readFileSync(path, "utf8"));
-    const broken = report.testResults.filter(
-      (file) => file.status === "failed" && !file.assertionResults.some((one) => one.status === "failed"),
-    ).length;
-    return {
-      passed: report.numPassedTests,
-      failed: report.numFailedTests + broken,
-      skipped: report.numPendingTests + report.numTodoTests,
-    };
-  } catch {
-    return { passed: 0, failed: 0, skipped: 0 };
-  }
 }

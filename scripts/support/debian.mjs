@@ -16,12 +16,20 @@ export const trafficPackages = [
   "util-linux",
 ];
 
-/** More programs for tests: Python for the second implementation, a browser, shells for completion, VRRP, and what gateways run. */
-export const testPackages = [
+/** Programs that tests run on gateways beside Arctic, and the probes that they send through the gateways. */
+export const gatewayPackages = [
   ...trafficPackages,
-  ...["python3", "python3-cryptography", "chromium", "zsh", "fish", "keepalived"],
-  ...["iptables", "ufw", "dnsmasq-base", "traceroute", "python3-pyftpdlib"],
-  ...["dbus-daemon", "firewalld", "python3-firewall", "python3-nftables"],
+  "python3",
+  "keepalived",
+  "iptables",
+  "ufw",
+  "dnsmasq-base",
+  "traceroute",
+  "python3-pyftpdlib",
+  "dbus-daemon",
+  "firewalld",
+  "python3-firewall",
+  "python3-nftables",
 ];
 
 /** The rivals that benchmarks run beside Arctic, and the programs that load both. */
@@ -49,18 +57,46 @@ const UNPACKED = ["firewalld"];
 const folderOf = (name) => join(root, "var", "debian", name);
 
 /**
- * Installs missing Debian packages if it runs as root and finds apt-get. Otherwise, or if apt-get fails, it lists them.
- * It never throws, because code that needs a program checks for it and names it.
+ * The PATH of the packages' maintainer scripts. Its first folder replaces the helpers with which they enable and start
+ * services. Unlike a policy-rc.d file, it also prevents enabling, and an interrupted installation cannot leave it behind.
+ */
+const MAINTAINER_PATH = `${join(root, "scripts", "no-services")}:/usr/sbin:/usr/bin:/sbin:/bin`;
+
+/**
+ * Names the missing Debian packages and installs them, without enabling or starting their services. It only names them
+ * without root, or if ARCTIC_NO_INSTALL is set. A failed installation is reported but not thrown, because code that
+ * needs a program checks for it.
+ * @param {string[]} packages
+ * @returns {Promise<void>}
  */
 export async function ensureDebianPackages(packages) {
+  if (packages.length === 0 || process.platform !== "linux") return;
+  if ((await capture("apt-get", ["--version"])).code !== 0)
+    return note(`This system has no apt-get. Install its equivalents of these Debian packages: ${packages.join(" ")}`);
   const missing = [
     ...(await missingOf(packages.filter((name) => !UNPACKED.includes(name)))),
     ...packages.filter((name) => UNPACKED.includes(name) && !existsSync(folderOf(name))),
   ];
   if (missing.length === 0) return;
-  const canInstall = process.getuid?.() === 0 && (await capture("apt-get", ["--version"])).code === 0;
-  if (!canInstall) return note(`traffic needs these Debian packages, which are not installed: ${missing.join(" ")}`);
-  await step(`Debian packages: ${missing.join(" ")}`, () => install(missing)).catch((error) => note(error.message));
+  const names = missing.map((name) => (UNPACKED.includes(name) ? `(${name}: unpack only)` : name)).join(" ");
+  if (!["", "0"].includes(process.env.ARCTIC_NO_INSTALL ?? ""))
+    return note(`ARCTIC_NO_INSTALL is set, so these Debian packages stay missing: ${names}`);
+  if (process.getuid?.() !== 0)
+    return note(`These Debian packages are missing, and only root can install them: ${names}`);
+  note(
+    `Installing these Debian packages, with their services disabled (ARCTIC_NO_INSTALL=1 only lists them): ${names}`,
+  );
+  await step("Debian packages", () => install(missing)).catch((error) => note(error.message));
+}
+
+/**
+ * Returns true if `unshare` can create a network namespace with these further flags. Without a namespace, a command has
+ * no use for the packages that carry traffic.
+ * @param {string[]} flags
+ * @returns {Promise<boolean>}
+ */
+export async function canCreateNetwork(...flags) {
+  return (await capture("unshare", [...flags, "--net", "--mount", "true"])).code === 0;
 }
 
 async function missingOf(packages) {
@@ -78,7 +114,7 @@ async function missingOf(packages) {
 
 async function install(missing) {
   const apt = (...args) =>
-    capture("apt-get", ["-q", "-o", "DPkg::Lock::Timeout=120", ...args], {
+    capture("apt-get", ["-q", "-o", "DPkg::Lock::Timeout=120", "-o", `DPkg::Path=${MAINTAINER_PATH}`, ...args], {
       env: { DEBIAN_FRONTEND: "noninteractive" },
     });
   const updated = await apt("update");
@@ -86,6 +122,7 @@ async function install(missing) {
     "install",
     "-y",
     "--no-install-recommends",
+    "--no-remove",
     ...missing.filter((name) => !UNPACKED.includes(name)),
   );
   for (const name of missing.filter((one) => UNPACKED.includes(one))) await unpack(name);

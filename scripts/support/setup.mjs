@@ -17,7 +17,7 @@ export async function setup({ debian = [], build = true, types = true } = {}) {
     );
   }
   await exclusively(async () => {
-    if (debian.length > 0) await ensureDebianPackages(debian);
+    await ensureDebianPackages(debian);
     await ensureModules();
     checkRuntime();
     if (build) await ensureBuilt({ types });

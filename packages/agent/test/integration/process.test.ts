@@ -2,7 +2,7 @@ import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
+import { describeUnlessMissing, missingForUser } from "../../../../test/support/needs.ts";
 import {
   type AgentProcess,
   loopbackEnvironment,
@@ -92,30 +92,26 @@ describe("the arctic-agent process", () => {
     expect(posture?.loosened).toEqual(expect.arrayContaining(["API_PLAIN_HTTP", "ALLOW_LOOPBACK_PEERS"]));
   });
 
-  describeUnlessMissing(
-    process.getuid?.() === 0 ? undefined : "only root starts it as another user",
-    "run by an unprivileged user",
-    () => {
-      it("needs no rights except to its own directory", async () => {
-        const { authority, stateDir, environment } = world();
-        const nobody = 65534;
-        chownSync(stateDir, nobody, nobody);
-        chownSync(authority.rootsPath, 0, 0);
-        const roots = join(stateDir, "roots.json");
-        writeFileSync(roots, readFileSync(authority.rootsPath));
-        const agent = await start({ environment: { ...environment, ARCTIC_LICENSE_ROOTS: roots }, user: nobody });
-        await agent.client().bootstrap({ license: authority.issue(), name: "unprivileged" });
-        expect(agent.lines("agent.security_posture")).toEqual([
-          expect.objectContaining({
-            uid: nobody,
-            capabilities: "0000000000000000",
-            loosened: ["ALLOW_LOOPBACK_PEERS"],
-          }),
-        ]);
-        expect(await agent.end("SIGTERM")).toBe(0);
-      });
-    },
-  );
+  describeUnlessMissing(missingForUser(65534), "run by an unprivileged user", () => {
+    it("needs no rights except to its own directory", async () => {
+      const { authority, stateDir, environment } = world();
+      const nobody = 65534;
+      chownSync(stateDir, nobody, nobody);
+      chownSync(authority.rootsPath, 0, 0);
+      const roots = join(stateDir, "roots.json");
+      writeFileSync(roots, readFileSync(authority.rootsPath));
+      const agent = await start({ environment: { ...environment, ARCTIC_LICENSE_ROOTS: roots }, user: nobody });
+      await agent.client().bootstrap({ license: authority.issue(), name: "unprivileged" });
+      expect(agent.lines("agent.security_posture")).toEqual([
+        expect.objectContaining({
+          uid: nobody,
+          capabilities: "0000000000000000",
+          loosened: ["ALLOW_LOOPBACK_PEERS"],
+        }),
+      ]);
+      expect(await agent.end("SIGTERM")).toBe(0);
+    });
+  });
 
   it("applies a changed file at SIGHUP, names settings that need a restart, and ignores a wrong file", async () => {
     const { authority, stateDir, environment } = world();

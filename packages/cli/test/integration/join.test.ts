@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Ticket, ticketText } from "@arctic/agent/client/portable";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { describeUnlessMissing, missingForUser } from "../../../../test/support/needs.ts";
 import { redeem } from "../../src/ticket/redeem.ts";
 import { ticketFrom } from "../../src/ticket/ticket.ts";
 import { type RunningAgent, startAgent } from "../support/agents.ts";
@@ -228,7 +229,9 @@ test("without an agent, the error explains how to start it", async () => {
   ]);
 });
 
-test.runIf(process.getuid?.() === 0)("users other than root are told to use sudo", async () => {
-  const { code, stderr } = await spawnArctic(["init", ...on("site-b")], { HOME: "/nonexistent" }, { uid: 65534 });
-  expect([code, stderr]).toEqual([5, expect.stringMatching(/only root may do this.*\n.*sudo/)]);
+describeUnlessMissing(missingForUser(65534), "users other than root", () => {
+  test("are told to use sudo", async () => {
+    const { code, stderr } = await spawnArctic(["init", ...on("site-b")], { HOME: "/nonexistent" }, { uid: 65534 });
+    expect([code, stderr]).toEqual([5, expect.stringMatching(/only root may do this.*\n.*sudo/)]);
+  });
 });

@@ -1,0 +1,3 @@
+#!/bin/sh
+# Ignores a request to run an init script.
+exit 0

@@ -1,0 +1,75 @@
+// Finds out which tests a command line selects, and which Debian packages those tests need.
+import { canCreateNetwork, gatewayPackages, trafficPackages } from "./debian.mjs";
+import { pinnedNode } from "./pinned-node.mjs";
+import { runOrFail } from "./run.mjs";
+
+export const VITEST = "node_modules/vitest/vitest.mjs";
+
+/**
+ * @typedef {object} Need
+ * @property {string[]} packages
+ * @property {RegExp} files The test files that run the packages' programs.
+ * @property {boolean} [isSystemOnly] The default tier has none of those tests.
+ * @property {boolean} [usesNetwork] Those tests run only in network namespaces.
+ */
+
+/** @type {Need[]} */
+const NEEDS = [
+  { packages: ["python3", "python3-cryptography"], files: /second-implementation/ },
+  { packages: ["chromium"], files: /test\/browser\/|custom-records|quick-start/ },
+  { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
+  { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },
+  {
+    packages: gatewayPackages,
+    files: /test\/system\/((access|firewall|gateway|host|manual|networks|reports)\/|failover)/,
+    isSystemOnly: true,
+    usesNetwork: true,
+  },
+];
+
+/** Only vitest's own parser can tell a file from the value of an option. It needs the pinned Node. */
+const PRINT_HAS_SELECTION = `
+  import { parseCLI } from "vitest/node";
+  const { filter, options } = parseCLI(["vitest", "run", ...process.argv.slice(1)], { allowUnknownOptions: true });
+  console.log(filter.length > 0 || options.project !== undefined);`;
+
+/**
+ * Returns a line for each test file that vitest's arguments select, or undefined if they name no file and no project.
+ * @param {string[]} args
+ * @returns {Promise<string[] | undefined>}
+ */
+export async function selectedFiles(args) {
+  if (args.length === 0) return undefined;
+  const answer = await runOrFail(pinnedNode(), ["--input-type=module", "-e", PRINT_HAS_SELECTION, "--", ...args]);
+  if (!answer.split("\n").includes("true")) return undefined;
+  const listed = await runOrFail(pinnedNode(), [VITEST, "list", ...args, "--filesOnly"]);
+  return listed.split("\n").filter((line) => line !== "");
+}
+
+/**
+ * @param {"default" | "system"} tier
+ * @returns {Promise<string[]>}
+ */
+export function packagesOfTier(tier) {
+  return usablePackages(NEEDS.filter(({ isSystemOnly }) => tier === "system" || !isSystemOnly));
+}
+
+/**
+ * @param {string[]} paths
+ * @returns {Promise<string[]>}
+ */
+export function packagesOfFiles(paths) {
+  return usablePackages(NEEDS.filter(({ files }) => paths.some((path) => files.test(path))));
+}
+
+/**
+ * Leaves out the packages of tests that this machine skips anyway.
+ * @param {Need[]} needs
+ * @returns {Promise<string[]>}
+ */
+async function usablePackages(needs) {
+  const hasNetwork = await canCreateNetwork();
+  return [
+    ...new Set(needs.filter(({ usesNetwork }) => hasNetwork || !usesNetwork).flatMap(({ packages }) => packages)),
+  ];
+}
