@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Finished, finish } from "./host/command.ts";
 import { type Running, startProcess } from "./host/processes.ts";
+import { fromOutside, ownUserNamespace } from "./host/user-namespace.ts";
 import { checkout, logPath, type Run } from "./run.ts";
 
 export type HostSpec = {
@@ -87,7 +88,10 @@ export type Arctic = {
 export function arcticIn(run: Run, namespace: string | undefined, programs: string = checkout): Arctic {
   const commandProgram = join(programs, "packages/cli/bin/arctic.js");
   const configuration = join(run.directory, "config.yaml");
-  const argv = within(namespace, [process.execPath, commandProgram]);
+  const command = [process.execPath, commandProgram];
+  const argv = within(namespace, command);
+  const scriptArgv =
+    namespace === undefined || ownUserNamespace() === undefined ? argv : fromOutside(namespace, command);
   const call = (...args: string[]) =>
     finish([...argv, ...args], {
       env: { ARCTIC_CONFIG: configuration, XDG_CACHE_HOME: join(run.directory, "cache"), NO_COLOR: "1" },
@@ -103,7 +107,7 @@ export function arcticIn(run: Run, namespace: string | undefined, programs: stri
     text,
     json: async (...args) => JSON.parse(await text(...args, "--json")) as unknown,
     finish: call,
-    writeScript: () => writeScript(run, configuration, argv),
+    writeScript: () => writeScript(run, configuration, scriptArgv),
   };
 }
 

@@ -1,8 +1,15 @@
 import { runControlPlane } from "./control-plane.ts";
-import { type Capability, missingCapabilities } from "./host/capabilities.ts";
+import { mayCreateNamespaces, missingCapabilities } from "./host/capabilities.ts";
 import { type Lock, takeLock } from "./host/lock.ts";
+import {
+  canUseUserNamespace,
+  ownUserNamespace,
+  restartInUserNamespace,
+  visibleDirectory,
+} from "./host/user-namespace.ts";
+import { missingForLines } from "./lines/line.ts";
 import { type Options, parseOptions, usage } from "./options.ts";
-import { closeRun, openRun, type Run } from "./run.ts";
+import { closeRun, openRun, type Run, removeLeftovers } from "./run.ts";
 import { type Outcome, runWithTraffic } from "./steps.ts";
 import { printLogs, printSummary, stayUp } from "./summary.ts";
 import type { Result } from "./view/result.ts";
@@ -14,14 +21,24 @@ import { Screen } from "./view/screen.ts";
  */
 async function main(options: Options): Promise<number> {
   const screen = new Screen(options.json ? process.stderr : process.stdout);
-  const lock = await takeLock(options.runDirectory);
+  if (process.platform !== "linux") {
+    screen.line("The quickstart needs Linux: run it in a virtual machine or a container.");
+    return 1;
+  }
+  const mustRestart =
+    !options.controlPlane && ownUserNamespace() === undefined && !mayCreateNamespaces() && canUseUserNamespace();
+  const directory = mustRestart ? visibleDirectory(options.runDirectory) : options.runDirectory;
+  const lock = await takeLock(directory);
   if ("heldBy" in lock) {
-    screen.line(
-      `Another quickstart is running (pid ${lock.heldBy}, ${options.runDirectory}): end it with Ctrl-C first.`,
-    );
+    screen.line(`Another quickstart is running (pid ${lock.heldBy}, ${directory}): end it with Ctrl-C first.`);
     return 1;
   }
   try {
+    if (mustRestart) {
+      // The new user namespace will not be allowed to inspect the processes of an earlier one.
+      await removeLeftovers(directory, screen);
+      restartInUserNamespace(directory);
+    }
     return await runOnce(options, screen, lock, endOfRun(screen, lock));
   } finally {
     lock.release();
@@ -29,9 +46,10 @@ async function main(options: Options): Promise<number> {
 }
 
 async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortSignal): Promise<number> {
+  const missing = missingForTraffic(options);
+  const skipped = skippedLine(options, missing);
   const run = await openRun(options.runDirectory, screen, end);
   try {
-    const missing = missingForTraffic(options);
     const { checks, arctic, world }: Outcome =
       missing.length === 0 ? await runWithTraffic(run, options) : await withoutTraffic(run, missing);
     if (end.aborted) return 130;
@@ -45,7 +63,7 @@ async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortS
     await printSummary(run, checks, arctic);
     if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`);
     if (options.once && !checks.ok) printLogs(run, checks);
-    if (!options.once && !end.aborted) await stayUp(run, checks, arctic, world);
+    if (!options.once && !end.aborted) await stayUp(run, checks, arctic, world, skipped);
     return checks.ok ? 0 : 1;
   } catch (error) {
     if (end.aborted) return 130;
@@ -56,6 +74,7 @@ async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortS
       await closeRun(run);
       return undefined;
     });
+    if (skipped !== undefined) screen.line(skipped);
   }
 }
 
@@ -81,21 +100,18 @@ function endOfRun(screen: Screen, lock: Lock): AbortSignal {
 
 function missingForTraffic({ controlPlane }: Options): string[] {
   if (controlPlane) return ["--control-plane was given"];
-  const problems = missingCapabilities().map(({ capability, reason }) => `${nounOf[capability]}: ${reason}`);
-  return process.getuid?.() === 0 ? problems : [...new Set(problems.map(() => nounOf.root))];
+  if (process.getuid?.() !== 0) return ["not root, and unprivileged user namespaces are not available"];
+  return [...new Set(missingCapabilities().map(({ reason }) => reason))];
 }
 
-const nounOf: Record<Capability, string> = {
-  root: "network namespaces and traffic capture need root",
-  namespaces: "network namespaces",
-  bridge: "bridges",
-  tproxy: "transparent proxying",
-  tun: "tun devices",
-  vxlan: "vxlan devices",
-  macvlan: "macvlan devices",
-  wireguard: "WireGuard",
-  tools: "tools",
-};
+/** Returns one line that says which steps this host cannot run, and how to run them. Undefined if it can run all. */
+function skippedLine({ controlPlane, quick }: Options, missing: readonly string[]): string | undefined {
+  if (controlPlane) return undefined;
+  const advice = "To see everything, run npm start as root on Debian (in a container: --privileged).";
+  if (missing.length > 0) return `Skipped: all traffic (${missing.join("; ")}). ${advice}`;
+  const reason = quick ? undefined : missingForLines();
+  return reason === undefined ? undefined : `Skipped: the distant sites and the two uplinks (${reason}). ${advice}`;
+}
 
 async function withoutTraffic(run: Run, missing: readonly string[]) {
   run.screen.line("This run shows no traffic, for these reasons:");

@@ -7,7 +7,7 @@ export type Options = {
   json: boolean;
   /** Skip the distant sites and the two uplinks, which take over a minute, and download less. */
   quick: boolean;
-  /** Run without traffic, as on a host without root. */
+  /** Run without traffic, as on a host without namespaces. */
   controlPlane: boolean;
   runDirectory: string;
 };
@@ -17,7 +17,7 @@ export const usage = `npm start -- [--once] [--quick] [--json] [--control-plane]
   --once           run the checks, remove everything, exit 0 only if every check passed
   --quick          skip the distant sites and the two uplinks, which take over a minute, and download less
   --json           print the result as JSON to stdout, and progress to stderr
-  --control-plane  three agents on loopback, without traffic, as on a host without root
+  --control-plane  three agents on loopback, without traffic, as on a host without namespaces
   --run-dir DIR    directory for state and logs while it runs (must not contain anything else)
 `;
 

@@ -25,6 +25,14 @@ export type Run = {
  * must hold the lock. Throws if the directory has other content.
  */
 export async function openRun(directory: string, screen: Screen, signal: AbortSignal): Promise<Run> {
+  await removeLeftovers(directory, screen);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const id = randomBytes(3).toString("hex");
+  return { id, directory, inventory: new Inventory(directory, id), screen, signal, processes: [] };
+}
+
+/** Removes what a killed run left. The caller must hold the lock. Throws if the directory has other content. */
+export async function removeLeftovers(directory: string, screen: Screen): Promise<void> {
   const left = readOwned(directory);
   if (left === "foreign")
     throw new Error(`${directory} holds something else: remove it, or name another with --run-dir`);
@@ -34,9 +42,6 @@ export async function openRun(directory: string, screen: Screen, signal: AbortSi
       return undefined;
     });
   }
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const id = randomBytes(3).toString("hex");
-  return { id, directory, inventory: new Inventory(directory, id), screen, signal, processes: [] };
 }
 
 /** Stops the run's processes, then removes everything that the run created. */

@@ -3,6 +3,7 @@ import { connectSites } from "./connect.ts";
 import { checkCounters } from "./counters.ts";
 import { addresses, buildWorld, hosts, type World } from "./host/world.ts";
 import { showLaptop } from "./lines/laptop.ts";
+import { missingForLines } from "./lines/line.ts";
 import { copyOverLongLink } from "./lines/long-link.ts";
 import { showTwoUplinks } from "./lines/two-uplinks.ts";
 import { waitUntilCarried } from "./metrics.ts";
@@ -43,6 +44,7 @@ export interface Outcome {
 /** Runs the quickstart with traffic: namespaces, cluster, networks, traffic, counters. Leaves everything running. */
 export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">): Promise<Outcome> {
   const checks = new Checks(run.screen, run.signal);
+  const hasLines = !quick && missingForLines() === undefined;
   let arctic: Arctic | undefined;
   let world: World | undefined;
   try {
@@ -66,11 +68,11 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
       await expectGuestBarred(run, built);
       return "no TCP and no echo to the server; the backbone answers";
     });
-    if (!quick) await sendFar(run, checks, world);
+    if (hasLines) await sendFar(run, checks, world);
     await checkCounters(checks, world);
     if (!quick) await showLaptop(run, checks, world, operator);
     // This step restarts a data plane, so it follows the counters.
-    if (!quick) await showTwoUplinks(run, checks, world);
+    if (hasLines) await showTwoUplinks(run, checks, world);
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;
   }

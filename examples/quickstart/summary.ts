@@ -55,7 +55,13 @@ function lastLines(path: string, count: number): string {
 }
 
 /** Resolves when the run is aborted. Until then, reports processes that exit unexpectedly. */
-export async function stayUp(run: Run, checks: Checks, arctic?: Arctic, world?: World): Promise<void> {
+export async function stayUp(
+  run: Run,
+  checks: Checks,
+  arctic?: Arctic,
+  world?: World,
+  skipped?: string,
+): Promise<void> {
   const { screen } = run;
   if (!checks.ok) screen.line(`The logs are in ${run.directory}/logs`);
   if (arctic !== undefined) {
@@ -71,6 +77,7 @@ export async function stayUp(run: Run, checks: Checks, arctic?: Arctic, world?: 
     void keepBusy(run, world);
   }
   screen.line("\nRunning until Ctrl-C.");
+  if (skipped !== undefined) screen.line(skipped);
   const reported = new Set<Running>();
   const watch = setInterval(() => {
     for (const one of run.processes.filter((process) => process.hasEnded() && !reported.has(process))) {

@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 
 /**
  * The capabilities that a host needs to carry traffic. Each probe runs in a temporary network namespace, so that it leaves the
@@ -10,21 +11,33 @@ export type Missing = { capability: Capability; reason: string };
 
 /** Returns those of `needs` that this host lacks, with reasons. Probes each capability once. */
 export function missingCapabilities(needs: readonly Capability[] = allCapabilities): Missing[] {
-  const first = found("root");
-  if (first !== undefined) return needs.map((capability) => ({ capability, reason: first }));
   return needs.flatMap((capability) => {
-    const reason = found(capability);
+    // If a precondition fails, the later probes would blame the kernel for it.
+    const reason = found("root") ?? (capability === "root" ? undefined : (found("namespaces") ?? found(capability)));
     return reason === undefined ? [] : [{ capability, reason }];
   });
 }
 
+/** Returns true if this process has the privileges to create network namespaces and to change their settings. */
+export function mayCreateNamespaces(): boolean {
+  if (inNamespace(["--mount", "true"], "refused") !== undefined) return false;
+  const [, effective = "0"] = /^CapEff:\s*(\w+)/m.exec(readFileSync("/proc/self/status", "utf8")) ?? [];
+  return (BigInt(`0x${effective}`) & (1n << CAP_NET_ADMIN)) !== 0n;
+}
+
+const CAP_NET_ADMIN = 12n;
+
 const probes = {
-  root: () => (process.getuid?.() === 0 ? undefined : "not root: network namespaces need uid 0"),
-  namespaces: () =>
-    inNamespace(
-      ["--mount", "sh", "-c", "mount -t tmpfs tmpfs /mnt && ip link set lo up"],
-      "network and mount namespaces cannot be created (in a container, run it privileged; `ip` is in the package iproute2)",
-    ),
+  root: () => (process.getuid?.() === 0 ? undefined : "not root"),
+  namespaces: (): string | undefined => {
+    if (!mayCreateNamespaces()) return "no network namespaces: they need CAP_SYS_ADMIN and CAP_NET_ADMIN";
+    const script =
+      "mount -n -t tmpfs tmpfs /run; ip netns add probe; ip netns exec probe sysctl -w net.ipv4.ip_forward=1";
+    return (
+      absentCommands(["ip", "sysctl"]) ??
+      inNamespace(["--mount", "sh", "-ec", script], "network namespaces cannot be configured")
+    );
+  },
   bridge: () =>
     inNamespace(["ip", "link", "add", "probe0", "type", "bridge"], "the kernel has no bridge device (CONFIG_BRIDGE)"),
   tproxy: () =>
@@ -34,7 +47,7 @@ const probes = {
       tproxyRules,
     ),
   tun: () =>
-    inNamespace(["ip", "tuntap", "add", "dev", "probe0", "mode", "tun"], "no tun device (/dev/net/tun, CONFIG_TUN)"),
+    inNamespace(["ip", "tuntap", "add", "dev", "probe0", "mode", "tun"], "/dev/net/tun must exist and be writable"),
   vxlan: () =>
     inNamespace(
       ["ip", "link", "add", "probe0", "type", "vxlan", "id", "1", "dstport", "4789", "remote", "fd00::1"],
@@ -50,10 +63,7 @@ const probes = {
     if (kernel === undefined || has("wireguard-go")) return undefined;
     return "neither WireGuard in the kernel nor wireguard-go (package wireguard-go)";
   },
-  tools: () => {
-    const absent = ["ip", "nft", "wg", "ping", "sysctl", "setpriv", "unshare"].filter((tool) => !has(tool));
-    return absent.length === 0 ? undefined : `commands not found: ${absent.join(", ")}`;
-  },
+  tools: () => absentCommands(["ip", "nft", "wg", "ping", "sysctl", "setpriv", "unshare"]),
 } satisfies Record<string, () => string | undefined>;
 
 export const allCapabilities = Object.keys(probes) as readonly Capability[];
@@ -79,6 +89,11 @@ function inNamespace(argv: readonly string[], reason: string, stdin = ""): strin
   if (done.status === 0) return undefined;
   const detail = done.error?.message ?? done.stderr.trim().split("\n")[0] ?? "";
   return detail === "" ? reason : `${reason}: ${detail}`;
+}
+
+function absentCommands(commands: readonly string[]): string | undefined {
+  const absent = commands.filter((command) => !has(command));
+  return absent.length === 0 ? undefined : `commands not found: ${absent.join(", ")}`;
 }
 
 function has(command: string): boolean {

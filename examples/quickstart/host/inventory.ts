@@ -1,5 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { ownUserNamespace } from "./user-namespace.ts";
 
 /** A process, identified by its pid and its start time in clock ticks since boot. The kernel may reuse a pid. */
 export type ProcessEntry = { name: string; pid: number; start_ticks: string };
@@ -7,6 +8,8 @@ export type ProcessEntry = { name: string; pid: number; start_ticks: string };
 export type InventoryState = {
   format: 1;
   run_id: string;
+  /** The user namespace that the run created, if it had no privileges. */
+  user_namespace?: string | undefined;
   namespaces: string[];
   processes: ProcessEntry[];
   /** Directories that the run created outside the run directory. They are removed if they are empty. */
@@ -23,7 +26,14 @@ export class Inventory {
 
   constructor(runDirectory: string, runId: string) {
     this.#path = inventoryPath(runDirectory);
-    this.#state = { format: 1, run_id: runId, namespaces: [], processes: [], directories: [] };
+    this.#state = {
+      format: 1,
+      run_id: runId,
+      user_namespace: ownUserNamespace(),
+      namespaces: [],
+      processes: [],
+      directories: [],
+    };
     this.#write();
   }
 

@@ -1,19 +1,22 @@
-import { existsSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { finish, run } from "./command.ts";
 import type { InventoryState, ProcessEntry } from "./inventory.ts";
+import { pidsInUserNamespace, userNamespaceOf } from "./user-namespace.ts";
 
 /**
  * Removes everything that an inventory lists: processes, namespaces, directories, and the run directory. Skips what is
  * already gone, so that it can be repeated after an interruption.
  */
 export async function removeAll(state: InventoryState, runDirectory: string): Promise<void> {
+  await emptyUserNamespace(state);
   await killAll(async () => [
     ...state.processes.filter(isAlive).map(({ pid }) => pid),
     ...(await pidsWithin(state.namespaces)),
   ]);
   for (const name of state.namespaces) if (exists(name)) await run(["ip", "netns", "del", name]);
-  for (const path of state.directories) removeEmpty(path);
+  // The directories of a run in a user namespace vanish with its private /run.
+  if (state.user_namespace === undefined) for (const path of state.directories) removeEmpty(path);
   // Remove the inventory last, since it lists what is still to be removed.
   rmSync(runDirectory, { recursive: true, force: true });
 }
@@ -29,6 +32,22 @@ export function startTicksOf(pid: number): string | undefined {
     return state === "Z" || state === "X" ? undefined : fields[18];
   } catch {
     return undefined;
+  }
+}
+
+/**
+ * Kills the processes in the user namespace of an earlier run, whose network namespaces have no names outside it. The
+ * kernel reuses the ids of namespaces, so a listed process must still be inside, and an open file holds the id meanwhile.
+ */
+async function emptyUserNamespace({ user_namespace: id, processes }: InventoryState): Promise<void> {
+  if (id === undefined || id === userNamespaceOf(process.pid)) return;
+  const member = processes.find((entry) => isAlive(entry) && userNamespaceOf(entry.pid) === id);
+  if (member === undefined) return;
+  const descriptor = openSync(`/proc/${member.pid}/ns/user`, "r");
+  try {
+    await killAll(async () => pidsInUserNamespace(id).filter((pid) => startTicksOf(pid) !== undefined));
+  } finally {
+    closeSync(descriptor);
   }
 }
 

@@ -48,7 +48,10 @@ const cables: readonly Cable[] = [
   ["server", "eth0", "gamma", "lan0"],
 ];
 
-/** Lines for `ip -batch` in each namespace, after the cables exist. `nodad` makes an address usable at once. */
+/**
+ * Lines for `ip -batch` in each namespace, after the cables exist. `nodad` makes an address usable at once. Clients and
+ * servers use Linux's default congestion control, CUBIC, even if this machine has another default.
+ */
 const settings: Record<Place, readonly string[]> = {
   backbone: [
     "link add br0 type bridge",
@@ -59,12 +62,12 @@ const settings: Record<Place, readonly string[]> = {
   ],
   client: [
     ...interfaceUp("eth0", ["10.71.1.10/24", "fd71:1::10/64", "10.71.2.10/24"]),
-    "route add default via 10.71.1.1",
-    "route add default via fd71:1::1",
+    "route add default via 10.71.1.1 congctl cubic",
+    "route add default via fd71:1::1 congctl cubic",
     // The address of the service "own-address" in this LAN. See cluster.yaml.
-    "route add 10.71.4.0/24 via 10.71.2.50",
+    "route add 10.71.4.0/24 via 10.71.2.50 congctl cubic",
   ],
-  guest: [...interfaceUp("eth0", ["10.71.9.10/24"]), "route add default via 10.71.9.1"],
+  guest: [...interfaceUp("eth0", ["10.71.9.10/24"]), "route add default via 10.71.9.1 congctl cubic"],
   alpha: [
     ...interfaceUp("eth0", ["10.70.0.11/24", "fd70::11/64"]),
     ...interfaceUp("lan0", ["10.71.1.1/24", "fd71:1::1/64", "10.71.2.1/24"]),
@@ -77,8 +80,8 @@ const settings: Record<Place, readonly string[]> = {
   ],
   server: [
     ...interfaceUp("eth0", ["10.71.3.10/24", "fd71:3::10/64", "10.71.4.10/24"]),
-    "route add default via 10.71.3.1",
-    "route add default via fd71:3::1",
+    "route add default via 10.71.3.1 congctl cubic",
+    "route add default via fd71:3::1 congctl cubic",
   ],
 };
 
@@ -94,7 +97,8 @@ export async function buildWorld(inventory: Inventory, runId: string): Promise<W
   const named = (place: Place) => `arctic-${runId}-${place}`;
   for (const place of places) {
     inventory.addNamespace(named(place));
-    await run(["ip", "netns", "add", named(place)]);
+    // `ip netns add` returns to its first namespace, which the root of a user namespace may do only if it owns that one.
+    await run(["unshare", "--net", "ip", "netns", "add", named(place)]);
   }
   for (const [from, fromName, to, toName] of cables) {
     await run([

@@ -1,7 +1,9 @@
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run as runCommand } from "../host/command.ts";
 import { type Running, startProcess } from "../host/processes.ts";
+import { ownUserNamespace } from "../host/user-namespace.ts";
 import type { Place, World } from "../host/world.ts";
 import { checkout, logPath, type Run } from "../run.ts";
 import { poll } from "../state.ts";
@@ -9,6 +11,14 @@ import { poll } from "../state.ts";
 /** Emulated lines between a host and the backbone. */
 
 export type Line = { roundTripMs: number; lossPercent: number; rateMbit: number; queueMs: number };
+
+const REAL_TIME = ["--rr", "10"];
+
+/** Returns why this host cannot emulate a line faithfully, or undefined if it can. */
+export function missingForLines(): string | undefined {
+  if (ownUserNamespace() !== undefined) return "their emulator needs real-time priority and large socket buffers";
+  return spawnSync("chrt", [...REAL_TIME, "true"]).status === 0 ? undefined : "their emulator needs real-time priority";
+}
 
 /** Runs lines of `ip -batch` in a place. */
 export async function ip({ namespaceByPlace }: World, place: Place, ...lines: string[]): Promise<void> {
@@ -29,7 +39,7 @@ export async function insertLine(run: Run, world: World, port: string, name: str
     name: `line-${name}`,
     namespace: world.namespaceByPlace.backbone,
     // With real-time priority: late packets would make the line worse than it should be.
-    argv: ["chrt", "--rr", "10", process.execPath, program, inner, port, ...settings],
+    argv: ["chrt", ...REAL_TIME, process.execPath, program, inner, port, ...settings],
     logPath: logPath(run, `line-${name}`),
   });
   await poll(30_000, async () => {

@@ -26,10 +26,14 @@ const plainServer = "10.72.3.10";
  * removes the link.
  */
 async function insertLongLink(run: Run, world: World): Promise<() => Promise<void>> {
-  await ip(world, "client", "addr add 10.72.1.10/24 dev eth0", "route add 10.72.3.0/24 via 10.72.1.1 src 10.72.1.10");
+  await ip(
+    world,
+    "client",
+    "addr add 10.72.1.10/24 dev eth0",
+    "route add 10.72.3.0/24 via 10.72.1.1 src 10.72.1.10 congctl cubic",
+  );
   await ip(world, "alpha", "addr add 10.72.1.1/24 dev lan0", `route add 10.72.3.0/24 via ${addresses.gamma}`);
   await ip(world, "gamma", "addr add 10.72.3.1/24 dev lan0", `route add 10.72.1.0/24 via ${addresses.alpha}`);
-  // Most hosts use cubic.
   await ip(
     world,
     "server",
