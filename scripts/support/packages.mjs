@@ -34,7 +34,8 @@ async function build(name, types) {
   const tsup = join(root, "node_modules", "tsup", "dist", "cli-default.js");
   await runOrFail(pinnedNode(), types ? [tsup] : [tsup, "--no-dts"], {
     cwd: join(root, "packages", name),
-    env: { PATH: pathOfPinnedNode() },
+    // Without SHELL, oclif looks the user up in /etc/passwd, where the user of a container may be absent.
+    env: { PATH: pathOfPinnedNode(), SHELL: process.env.SHELL ?? "/bin/sh" },
   });
 }
 

@@ -1,12 +1,14 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { readInventory } from "../../examples/quickstart/host/inventory.ts";
-import { removeAll } from "../../examples/quickstart/host/remove.ts";
+import { removeAll, startTicksOf } from "../../examples/quickstart/host/remove.ts";
+import { pidsInUserNamespace } from "../../examples/quickstart/host/user-namespace.ts";
 import type { Result } from "../../examples/quickstart/view/result.ts";
+import { describeUnlessMissing } from "../support/needs.ts";
 import { describeSystem } from "../support/system.ts";
 
 /** The quickstart as a user runs it, with the built packages and a temporary run directory. */
@@ -135,6 +137,58 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
   );
 });
 
+const DROP_CAPABILITIES = ["setpriv", "--bounding-set", "-net_admin,-sys_admin"];
+
+describeSystem("the quickstart without privileges", allCapabilities, () => {
+  const probe = spawnSync("env", [...DROP_CAPABILITIES, "unshare", "--map-root-user", "--net", "--mount", "true"]);
+
+  describeUnlessMissing(
+    probe.status === 0 ? undefined : "no unprivileged user namespaces",
+    "in a user namespace",
+    () => {
+      test(
+        "carries traffic, serves the user's commands, and leaves no process after a kill and a restart",
+        async () => {
+          const running = start(["--quick", "--json"], DROP_CAPABILITIES);
+          await running.waitFor("all three have the same state");
+          await running.waitFor("Running until Ctrl-C");
+          expect(JSON.parse(running.result())).toMatchObject({ ok: true, mode: "traffic" });
+          const listNetworks = [...DROP_CAPABILITIES, join(folder, "run/arctic"), "networks", "list"];
+          expect(execFileSync("env", listNetworks, { encoding: "utf8" })).toContain("server-lan");
+
+          const inventory = readInventory(join(folder, "run"));
+          const pids = pidsInUserNamespace(inventory?.user_namespace ?? "");
+          expect(pids.length).toBeGreaterThan(inventory?.processes.length ?? 0);
+          running.child.kill("SIGKILL");
+          await running.ended;
+          const next = start(["--once"], DROP_CAPABILITIES);
+          await next.waitFor("seven network namespaces");
+          expect(pids.filter((pid) => startTicksOf(pid) !== undefined)).toEqual([]);
+          next.child.kill("SIGINT");
+          expect(await next.ended).toBe(130);
+          expect(next.output()).toMatch(/\nSkipped: the distant sites .* as root .*\n$/);
+          expect(existsSync(join(folder, "run"))).toBe(false);
+        },
+        limitMs,
+      );
+
+      test(
+        "runs the control plane if it may create no further namespaces",
+        async () => {
+          // This limit applies only inside the new user namespace.
+          const forbid = 'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"';
+          const container = ["unshare", "--map-root-user", "sh", "-ec", forbid, "sh", ...DROP_CAPABILITIES];
+          const { code, result, output } = await runToEnd([], container);
+          expect(result).toMatchObject({ ok: true, mode: "control-plane" });
+          expect(output).toMatch(/\nSkipped: all traffic .*CAP_SYS_ADMIN.*--privileged.*\n$/);
+          expect(code).toBe(0);
+        },
+        limitMs,
+      );
+    },
+  );
+});
+
 describe("the quickstart without traffic", () => {
   test(
     "runs three agents on loopback and says why there is no traffic",
@@ -194,15 +248,15 @@ function checkNamed(result: Result, name: string): Result["checks"][number] {
   return found;
 }
 
-async function runToEnd(args: string[] = []) {
-  const run = start(["--once", "--quick", "--json", ...args]);
+async function runToEnd(args: string[] = [], wrapper: readonly string[] = []) {
+  const run = start(["--once", "--quick", "--json", ...args], wrapper);
   const code = await run.ended;
   return { code, output: run.output(), result: JSON.parse(run.result()) as Result };
 }
 
-function start(args: string[]) {
+function start(args: string[], wrapper: readonly string[] = []) {
   const argv = ["--conditions=arctic-source", main, "--run-dir", join(folder, "run"), ...args];
-  const child = spawn(process.execPath, argv, { stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn("env", [...wrapper, process.execPath, ...argv], { stdio: ["ignore", "pipe", "pipe"] });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
   started.push({ child, ended });
   let out = "";

@@ -1,6 +1,12 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { describeUnlessMissing } from "../support/needs.ts";
+
+const CHECKOUT = join(import.meta.dirname, "../..");
 
 /** The lock of `npm start` and `npm test`, which may run at the same time. */
 const exclusive = pathToFileURL(`${import.meta.dirname}/../../scripts/support/exclusive.mjs`).href;
@@ -20,6 +26,82 @@ describe("two setups of one checkout at once", () => {
     expect((await second.ended).to).toBeGreaterThan(0);
   });
 });
+
+describe("the selection of tests", () => {
+  const evaluate = (expression: string): unknown =>
+    JSON.parse(runScript("test-selection", `console.log(JSON.stringify(${expression} ?? null))`).stdout);
+
+  test("does not take the value of an option for a file", () => {
+    expect(evaluate('await script.selectedFiles(["-t", "join"])')).toBe(null);
+  });
+
+  test.each([
+    ["--project=unit", []],
+    ["second-implementation", ["python3", "python3-cryptography"]],
+  ])("%s needs the packages %j", (argument, packages) => {
+    expect(evaluate(`await script.packagesOfFiles(await script.selectedFiles(["${argument}"]))`)).toEqual(packages);
+  });
+});
+
+test("one line counts the skipped tests for each reason, but not those that a filter left out", () => {
+  const path = join(temporaryFolder(), "report.json");
+  const reasons = ["no\nbrowser", "not root", undefined, "not root"];
+  const assertionResults = reasons.map((missing) => ({ status: "skipped", meta: { missing } }));
+  writeFileSync(path, JSON.stringify({ testResults: [{ assertionResults }] }));
+  const source = `console.log(script.skippedLine(script.readReport(${JSON.stringify(path)}).skippedByReason))`;
+  expect(runScript("test-report", source).stdout).toMatch(
+    /^Skipped: 2 tests \(not root\), 1 test \(no browser\)\. To run them.*\n$/,
+  );
+});
+
+const isDebian =
+  spawnSync("sh", ["-c", "command -v apt-get && command -v deb-systemd-helper && command -v perl"]).status === 0;
+
+describeUnlessMissing(isDebian ? undefined : "not Debian", "the installation of Debian packages", () => {
+  test("only lists the missing packages with ARCTIC_NO_INSTALL=1", () => {
+    const { stderr } = runScript("debian", 'await script.ensureDebianPackages(["dpkg", "arctic-absent"])');
+    expect(stderr).toBe("! ARCTIC_NO_INSTALL is set, so these Debian packages stay missing: arctic-absent\n");
+  });
+
+  test("leaves a service disabled, even after an ordinary upgrade", () => {
+    const ordinary = "/usr/sbin:/usr/bin:/sbin:/bin";
+    expect(enabledAfter([ordinary])).toEqual([
+      "rc2.d/S01sample",
+      "systemd/system/multi-user.target.wants/sample.service",
+    ]);
+    expect(enabledAfter([`${CHECKOUT}/scripts/no-services:${ordinary}`, ordinary])).toEqual([]);
+  });
+});
+
+/** Runs debhelper's commands for a service in an empty root, once for each PATH. Returns the links that enable it. */
+function enabledAfter(paths: readonly string[]): string[] {
+  const root = temporaryFolder();
+  for (const folder of ["lib/systemd/system", "etc/init.d"]) mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(join(root, "lib/systemd/system/sample.service"), "[Install]\nWantedBy=multi-user.target\n");
+  const header = "### BEGIN INIT INFO\n# Provides: sample\n# Default-Start: 2\n# Default-Stop: 0\n### END INIT INFO\n";
+  writeFileSync(join(root, "etc/init.d/sample"), header, { mode: 0o755 });
+  const postinst = `update-rc.d sample defaults
+    if deb-systemd-helper --quiet was-enabled sample.service; then deb-systemd-helper enable sample.service; fi`;
+  for (const PATH of paths) {
+    const env = { PATH, DPKG_ROOT: root, DPKG_MAINTSCRIPT_PACKAGE: "sample" };
+    expect(spawnSync("sh", ["-ec", postinst], { env, encoding: "utf8" })).toMatchObject({ status: 0 });
+  }
+  const files = readdirSync(join(root, "etc"), { recursive: true, encoding: "utf8" });
+  return files.filter((path) => /\.wants\/|\/S\d\d/.test(path)).sort();
+}
+
+/** Runs `source` with a module of scripts/support imported as `script`. */
+function runScript(name: string, source: string): { stdout: string; stderr: string } {
+  const program = `import * as script from "./scripts/support/${name}.mjs"; ${source}`;
+  const env = { PATH: process.env.PATH, ARCTIC_NO_INSTALL: "1" };
+  return spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: CHECKOUT, env, encoding: "utf8" });
+}
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "arctic-scripts-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
 
 /**
  * Starts a process that holds the setup's lock for `holdMs`. `ended` resolves with the times at which it got and
