@@ -82,6 +82,7 @@ export class Dataplane {
       exitReports: () => this.pegasus.exits.reports,
       yieldedNetworks: () => this.#twins.yielded,
       hasWorkersInHostNamespace: () => hasWorkersInHostNamespace(join(state.path, PEGASUS_FOLDER)),
+      enqueue: (work) => void this.#queue.add(work).catch(this.#failed("reconcile_failed")),
     });
     const { uplinks } = options;
     this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within: inner?.within ?? HERE, tunnel });

@@ -53,6 +53,8 @@ export interface ReconcilerOptions extends HostAccess {
   readonly hasWorkersInHostNamespace: () => Promise<boolean>;
   /** The names of the uplinks, the best one first. */
   readonly uplinks?: { readonly ranking: readonly string[] };
+  /** Runs the reconciler's delayed work at a time when no other method of the reconciler is running. */
+  readonly enqueue?: (work: () => Promise<void>) => void;
 }
 
 /** The observed state of the kernel, compared with the desired one. */
@@ -146,10 +148,9 @@ export class Reconciler {
     if (desired.returnPath === undefined) await returnPath.set(undefined);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
     if (hasHadTraffic && applied.some(({ hasChanged }) => hasChanged)) {
-      // From that map, a server's next answer would restore its outdated entry.
-      if ((await this.#deleteOutdatedFlows(desired)) > 0) await this.#host.table.flushSets(ANSWER_SETS).catch(() => {});
+      await this.#deleteOutdatedFlows();
       clearTimeout(this.#secondLook);
-      const again = (): void => void this.#deleteOutdatedFlows(this.#last?.desired ?? desired);
+      const again = (): void => this.#options.enqueue?.(() => this.#deleteOutdatedFlows());
       this.#secondLook = hasTraffic(plan) ? setTimeout(again, SECOND_LOOK_MS).unref() : undefined;
     }
     this.#isOutdated = hasHostChanged(hostInfo, await this.#host.observe());
@@ -228,17 +229,19 @@ export class Reconciler {
   }
 
   /** The inner namespace comes first, because its entries decide what the host's new ones get. */
-  async #deleteOutdatedFlows(desired: DesiredState): Promise<number> {
+  async #deleteOutdatedFlows(): Promise<void> {
+    if (this.#last === undefined) return;
     const { inner, deleteFlows, log } = this.#options;
-    const tests = desired.outdatedFlows();
+    const tests = this.#last.desired.outdatedFlows();
     try {
       const count =
         ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.combined));
-      if (count > 0) log.info({ count }, "outdated_flows_deleted");
-      return count;
+      if (count === 0) return;
+      log.info({ count }, "outdated_flows_deleted");
+      // These sets remember the deleted flows' requests. A server's next datagram would find them, and take the old path again.
+      await this.#host.table.flushSets(ANSWER_SETS);
     } catch (error) {
       log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");
-      return 0;
     }
   }
 

@@ -2,10 +2,11 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { networkPlanSchema } from "../../src/contract/plan.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "../../src/dataplane.ts";
 import { createLog } from "../../src/linux/log.ts";
+import { HERE } from "../../src/linux/namespace.ts";
 import { openStateDir } from "../../src/linux/state-dir.ts";
 import type { PegasusPlan, StartPegasus } from "../../src/pegasus/contract.ts";
 import { createMemoryRunner, type MemoryRunner } from "../support/memory-runner.ts";
@@ -108,6 +109,52 @@ test("a plan is on disk before it is in the kernel, and Pegasus listens before f
     limitBps: 10_000_000,
   });
   expect(observation.services[0]?.state).toBe("inactive");
+});
+
+test.each([
+  ["while nothing else happens", false],
+  ["during the next change", true],
+])("requests are forgotten with their flows if the second look at conntrack is due %s", async (_, isChanging) => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const runner = blindHost();
+  const count = (text: string) => runner.recorded.filter(({ stdin }) => stdin.includes(text)).length;
+  let outdatedFlows = 0;
+  let duringChange = () => {};
+  const running = await start(runner, {
+    host: CONFIG,
+    generation: {
+      read: () => 1 + runner.recorded.filter(({ argv }) => argv.join(" ") === "nft -f -").length,
+      hasTable: () => undefined,
+    },
+    returnPath: { set: async () => duringChange() },
+    deleteFlows: async () => {
+      const deleted = outdatedFlows;
+      outdatedFlows = 0;
+      return deleted;
+    },
+    inner: {
+      runner: blindHost(),
+      generation: { read: () => undefined, hasTable: () => undefined },
+      changeWatch: { hasChanged: () => true },
+      setCounters: () => [],
+      deleteFlows: async () => 0,
+      htbCounters: { read: () => new Map() },
+      sysctls: memorySysctls({}),
+      udpGro: { enable: () => {} },
+      within: HERE,
+      keep: () => {},
+    } as never,
+  });
+  await running.apply(plan([routed("exit"), onLan("exit")]));
+  expect(count("flush set inet arctic host_requests")).toBe(0);
+
+  outdatedFlows = 1;
+  duringChange = () => void vi.advanceTimersByTime(1_000);
+  if (isChanging) await running.apply(plan([routed("exit")]));
+  else duringChange();
+  await running.observe();
+  expect(count("flush set inet arctic host_requests")).toBe(1);
 });
 
 test("the table is on disk for the next boot as long as there are services", async () => {
