@@ -45,6 +45,8 @@ export interface BareMember {
   readonly driver: Driver<Snapshot>;
   /** Opens a link to the agent at the address, and returns a function that sends messages on it. */
   linkTo(address: string, peer: PeerId): Promise<(message: object) => void>;
+  /** Offers an admission to the agent at the address, and waits for the outcome. */
+  invite(address: string, admission: SignedRecord): Promise<"joined" | "join_failed">;
   /** The boot id in the peer's heartbeats. */
   bootOf(peer: PeerId): string | undefined;
   /** Relays an operator's request to a linked peer, without checks. */
@@ -75,7 +77,9 @@ export function startBareMember({ identity, license, authority, cluster }: BareM
   };
   /** By call. Undefined for one that was lost with its link. */
   const answers = new Map<string, string | undefined>();
+  const outcomeByAddress = new Map<string, "joined" | "join_failed">();
   const onNotice = (notice: Notice) => {
+    if (notice.type === "joined" || notice.type === "join_failed") outcomeByAddress.set(notice.address, notice.type);
     if (notice.type === "answered") answers.set(notice.call, notice.body);
     if (notice.type === "call_failed") answers.set(notice.call, undefined);
   };
@@ -90,6 +94,11 @@ export function startBareMember({ identity, license, authority, cluster }: BareM
       driver.feed({ type: "join", address });
       await until(`a link to ${address}`, linkOf);
       return (message) => transport.send(linkOf() ?? "", JSON.stringify(message));
+    },
+    invite(address, admission) {
+      outcomeByAddress.delete(address);
+      driver.feed({ type: "join", address, admission });
+      return until(`an answer from ${address}`, () => outcomeByAddress.get(address));
     },
     bootOf: (peer) => bootByLink.get(driver.node.peers.get(peer)?.link ?? ""),
     async relay(peer, request) {

@@ -29,9 +29,6 @@ async function agentOf(authority: Authority): Promise<TestAgent> {
   return agent;
 }
 
-/** Waits for a heartbeat and a round of gossip, so that an invalid record would have reached all peers. */
-const gossiped = () => new Promise((resolve) => setTimeout(resolve, 2_500));
-
 describe("an outsider without a license", () => {
   it("learns nothing of the cluster from a peer that dials its address", async () => {
     const cluster = await clusterOf(2);
@@ -72,8 +69,7 @@ describe("an outsider without a license", () => {
       [open, made],
       [shut, shutMade],
     ] as const)
-      member.driver.feed({ type: "join", address: agent.address(), admission: admitPeer(by, peer_id) });
-    await gossiped();
+      expect(await member.invite(agent.address(), admitPeer(by, peer_id))).toBe("join_failed");
     for (const [agent, own] of [
       [open, made],
       [shut, shutMade],
@@ -164,6 +160,7 @@ describe("a member", () => {
   it("cannot admit peers", async () => {
     const { cluster, a, b, thief, say, by, record } = await betrayed();
     const own = newOperator();
+    const link = thief.driver.node.peers.get(a.made.peer_id)?.link;
     const sybils = Array.from({ length: 300 }, newIdentity);
     const admitted_at = rfc3339FromMs(Date.now());
     for (let from = 0; from < sybils.length; from += 60) {
@@ -174,7 +171,12 @@ describe("a member", () => {
       });
       say({ type: "push", records: some.map(({ peerId }) => foundedFor(peerId, own, by(own).customerId).records[1]) });
     }
-    await gossiped();
+    await until("A has closed the link", () => thief.driver.node.peers.get(a.made.peer_id)?.link !== link);
+    await a.client.updatePeer(a.made.peer_id, { description: "written later" });
+    await until(
+      "B has A's later record",
+      async () => (await b.client.getPeer(a.made.peer_id)).description === "written later",
+    );
     expect(a.agent.logLines.join("")).toContain("gossip.refused");
     for (const { client } of [a, b]) expect((await client.getStatus()).totals.members).toBe(3);
     // One of them comes itself, with the license that its friend knows.
@@ -188,7 +190,9 @@ describe("a member", () => {
     cleanups.push(() => sybil.stop());
     await sybil.linkTo(b.agent.address(), b.made.peer_id);
     await a.client.createService({ name: "secret", target_peer_id: b.made.peer_id });
-    await gossiped();
+    await until("B has the service", async () => (await b.client.allServices()).length === 1);
+    // Everything that B has sent arrives before the link closes.
+    await until("B has closed the link", () => sybil.driver.node.peers.get(b.made.peer_id)?.link === undefined);
     expect((await b.client.getStatus()).totals.members).toBe(3);
     expect(sybil.driver.node.registry.live("service")).toEqual([]);
   });

@@ -133,9 +133,8 @@ describe("a member's key that was stolen", () => {
     const inviter = startBareMember({ identity: friend, license, authority, cluster: founded });
     for (const { agent, made } of honest) {
       const [, , admission] = foundedFor(friend.peerId, operator, license.customer_id, made.peer_id).records;
-      if (admission !== undefined) inviter.driver.feed({ type: "join", address: agent.address(), admission });
+      if (admission !== undefined) expect(await inviter.invite(agent.address(), admission)).toBe("join_failed");
     }
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
     inviter.stop();
   };
 
