@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { limited, median, type Row, report, row } from "../support/report.ts";
+import { badInput } from "./bad-input.ts";
 import { AgentCluster } from "./cluster.ts";
 import { runMemberlist } from "./memberlist.ts";
 import { merging } from "./merging.ts";
@@ -97,6 +98,7 @@ async function gossip(): Promise<Row[]> {
 const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   gossip,
   merging,
+  "bad-input": badInput,
   process: () => asProcess(seconds * 1000),
   watched: () => watched(minutes * 60_000),
 };

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -9,8 +9,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
 import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "../helpers/agent-process.ts";
 import { type Authority, createAuthority } from "../helpers/authority.ts";
+import { BAD_FRAMES } from "../helpers/network/bad-frames.ts";
 import {
-  frame,
   openLink,
   openPlain,
   openTls,
@@ -64,8 +64,6 @@ describe("an agent's port under attack", () => {
     expect((await client.getReady()).status).toBe("ready");
     expect((await client.getPeer(made.peer_id)).name).toBe("attacked");
   };
-  const residentMegabytes = () =>
-    Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${agent.child.pid}/status`, "utf8"))?.[1]) / 1024;
 
   it("has at most 300 connections, closes those with slow headers, and serves others meanwhile", async () => {
     const sockets = await many(330, () => openPlain(target()));
@@ -110,7 +108,6 @@ describe("an agent's port under attack", () => {
   });
 
   it("stops reading a body at 1 MiB, whatever its declared length", async () => {
-    const before = residentMegabytes();
     const request = "POST /v1/bootstrap HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
     const declared = await keep(openPlain(target()));
     declared.socket.write(`${request}Content-Length: 999999999\r\n\r\n`);
@@ -125,7 +122,6 @@ describe("an agent's port under attack", () => {
       await raw.closed();
       expect(raw.received()).toMatch(/^HTTP\/1.1 4(09|13)/);
     }
-    expect(residentMegabytes() - before).toBeLessThan(60);
     await expectHealthy();
   });
 
@@ -164,29 +160,13 @@ describe("an agent's port under attack", () => {
     await expectHealthy();
   });
 
-  it.each([
-    ["a frame over 1 MiB", () => [frame(1, Buffer.alloc(1024 * 1024 + 1, 0x20))]],
-    ["a frame that says it is 2^62 bytes long", () => [hugeFrame()]],
-    ["a text in a thousand fragments", () => fragments(1_000, 10)],
-    ["fragments that never end", () => fragments(60, 40_000)],
-    ["a flood of pings", () => Array.from({ length: 5_000 }, () => frame(9, Buffer.alloc(100)))],
-    ["a flood of tiny texts", () => Array.from({ length: 5_000 }, () => frame(1, Buffer.from("{}")))],
-    ["bytes that are no text", () => [frame(2, Buffer.from("{}"))]],
-    ["a text that is not UTF-8", () => [frame(1, Buffer.from([0xff, 0xfe, 0x80]))]],
-    ["a frame without a mask", () => [frame(1, Buffer.from("{}"), { isMasked: false })]],
-    ["an opcode that does not exist", () => [frame(7, Buffer.from("{}"))]],
-    ["a continuation of nothing", () => [frame(0, Buffer.from("{}"))]],
-    ["JSON that is nested a hundred thousand times", () => [frame(1, Buffer.from("[".repeat(100_000)))]],
-    ["a message before the handshake", () => [frame(1, Buffer.from('{"type":"push","records":[]}'))]],
-  ])("closes only the link that sends %s", async (_, frames) => {
-    const before = residentMegabytes();
+  it.each(BAD_FRAMES)("closes only the link that sends %s", async (_, frames) => {
     const quiet = await keep(openLink({ port: agent.port }));
     const raw = await keep(openLink(target()));
     expect(raw.received()).toMatch(/^HTTP\/1.1 101/);
     for (const bytes of frames()) if (!raw.isClosed()) raw.socket.write(bytes);
     expect(await raw.closed()).not.toBeUndefined();
     expect(quiet.isClosed()).toBe(false);
-    expect(residentMegabytes() - before).toBeLessThan(60);
     await expectHealthy();
   });
 
@@ -196,8 +176,7 @@ describe("an agent's port under attack", () => {
     await expectHealthy();
   });
 
-  it("has used little more memory after these attacks", async () => {
-    expect(residentMegabytes()).toBeLessThan(220);
+  it("has had no internal error during these attacks", () => {
     expect(agent.lines("driver.input_failed")).toEqual([]);
     expect(agent.lines("api.failed")).toEqual([]);
   });
@@ -286,19 +265,3 @@ describe("adding a peer at the address of another service", () => {
     },
   );
 });
-
-function fragments(count: number, bytes: number): Buffer[] {
-  const payload = Buffer.alloc(bytes, 0x20);
-  return [
-    frame(1, payload, { isLast: false }),
-    ...Array.from({ length: count }, () => frame(0, payload, { isLast: false })),
-  ];
-}
-
-function hugeFrame(): Buffer {
-  const head = Buffer.alloc(14);
-  head[0] = 0x81;
-  head[1] = 0x80 | 127;
-  head.writeBigUInt64BE(2n ** 62n, 2);
-  return head;
-}
