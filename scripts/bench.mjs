@@ -20,6 +20,8 @@ await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
   // bench/RESULTS.md compares with 0.2.
   const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, "6a5ae964") : flags;
+  // Tests give their hosts CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
+  process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const output = [];
   const code = await step(`bench ${name}`, () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {

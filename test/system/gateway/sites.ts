@@ -1,6 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { useCubic } from "../../support/congestion-control.ts";
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 
 /**
@@ -100,6 +101,7 @@ async function wireUp(sites: Sites, isOneArmed: boolean): Promise<void> {
     ],
   ];
   for (const [place, script] of scripts) await shell(sites, place, script);
+  await useCubic(sites, ["client", "guest", "server", "stranger"]);
 }
 
 async function startServers(sites: Sites): Promise<void> {

@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { launcher } from "../../../packages/cli/test/support/arctic.ts";
 import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { useCubic } from "../../support/congestion-control.ts";
 import { baseEnvironment } from "../../support/programs.ts";
 
 /**
@@ -67,6 +68,7 @@ async function wire(world: World<string>): Promise<void> {
     await shell(gateway, `${cable("lan0", machine, "eth0")}; ip address add ${lan}.1/24 dev lan0; ${forward}`);
     await shell(machine, connect("eth0", `${lan}.10`, `${lan}.1`));
   }
+  await useCubic(world, [...Object.values(LANS), "laptop"]);
 }
 
 type Shell = (line: string) => Promise<Ran>;

@@ -1,7 +1,9 @@
 /** Builds the layout in namespaces, runs programs there, and does what happens in both worlds: host configurations and failures. */
+
 import { mkdir } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import type { Child, World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { useCubic } from "../../support/congestion-control.ts";
 import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,
@@ -71,6 +73,7 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
     }),
   ]);
   await shell(sites, activeGateway(EMPTY, "b"), sharedAddresses("add"));
+  await useCubic(sites, [...MACHINES, ...devicesOf(setup)]);
 }
 
 /** The wire's namespace also holds the switches of all LANs. A port's name is the machine's and the link's. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient, type PlanPeer, type PlanService } from "@arctic/dataplane";
+import { useCubic } from "../../../../../test/support/congestion-control.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { planOf, planPeer, service } from "./plans.ts";
 import { type Child, makeHosts, type World } from "./world.ts";
@@ -83,6 +84,10 @@ async function populate(world: World<string>, sites: readonly Site[], built?: st
   await shell("internet", "ip link add br0 type bridge; ip link set br0 up; ip link set lo up");
   await plug(world, "host0", RELAY);
   for (const site of sites) await build(world, site, sites);
+  await useCubic(
+    world,
+    sites.map(({ number }) => `lan${number}`),
+  );
   const clients = new Map<number, DataplaneClient>();
   await Promise.all(
     [0, ...sites.map(({ number }) => number)].map(async (number) =>

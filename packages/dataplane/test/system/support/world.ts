@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { useCubic } from "../../../../../test/support/congestion-control.ts";
 
 const run = promisify(execFile);
 
@@ -67,6 +68,7 @@ export async function makeTwoExitWorld(): Promise<World> {
     await world.inside(host, "ip", "addr", "add", `${address}/24`, "dev", "lan0");
     await world.inside("server", "ip", "route", "add", address, "dev", link, "src", "10.71.9.2");
   }
+  await useCubic(world, ["server"]);
   return world;
 }
 
@@ -216,6 +218,7 @@ async function wire(world: World, hosts: readonly Host[], wires: readonly Wire[]
   }
   await world.inside("server", "ip", "route", "add", "default", "via", "10.71.3.1");
   await world.inside("server", "ip", "-6", "route", "add", "default", "via", "fd71:3::1");
+  await useCubic(world, [...hosts.filter(isClient), "server"]);
 }
 
 const isClient = (host: Host): boolean => host === "client" || host === "twin";

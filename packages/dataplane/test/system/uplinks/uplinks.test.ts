@@ -1,6 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { useCubic } from "../../../../../test/support/congestion-control.ts";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
@@ -80,6 +81,7 @@ describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind N
         up("lan0", "10.71.3.1/24"),
       ),
     ]);
+    await useCubic(world, ["client", "server"]);
     await addLine(0);
     [a, b] = await Promise.all([start("a", "--uplinks", "wan0,wan1:backup"), start("b")]);
     await world.start("server", process.execPath, support("lan-server.ts")).waitFor(/listening/);
