@@ -1,0 +1,66 @@
+/** Assigns each test file to a vitest project, and to one of two tiers: `npm test` or `npm run test:system`. */
+import { globSync } from "node:fs";
+import { join } from "node:path";
+
+export const TIERS = ["default", "system"] as const;
+export type Tier = (typeof TIERS)[number];
+
+export interface Project {
+  readonly name: string;
+  /** Whether the tests keep a CPU busy, or mostly wait for processes, timers and sockets. */
+  readonly workload: "computing" | "waiting";
+  readonly include: readonly string[];
+  readonly exclude?: readonly string[];
+}
+
+/** These seeded searches on virtual time stand among the unit tests of Pegasus. */
+const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
+const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
+
+/** Each project is named for the question that its tests answer. */
+export const PROJECTS: readonly Project[] = [
+  { name: "unit", workload: "computing", include: ["packages/*/test/unit/**/*.test.ts"], exclude: [SIMULATED_LINES] },
+  { name: "property", workload: "computing", include: ["packages/*/test/property/**/*.test.ts"] },
+  { name: "conformance", workload: "computing", include: ["test/conformance/**/*.test.ts"] },
+  { name: "simulation", workload: "computing", include: ["test/simulation/**/*.test.ts", SIMULATED_LINES] },
+  { name: "attacks", workload: "computing", include: ["test/attacks/**/*.test.ts", "test/fuzz/**/*.test.ts"] },
+  { name: "architecture", workload: "computing", include: ["test/architecture/**/*.test.ts"] },
+  {
+    name: "contract",
+    workload: "waiting",
+    include: ["test/contracts/**/*.test.ts", "packages/*/test/contract/**/*.test.ts"],
+  },
+  { name: "examples", workload: "waiting", include: ["examples/**/*.test.ts", "test/browser/**/*.test.ts"] },
+  {
+    name: "integration",
+    workload: "waiting",
+    include: ["packages/*/test/integration/**/*.test.ts", "test/compat/*.test.ts"],
+  },
+  { name: "system", workload: "waiting", include: SYSTEM_TESTS },
+];
+
+/** The files of `npm run test:system`. They are slow, or need programs that `npm test` does not install. */
+export const SYSTEM_TIER: readonly string[] = [
+  ...SYSTEM_TESTS,
+  "examples/custom-records/*.test.ts",
+  "packages/agent/test/integration/kills.test.ts",
+  "packages/cli/test/integration/credentials.test.ts",
+  "packages/cli/test/integration/interrupted.test.ts",
+];
+
+/** The system test that `npm test` runs: a cluster that carries real traffic. */
+export const REAL_CLUSTER = "test/system/manual/first-cluster.test.ts";
+
+/** Returns the project's files in a tier, or all its files if no tier is given. */
+export function filesOf({ include, exclude }: Project, tier?: Tier): string[] {
+  const systemFiles = new Set(findFiles(SYSTEM_TIER, [REAL_CLUSTER]));
+  const tierOf = (file: string): Tier => (systemFiles.has(file) ? "system" : "default");
+  return findFiles(include, exclude).filter((file) => tier === undefined || tierOf(file) === tier);
+}
+
+/** Returns the matching paths, relative to the repository's root. */
+export function findFiles(include: readonly string[], exclude: readonly string[] = []): string[] {
+  const cwd = join(import.meta.dirname, "..");
+  const excluded = new Set(globSync([...exclude], { cwd }));
+  return globSync([...include], { cwd, exclude: ["**/node_modules"] }).filter((file) => !excluded.has(file));
+}
