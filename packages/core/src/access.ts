@@ -75,4 +75,7 @@ export {
 } from "./access/policy.ts";
 export { readName, readPorts, readSelector } from "./access/readers.ts";
 export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
+export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
+export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
+export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
 export { policySubjectOf } from "./kinds/policy.ts";

@@ -47,9 +47,12 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
 
 /**
  * Whether a peer's record lists a feature. `access`: it knows networks, rules and approvals. `gateway`: it reports on its site, and
- * takes TCP from the tunnel. `names`: it knows renamed networks. `devices`: it knows devices.
+ * takes TCP from the tunnel. `names`: it knows renamed networks. `devices`: it knows devices. `revocations`: it enforces removals.
  */
-export function hasFeature(body: PeerBody | undefined, feature: "access" | "gateway" | "names" | "devices"): boolean {
+export function hasFeature(
+  body: PeerBody | undefined,
+  feature: "access" | "gateway" | "names" | "devices" | "revocations",
+): boolean {
   const { features } = (body ?? {}) as { readonly features?: unknown };
   return Array.isArray(features) && features.includes(feature);
 }

@@ -1,5 +1,6 @@
-/** From operators' policy records to what is in force: for each subject, the latest record that counts. */
-import { type Millis, rfc3339FromMs } from "../base/time.ts";
+/** From operators' policy records to what is in force: the networks, devices, rules and approvals. */
+
+import type { Millis } from "../base/time.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
@@ -12,10 +13,14 @@ import { Access } from "./access.ts";
 import { type Device, deviceRangeShape, deviceShape, endOfDevice, networksOfDevice } from "./devices.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
 import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
+import { type Basis, basisOf, type Edit, isDeletion } from "./versions/basis.ts";
+import type { RemovalSubject } from "./versions/removals.ts";
+import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions } from "./versions/versions.ts";
 
 /** What a policy record is about. An approval is named by its service's id. */
 export type Subject =
   | `${"network" | "name" | "device" | "rule" | "proxy" | "approval"}:${string}`
+  | RemovalSubject
   | typeof DEVICE_RANGE
   | typeof APPROVALS_REQUIRED;
 
@@ -37,11 +42,6 @@ export interface PolicySource {
   readonly cluster: { readonly id: ClusterId; readonly clients: Clients };
 }
 
-interface Statement {
-  readonly record: LiveRecord;
-  readonly author: Client;
-}
-
 /** The networks, rules and approvals of a cluster. The order in which their records arrived does not matter. */
 export class Policy {
   /** The oldest first. */
@@ -56,22 +56,24 @@ export class Policy {
   readonly rules: readonly (Rule & Authored)[];
   /** Whether services need an approval. In a cluster from before 0.3 they do not, until an operator says so. */
   readonly requiresApproval: boolean;
-  readonly #latestBySubject = new Map<string, Statement>();
+  readonly #names: Versions;
+  readonly #versions: Versions;
+  /** The edits that give their subjects a value, the oldest first. */
+  readonly #inForce: readonly Edit[];
   readonly #now: Millis;
   #access: Access | undefined;
+  #conflicts: readonly Conflict[] | undefined;
+  #revokedKeys: ReadonlyMap<string, RevokedKey> | undefined;
 
   /** @param now without it, no device counts as expired */
   constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
     this.#now = now;
-    const records = registry.live("policy").toSorted(byPrecedence);
-    const isAboutName = ({ id }: LiveRecord) => policySubjectOf(id).startsWith("name:");
-    for (const record of [...records.filter(isAboutName), ...records.filter((one) => !isAboutName(one))]) {
-      const author = authorOf(record, cluster.clients);
-      // A device also has records as a network, for the peers of 0.3.
-      if (author === undefined || record.body.for_device === true || !this.#hasTrueNames(record)) continue;
-      this.#latestBySubject.delete(policySubjectOf(record.id));
-      this.#latestBySubject.set(policySubjectOf(record.id), { record, author });
-    }
+    // A device also has records as a network, for 0.3 peers.
+    const records = registry.live("policy").filter(({ body }) => body.for_device !== true);
+    const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
+    this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
+    this.#versions = new Versions(edits.filter(({ record }) => this.#hasTrueNames(record)));
+    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit);
     const networks = this.#valuesOf("network:", networkShape);
     const names = presentNames(networks, (first) => this.namesOf(first));
     this.networks = networks.map((network) => {
@@ -79,15 +81,20 @@ export class Policy {
       return name === undefined ? network : { ...network, name, first_name: network.name };
     });
     this.rules = this.#valuesOf("rule:", ruleShape)
-      .map((rule) => withNames(this.#isUnproxied(rule.name) ? { ...rule, proxy: false } : rule, names))
+      .map((rule) =>
+        withNames(
+          this.#isUnproxied(this.#versions.inForce(`rule:${rule.name}`)) ? { ...rule, proxy: false } : rule,
+          names,
+        ),
+      )
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     this.devices = this.#valuesOf("device:", deviceShape);
     this.validUntil = Math.min(...this.devices.map(endOfDevice).filter((end) => end > now));
-    const range: unknown = this.#latestBySubject.get(DEVICE_RANGE)?.record.body.value;
+    const range: unknown = this.#versions.inForce(DEVICE_RANGE)?.record.body.value;
     this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
     const founder = founderOf(cluster.id);
     const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
-    this.requiresApproval = founding?.body.requires_approval === true || this.#latestBySubject.has(APPROVALS_REQUIRED);
+    this.requiresApproval = founding?.body.requires_approval === true || this.changedAt(APPROVALS_REQUIRED) > 0;
   }
 
   get access(): Access {
@@ -101,19 +108,61 @@ export class Policy {
 
   /** A service's approval. `ended`: an operator has ended the service. */
   approvalOf(serviceId: string): Approval | "ended" | undefined {
-    const body = this.#latestBySubject.get(`approval:${serviceId}`)?.record.body;
+    const body = this.recordOf(`approval:${serviceId}`)?.body;
     if (body?.deleted === true) return "ended";
     return hasShape(approvalShape, body?.value) ? body?.value : undefined;
   }
 
   /** The date of a subject's latest record, or 0. The next one must be later. */
   changedAt(subject: Subject): Millis {
-    return versionAt(this.#latestBySubject.get(subject)?.record.version ?? 0);
+    return this.#versions.changedAt(subject);
+  }
+
+  /** The record that gave a subject its present value, or that deleted it. A discarded record may have a later date. */
+  recordOf(subject: string): LiveRecord | undefined {
+    return this.#versions.winnerOf(subject)?.record;
+  }
+
+  /** The subjects with a discarded version, in the order of their names. */
+  get conflicts(): readonly Conflict[] {
+    this.#conflicts ??= this.#versions
+      .conflicts((edit): JsonObject => (this.#isUnproxied(edit) ? { proxy: false } : {}))
+      .sort((a, b) => (a.subject < b.subject ? -1 : 1));
+    return this.#conflicts;
+  }
+
+  /** The keys of deleted devices and the replaced keys, by public key. A reinstated key is not among them. */
+  get revokedKeys(): ReadonlyMap<string, RevokedKey> {
+    this.#revokedKeys ??= this.#versions.revokedKeys();
+    return this.#revokedKeys;
+  }
+
+  originOfDevice(name: string): DeviceOrigin | undefined {
+    return this.#versions.originOf(`device:${name}`);
+  }
+
+  /**
+   * The basis to sign with a subject's next value. A device with a revoked key stays locked out on every peer, unless its
+   * record has a basis that was made with `reinstates`.
+   */
+  basisFor(subject: Subject, value: object | undefined, reinstates = false): Basis {
+    return this.#versions.basisFor(subject, publicKeyIn(value), reinstates);
+  }
+
+  /** Whether a record with this value would be void without a basis, because its device key has a signed removal. */
+  needsBasis(value: object | undefined): boolean {
+    const key = publicKeyIn(value);
+    return key !== undefined && this.#versions.removals.hasSignedRemoval(key);
+  }
+
+  /** The device keys that need a removal when the subject gets this value, or is deleted. */
+  keysEndedBy(subject: Subject, value: object | undefined): string[] {
+    return subject.startsWith("device:") ? this.#versions.keysEndedBy(subject, publicKeyIn(value)) : [];
   }
 
   /** The names that operators have given to the network with this first name, the latest one last. */
   namesOf(firstName: string): readonly string[] {
-    const value: unknown = this.#latestBySubject.get(`name:${firstName}`)?.record.body.value;
+    const value: unknown = this.#names.inForce(`name:${firstName}`)?.record.body.value;
     return hasShape(namesShape, value) ? value.names : [];
   }
 
@@ -125,21 +174,31 @@ export class Policy {
     return Object.entries(body.typed ?? {}).every(([name, first]) => this.namesOf(String(first)).includes(name));
   }
 
-  #isUnproxied(name: string): boolean {
-    const [rule, proxy] = [`rule:${name}`, `proxy:${name}`].map(
-      (subject) => this.#latestBySubject.get(subject)?.record,
-    );
-    if (rule === undefined || proxy === undefined) return false;
-    return canonicalJson(proxy.body) === canonicalJson(policyBody(noProxyValue(rule)));
+  #isUnproxied(rule: Edit | undefined): boolean {
+    if (rule === undefined || !rule.subject.startsWith("rule:")) return false;
+    return this.#versions
+      .editsOf(rule.subject.replace("rule:", "proxy:"))
+      .some(({ record }) => canonicalJson(record.body) === canonicalJson(policyBody(noProxyValue(rule.record))));
   }
 
   #valuesOf<T>(prefix: string, shape: Shape<T>): (T & Authored & { name: string })[] {
-    return [...this.#latestBySubject].flatMap(([subject, { record, author }]) => {
-      const [name, value] = [subject.slice(prefix.length), record.body.value as unknown];
-      if (!subject.startsWith(prefix) || !isName(name) || isDeletion(record) || !hasShape(shape, value)) return [];
-      return [{ ...value, name, changed_at: rfc3339FromMs(versionAt(record.version)), changed_by: author.clientId }];
+    return this.#inForce.flatMap((edit) => {
+      const name = edit.subject.slice(prefix.length);
+      const value: unknown = edit.record.body.value;
+      if (!edit.subject.startsWith(prefix) || !isName(name) || !hasShape(shape, value)) return [];
+      return [{ ...value, name, ...authorship(edit) }];
     });
   }
+}
+
+/** Returns the policy records that count, in the same order. */
+export function editsFrom(records: readonly LiveRecord[], clients: Clients): Edit[] {
+  return records.flatMap((record) => {
+    const author = authorOf(record, clients)?.clientId;
+    return author === undefined
+      ? []
+      : [{ subject: policySubjectOf(record.id), record, author, basis: basisOf(record) }];
+  });
 }
 
 /** Networks, rules and devices, resolved. Of two that overlap, the one that was changed earlier is in force. */
@@ -166,14 +225,25 @@ export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">,
 /**
  * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the subject. Any
  * operator with the scope may replace or delete what another one has signed.
- * @param notes further fields of the body, which peers of 0.3 ignore
+ * @param notes further fields of the body, which 0.3 peers ignore
+ * @param basis from {@link Policy.basisFor}. A record without a basis replaces all earlier records, but never reinstates a key.
  */
-export function signPolicy(by: Decider, subject: Subject, value: object | undefined, notes: object = {}): SignedRecord {
+export function signPolicy(
+  by: Decider,
+  subject: Subject,
+  value: object | undefined,
+  notes: object = {},
+  basis?: Basis,
+): SignedRecord {
   const { crypto, operator, customerId, now, after = 0, batch } = by;
   const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
   // Peers of 0.2 keep the 256 lowest ids of an owner. With a falling stamp these are the latest records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
-  const content = { body: policyBody(value, notes), ...(batch && { batch }) };
+  const content = {
+    body: policyBody(value, notes),
+    ...(batch && { batch }),
+    ...(basis && { basis: JSON.parse(JSON.stringify(basis)) }),
+  };
   return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, content);
 }
 
@@ -205,8 +275,8 @@ export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: Clus
   return { clusterId: `clu_${ulidOf(operator.clientId)}`, records: [founding, admitPeer(by, peer)] };
 }
 
-function isDeletion({ body }: LiveRecord): boolean {
-  return body.deleted === true;
+function publicKeyIn(value: object | undefined): string | undefined {
+  return (value as Partial<Device> | undefined)?.public_key;
 }
 
 /** The winner comes last: the higher version, then a deletion, then the higher owner and id. */

@@ -1,5 +1,8 @@
-import { authorOf } from "../../access/policy.ts";
+import { hasFeature } from "../../access/gateways.ts";
+import { authorOf, editsFrom } from "../../access/policy.ts";
+import { Removals } from "../../access/versions/removals.ts";
 import * as LIMITS from "../../base/limits.ts";
+import type { PeerBody } from "../../kinds/peer.ts";
 import { policySubjectOf } from "../../kinds/policy.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import { isExpired } from "../../registry/retention.ts";
@@ -32,11 +35,25 @@ export class PolicyRecords {
     timers.set(TIMER, LIMITS.maintainedEveryMs, () => this.#erase());
     const now = time.forExpiry;
     const old = [...registry.ofKind("policy")].filter(({ record }) => isExpired(record, now));
+    const unsettled = this.#voidRecords();
     this.#settledBySubject.clear();
     for (const { record } of old)
-      if (!this.isObsolete(record) && this.counts(record))
+      if (!this.isObsolete(record) && this.counts(record) && !unsettled.has(record))
         this.#settledBySubject.set(policySubjectOf(record.id), record.version);
     for (const { key, record } of old) if (this.isObsolete(record)) registry.drop(key);
+  }
+
+  /**
+   * A void record must not erase the earlier version that is in force. But a 0.4 peer erases that version in any case, so this
+   * peer does the same while such a member exists: otherwise their digests would never agree.
+   */
+  #voidRecords(): ReadonlySet<SignedRecord> {
+    const { registry, authority } = this.#state;
+    const bodies = registry.live("peer").map(({ body }) => body as unknown as PeerBody);
+    if (bodies.some((body) => hasFeature(body, "access") && !hasFeature(body, "revocations"))) return new Set();
+    const edits = editsFrom(registry.live("policy"), authority.clients);
+    const removals = new Removals(edits);
+    return new Set(edits.filter((edit) => removals.voids(edit)).map(({ record }) => record));
   }
 }
 

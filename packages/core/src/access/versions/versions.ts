@@ -1,0 +1,219 @@
+/** Decides which version of each subject is in force, which versions were discarded, and which device keys are revoked. */
+import { groupBy } from "../../base/collections.ts";
+import { type Millis, rfc3339FromMs } from "../../base/time.ts";
+import { canonicalJson } from "../../encoding/canonical-json.ts";
+import { isJsonObject, type JsonObject } from "../../encoding/json.ts";
+import { type ClientId, isId } from "../../identity/id.ts";
+import { versionAt } from "../../registry/record.ts";
+import { type Basis, deviceKeyOf, type Edit, isDeletion, versionIdOf } from "./basis.ts";
+import { isRemoval, keyTarget, Removals } from "./removals.ts";
+
+/** One operator's version of a subject. */
+export interface SubjectVersion {
+  /** Absent in a deletion. */
+  readonly value?: JsonObject | undefined;
+  readonly changed_at: string;
+  readonly changed_by: ClientId;
+}
+
+/** Operators changed a subject without knowing of each other's change. The next write of the subject ends the conflict. */
+export interface Conflict {
+  readonly subject: string;
+  readonly kept: SubjectVersion;
+  readonly discarded: readonly SubjectVersion[];
+}
+
+/** The key of a deleted device, or a key that was replaced. */
+export interface RevokedKey {
+  readonly public_key: string;
+  /** The name of the device that had the key. */
+  readonly device: string;
+  readonly revoked_at: string;
+  readonly revoked_by: ClientId;
+}
+
+/** The clients that added a device, and that gave it its present key. */
+export interface DeviceOrigin {
+  readonly added_by: ClientId;
+  readonly key_set_by: ClientId;
+}
+
+interface Resolved {
+  /** In ascending order, as the heads are. */
+  readonly edits: readonly Edit[];
+  /** The edits that no other edit replaces. Several heads are concurrent. */
+  readonly heads: readonly Edit[];
+  /** The latest head that is not void. If all heads are void, this is the removal that voids them. */
+  readonly winner: Edit;
+  readonly isDeleted: boolean;
+}
+
+/** The versions of all subjects. The result depends only on the set of records. */
+export class Versions {
+  readonly removals: Removals;
+  readonly #bySubject = new Map<string, Resolved>();
+
+  /** @param edits in ascending order of precedence */
+  constructor(edits: readonly Edit[]) {
+    this.removals = new Removals(edits);
+    this.removals.inferFrom(edits.filter((edit) => !isRemoval(edit)));
+    for (const [subject, ofSubject] of groupBy(edits, (edit) => edit.subject)) {
+      this.#bySubject.set(subject, this.#resolve(ofSubject));
+    }
+  }
+
+  /** The edit that gives the subject its value. Undefined if the subject is deleted or unknown. */
+  inForce(subject: string): Edit | undefined {
+    const resolved = this.#bySubject.get(subject);
+    return resolved?.isDeleted === false ? resolved.winner : undefined;
+  }
+
+  /** The edit that gave the subject its value, or that deleted it. */
+  winnerOf(subject: string): Edit | undefined {
+    return this.#bySubject.get(subject)?.winner ?? this.removals.latestOf(subject);
+  }
+
+  editsOf(subject: string): readonly Edit[] {
+    return this.#bySubject.get(subject)?.edits ?? [];
+  }
+
+  changedAt(subject: string): Millis {
+    return versionAt(this.editsOf(subject).at(-1)?.record.version ?? 0);
+  }
+
+  /** The basis of the subject's next version. `key` is that version's device key; `reinstates` accepts it although it is revoked. */
+  basisFor(subject: string, key: string | undefined, reinstates: boolean): Basis {
+    const present = this.inForce(subject);
+    const keepsKey = present !== undefined && key === deviceKeyOf(present);
+    const origin = key === undefined ? undefined : this.originOf(subject);
+    const knownKeyRemovals = keepsKey ? present.basis?.key_removals : undefined;
+    const acceptsKey = key !== undefined && (keepsKey || reinstates);
+    return {
+      replaces: this.#headsOf(subject).map(({ record }) => versionIdOf(record)),
+      removals: this.removals.vectorOf(subject, present?.basis?.removals),
+      key_removals: acceptsKey ? this.removals.vectorOf(keyTarget(key), knownKeyRemovals) : undefined,
+      added_by: origin?.added_by,
+      key_set_by: keepsKey ? origin?.key_set_by : undefined,
+    };
+  }
+
+  /** The keys that a device's next version must revoke: the present key unless it stays, and the keys of discarded versions. */
+  keysEndedBy(subject: string, nextKey: string | undefined): string[] {
+    const present = this.inForce(subject);
+    const presentKey = present && deviceKeyOf(present);
+    const inUse = this.#keysInUse();
+    const discarded = this.#headsOf(subject)
+      .flatMap((head) => deviceKeyOf(head) ?? [])
+      .filter((key) => !inUse.has(key));
+    return [...new Set([presentKey ?? [], discarded].flat())].filter((key) => key !== nextKey);
+  }
+
+  /** The revoked keys that have not been reinstated. The key of a discarded version counts as revoked by the version that won. */
+  revokedKeys(): Map<string, RevokedKey> {
+    const revoked = new Map<string, RevokedKey>();
+    for (const [subject, { heads, winner }] of this.#bySubject) {
+      for (const key of heads.flatMap((head) => deviceKeyOf(head) ?? [])) {
+        revoked.set(key, revokedKey(key, deviceNameIn(subject), winner));
+      }
+    }
+    for (const key of this.removals.keys()) {
+      const removal = this.removals.latestOf(keyTarget(key));
+      if (removal === undefined) continue;
+      const { device } = removal.record.body;
+      revoked.set(key, revokedKey(key, typeof device === "string" ? device : deviceNameIn(removal.subject), removal));
+    }
+    for (const key of this.#keysInUse()) revoked.delete(key);
+    return revoked;
+  }
+
+  /** Records without a basis do not name a device's origin, so the earliest record that is still held stands in for it. */
+  originOf(subject: string): DeviceOrigin | undefined {
+    const present = this.inForce(subject);
+    if (present === undefined) return undefined;
+    const edits = this.editsOf(subject);
+    const newestFirst = edits.slice(0, edits.indexOf(present) + 1).reverse();
+    const firstAuthor = (field: keyof DeviceOrigin, continues: (edit: Edit) => boolean): ClientId => {
+      let author = present.author;
+      for (const edit of newestFirst) {
+        if (!continues(edit)) break;
+        const named = edit.basis?.[field];
+        author = isId("cli", named) ? named : edit.author;
+        if (edit.basis !== undefined) break;
+      }
+      return author;
+    };
+    return {
+      added_by: firstAuthor("added_by", ({ record }) => !isDeletion(record)),
+      key_set_by: firstAuthor("key_set_by", (edit) => deviceKeyOf(edit) === deviceKeyOf(present)),
+    };
+  }
+
+  /** Returns the open conflicts. `detailsOf` adds the fields of a value that other records hold. */
+  conflicts(detailsOf: (edit: Edit) => JsonObject): Conflict[] {
+    const versionFrom = (edit: Edit): SubjectVersion => {
+      const { value } = edit.record.body;
+      return { value: { ...(isJsonObject(value) ? value : {}), ...detailsOf(edit) }, ...authorship(edit) };
+    };
+    return [...this.#bySubject].flatMap(([subject, { heads, winner, isDeleted }]) => {
+      // A deletion loses only if it has no removal, which is how an unused ticket ends its network.
+      const losers = heads.filter((head) => head !== winner && !isDeletion(head.record));
+      if (losers.length === 0) return [];
+      const kept: SubjectVersion = isDeleted ? authorship(winner) : versionFrom(winner);
+      const differs = ({ value }: SubjectVersion): boolean =>
+        canonicalJson(value ?? null) !== canonicalJson(kept.value ?? null);
+      const discarded = losers.map(versionFrom).filter(differs);
+      return discarded.length === 0 ? [] : [{ subject, kept, discarded }];
+    });
+  }
+
+  #resolve(edits: readonly Edit[]): Resolved {
+    const isVoid = (edit: Edit): boolean => this.removals.voids(edit);
+    const heads = findHeads(edits, isVoid);
+    const winner = heads.findLast((head) => !isVoid(head));
+    if (winner !== undefined) return { edits, heads, winner, isDeleted: isDeletion(winner.record) };
+    const latest = edits.at(-1) as Edit;
+    const removal =
+      this.removals.latestOf(keyTarget(deviceKeyOf(latest) ?? "")) ?? this.removals.latestOf(latest.subject);
+    return { edits, heads, winner: removal ?? latest, isDeleted: true };
+  }
+
+  #headsOf(subject: string): readonly Edit[] {
+    return this.#bySubject.get(subject)?.heads ?? [];
+  }
+
+  #keysInUse(): Set<string> {
+    const present = [...this.#bySubject.values()].filter(({ isDeleted }) => !isDeleted);
+    return new Set(present.flatMap(({ winner }) => deviceKeyOf(winner) ?? []));
+  }
+}
+
+/** Returns the edits of one subject that no later edit replaces. */
+function findHeads(edits: readonly Edit[], isVoid: (edit: Edit) => boolean): Edit[] {
+  const held = new Set(edits.map(({ record }) => versionIdOf(record)));
+  let heads: Edit[] = [];
+  for (const edit of edits) {
+    const replaces = edit.basis?.replaces ?? [];
+    heads = heads.filter(({ record }) => !replaces.includes(versionIdOf(record)));
+    if (!isVoid(edit)) {
+      // If the edit's predecessors are unknown, assume that they replaced everything before them.
+      const missing = replaces.filter((id) => !held.has(id)).map((id) => Number.parseInt(id, 10));
+      const replacedBelow = edit.basis === undefined ? Number.POSITIVE_INFINITY : Math.max(0, ...missing);
+      heads = heads.filter(({ record }) => record.version >= replacedBelow);
+    }
+    heads.push(edit);
+  }
+  return heads;
+}
+
+export function authorship({ record, author }: Edit): Omit<SubjectVersion, "value"> {
+  return { changed_at: rfc3339FromMs(versionAt(record.version)), changed_by: author };
+}
+
+function revokedKey(publicKey: string, device: string, cause: Edit): RevokedKey {
+  const { changed_at, changed_by } = authorship(cause);
+  return { public_key: publicKey, device, revoked_at: changed_at, revoked_by: changed_by };
+}
+
+function deviceNameIn(subject: string): string {
+  return subject.slice("device:".length);
+}
