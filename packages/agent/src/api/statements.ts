@@ -2,7 +2,21 @@
  * The policy records that a request needs. The agent and the client both build them here: the agent from its records, and the client
  * from its own request and a few facts that the agent tells it. So an operator never signs what an agent has made up.
  */
-import { firstNamesFor, lanNameOf, networksOfDevice, type Subject, withNames } from "@arctic/core/access";
+import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
+import {
+  type Basis,
+  firstNamesFor,
+  keyTarget,
+  lanNameOf,
+  networksOfDevice,
+  noProxyValue,
+  policySubjectOf,
+  removalSubject,
+  type Subject,
+  signPolicy,
+  versionIdOf,
+  withNames,
+} from "@arctic/core/access";
 import * as z from "zod";
 import {
   type DeviceInput,
@@ -12,6 +26,7 @@ import {
   valueOfNetwork,
   valueOfRule,
 } from "./schema/access.ts";
+import { peerId } from "./schema/common/fields.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {
@@ -21,7 +36,30 @@ export interface Statement {
   readonly notes?: object | undefined;
   /** The agent keeps the record until a ticket ends unused. */
   readonly is_for_later?: true;
+  readonly basis?: Basis | undefined;
+  /** The operator accepts the device's key although it was revoked. */
+  readonly reinstates?: boolean;
 }
+
+const removalVector = z.record(z.string(), z.int()).optional();
+
+/** The versions and removals that the agent holds. Agents before 0.5 do not send this. */
+const knowledgeSchema = z.object({
+  origin: peerId,
+  basis_by_subject: z.record(
+    z.string(),
+    z.object({
+      replaces: z.array(z.string()).readonly(),
+      removals: removalVector,
+      key_removals: removalVector,
+      added_by: z.string().optional(),
+      key_set_by: z.string().optional(),
+    }),
+  ),
+  /** The keys that the request takes from its device. */
+  ended_keys: z.array(z.string().regex(/^[\w-]{43}$/)),
+});
+export type Knowledge = z.infer<typeof knowledgeSchema>;
 
 /** What only the agent knows. */
 export const signingFactsSchema = z.object({
@@ -36,14 +74,17 @@ export const signingFactsSchema = z.object({
   /** Of a device: its address unless the request names one, and whether it had a LAN behind it. */
   address: z.ipv4().optional(),
   had_network: z.boolean().optional(),
+  knowledge: knowledgeSchema.optional(),
 });
 export type SigningFacts = z.infer<typeof signingFactsSchema>;
 
 const notesOf = (typed: Readonly<Record<string, string>>) => (Object.keys(typed).length > 0 ? { typed } : undefined);
 
-export function ruleStatement(name: string, body: RuleInput, { typed = {} }: SigningFacts): Statement {
+/** A rule without the proxy has a second record, whose value {@link completed} derives from the signed rule. */
+export function ruleStatements(name: string, body: RuleInput, { typed = {} }: SigningFacts): Statement[] {
   const value = withNames(valueOfRule(body), new Map(Object.entries(typed)));
-  return { subject: `rule:${name}`, value, notes: notesOf(typed) };
+  const rule: Statement = { subject: `rule:${name}`, value, notes: notesOf(typed) };
+  return body.proxy === false ? [rule, { subject: `proxy:${name}`, value: {} }] : [rule];
 }
 
 /** Without a body, the network is deleted. Throws a TypeError if the facts would rename another network. */
@@ -74,4 +115,60 @@ export function deviceStatements(name: string, body: DeviceInput | undefined, fa
     return { subject: `network:${one}`, value: input && valueOfNetwork(input), notes: { for_device: true } };
   });
   return [{ subject: `device:${name}`, value }, ...forOldPeers];
+}
+
+/** The statements that sign the kept version of a conflict again. */
+export function dismissalStatements(subject: Subject, value: object | undefined, facts: SigningFacts): Statement[] {
+  const [type, name = ""] = subject.split(":");
+  if (type === "device") return deviceStatements(name, value as DeviceInput | undefined, facts);
+  if (type === "rule" && value !== undefined) return ruleStatements(name, value as RuleInput, {});
+  return [{ subject, value }];
+}
+
+/** Whether the statement is a version of its subject. The others only accompany a rule or a device. */
+export function isVersion({ subject, notes = {} }: Statement): boolean {
+  return !subject.startsWith("proxy:") && !("for_device" in notes);
+}
+
+/** Gives the statements their basis, and appends the removals for a deletion and for the keys that end. */
+export function withKnowledge(
+  statements: readonly Statement[],
+  knowledge: Knowledge | undefined,
+): readonly Statement[] {
+  const [first] = statements;
+  if (knowledge === undefined || first === undefined) return statements;
+  const [type, device] = first.subject.split(":");
+  const removal = (target: string, notes?: object): Statement => ({
+    subject: removalSubject(target, knowledge.origin),
+    value: undefined,
+    notes,
+  });
+  return [
+    ...statements.map((statement) => ({ ...statement, basis: knowledge.basis_by_subject[statement.subject] })),
+    ...(first.value === undefined ? [removal(first.subject)] : []),
+    ...(type === "device" ? knowledge.ended_keys.map((key) => removal(keyTarget(key), { device })) : []),
+  ];
+}
+
+/** Fills in the parts of a statement that depend on the records which the same request has signed before it. */
+export function completed(statement: Statement, signed: readonly SignedRecord[]): Statement {
+  const { subject, basis } = statement;
+  const [first] = signed;
+  if (subject.startsWith("proxy:") && first !== undefined) return { ...statement, value: noProxyValue(first) };
+  const earlier = recordAbout(subject, signed);
+  return earlier && basis ? { ...statement, basis: { replaces: [versionIdOf(earlier)] } } : statement;
+}
+
+/** Signs a request's next statement. Its records share one date, but a second record about a subject is dated just after the first. */
+export function signStatement(by: Decider, statement: Statement, signed: readonly SignedRecord[]): SignedRecord {
+  const { subject, value, notes, basis } = completed(statement, signed);
+  const [first] = signed;
+  const earlier = recordAbout(subject, signed);
+  const now = first === undefined ? by.now : versionAt(first.version);
+  const after = earlier === undefined ? by.after : versionAt(earlier.version);
+  return signPolicy({ ...by, now, after }, subject, value, notes, basis);
+}
+
+export function recordAbout(subject: Subject, records: readonly SignedRecord[]): SignedRecord | undefined {
+  return records.find(({ id }) => policySubjectOf(id) === subject);
 }

@@ -4,4 +4,4 @@ import packageFile from "../../package.json" with { type: "json" };
 export const AGENT_VERSION: string = packageFile.version;
 
 /** The features in this peer's record that do not depend on its data plane. See core's `hasFeature`. */
-export const FEATURES: readonly string[] = ["access", "names", "devices"];
+export const FEATURES: readonly string[] = ["access", "names", "devices", "revocations"];

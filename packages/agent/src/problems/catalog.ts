@@ -130,6 +130,10 @@ export const CATALOG = {
   ),
   same_name: warning(({ count, what, shared }) => `${count} ${what} are named ${shared}, so commands need their ids`),
   // Networks, rules and services
+  edit_conflict: warning(
+    ({ title, kept, discarded, subject }) =>
+      `${title} had concurrent changes. Kept: ${kept}. Discarded: ${discarded}. Make the change again, or run arctic conflicts dismiss ${subject}`,
+  ),
   network_conflict: failing(ofNetwork),
   network_without_gateway: failing(ofNetwork),
   network_refused: failing(ofNetwork),

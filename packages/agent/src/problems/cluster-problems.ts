@@ -40,6 +40,7 @@ export function problemsOf(given: ClusterView): ClusterProblem[] {
     hostFaults,
     silentPeers,
     versions,
+    editConflicts,
     networkFaults,
     deviceFaults,
     ruleFaults,
@@ -69,6 +70,10 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
     const found = peer.is_agent_down ? fault("agent_down") : fault("peer_down", facts);
     return finding(ofPeer(peer), found, { explains: [hostKey(peer.id)] });
   });
+}
+
+function editConflicts({ access }: ClusterView): Finding[] {
+  return (access?.faults ?? []).map((conflict) => finding(CLUSTER, conflict));
 }
 
 function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {

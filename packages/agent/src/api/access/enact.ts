@@ -1,9 +1,21 @@
 import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
-import { noProxyValue, policyBody, policySubjectOf, type Subject, signNoProxy, signPolicy } from "@arctic/core/access";
+import { basisOf, policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
-import type { SigningFacts, Statement } from "../statements.ts";
+import {
+  completed,
+  isVersion,
+  type Knowledge,
+  recordAbout,
+  type SigningFacts,
+  type Statement,
+  signStatement,
+  withKnowledge,
+} from "../statements.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
+
+/** All records of a request have to fit into its headers. The key in force comes first, and the keys of discarded versions follow. */
+const MAX_ENDED_KEYS = 8;
 
 /** The parts of a request that its caller's signature needs. */
 export interface Signing {
@@ -21,57 +33,90 @@ export function enact(call: Signing, subject: Subject, value: object | undefined
 
 /** As {@link enact}, for records that come into force together. Returns those that are signed for later. */
 export function enactAll(call: Signing, statements: readonly Statement[], facts: SigningFacts = {}): SignedRecord[] {
+  if (statements.length === 0) return [];
   const records = signedAll(call, statements, facts);
   const isForLater = (_: unknown, at: number) => statements[at]?.is_for_later === true;
-  if (statements.length > 0) applyDecisions(call.peer(), ...records.filter((one, at) => !isForLater(one, at)));
+  applyDecisions(call.peer(), ...records.filter((one, at) => !isForLater(one, at)));
   return records.filter(isForLater);
 }
 
-/** As {@link enact}. A rule without the proxy has two records, which come into force together. */
-export function enactRule(call: Signing, statement: Statement, facts: SigningFacts, isProxied: boolean): void {
-  const [rule] = signedAll(call, [statement], facts) as [SignedRecord];
-  applyDecisions(call.peer(), ...(isProxied ? [] : [signedNoProxy(call, rule)]), rule);
+/** Whether a write has to be signed. Writing the present value again ends a conflict. */
+export function needsWrite(
+  { policy }: LocalPeer,
+  subject: Subject,
+  before: object | undefined,
+  value: object,
+): boolean {
+  return !isSameValue(before, value) || policy.conflicts.some((conflict) => conflict.subject === subject);
 }
 
-function signedNoProxy(call: Signing, rule: SignedRecord): SignedRecord {
-  const body = policyBody(noProxyValue(rule));
-  const details = { subject: policySubjectOf(rule.id).replace("rule:", "proxy:"), ...body };
-  const record = call.decide({ kind: "policy", position: 1, details, sign: (by) => signNoProxy(by, rule) });
-  if (policySubjectOf(record.id) !== details.subject || record.version !== rule.version || !says(record, body))
-    throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not the record ${details.subject} of this rule`);
-  return record;
-}
-
-/** A client of 0.3 reads only the first statement from the details, and signs no record for later. */
-function signedAll(call: Signing, statements: readonly Statement[], facts: SigningFacts): SignedRecord[] {
+/**
+ * Returns the caller's records for the statements. A 0.4 client signs neither a basis nor removals. A 0.3 client reads only the
+ * first statement from the details, and signs no record for later.
+ */
+function signedAll(call: Signing, requested: readonly Statement[], facts: SigningFacts): SignedRecord[] {
   const { policy } = call.peer();
-  const latest = Math.max(0, ...statements.map(({ subject }) => policy.changedAt(subject)));
-  const [first] = statements;
-  const details = { subject: first?.subject, ...policyBody(first?.value), after: rfc3339FromMs(latest), facts };
+  const knowledge = knowledgeFor(call.peer(), requested);
+  const full = withKnowledge(requested, knowledge);
+  const first = full[0] as Statement;
+  const after = Math.max(...full.map(({ subject }) => policy.changedAt(subject)));
+  const details = {
+    subject: first.subject,
+    ...policyBody(first.value),
+    after: rfc3339FromMs(after),
+    facts: { ...facts, knowledge },
+  };
   const records: SignedRecord[] = [];
-  for (const [position, { subject, value, notes, is_for_later }] of statements.entries()) {
-    const earlier = records.find(({ id }) => policySubjectOf(id) === subject);
-    const after = earlier === undefined ? policy.changedAt(subject) : versionAt(earlier.version);
-    const sign = (by: Decider) => signPolicy({ ...by, after }, subject, value, notes);
+  const decide = (statement: Statement): SignedRecord => {
+    const sign = (by: Decider) => signStatement({ ...by, after }, statement, records);
+    return call.decide({ kind: "policy", position: records.length, details, sign });
+  };
+
+  const firstRecord = decide(first);
+  if (requested.length === 1 && first.notes === undefined && policySubjectOf(firstRecord.id) !== first.subject)
+    throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
+  const isOldClient = basisOf(firstRecord) === undefined;
+  if (isOldClient && policy.needsBasis(first.value))
+    throw new Problem(
+      "KEY_REVOKED",
+      `the key of ${first.subject} was revoked, and this client is too old to reinstate it: upgrade the client, or give the device a new key`,
+    );
+
+  for (const statement of isOldClient ? requested : full) {
     let record: SignedRecord;
     try {
-      record = call.decide({ kind: "policy", position, details, sign });
+      record = records.length === 0 ? firstRecord : decide(statement);
     } catch (error) {
-      if (is_for_later && error instanceof Problem && error.code === "SIGNATURE_NEEDED") break;
+      if (statement.is_for_later && error instanceof Problem && error.code === "SIGNATURE_NEEDED") break;
       throw error;
     }
-    if (statements.length === 1 && notes === undefined && policySubjectOf(record.id) !== subject)
-      throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${subject}`);
-    const isCurrent = policySubjectOf(record.id) === subject && versionAt(record.version) > after;
-    if (!isCurrent || !says(record, policyBody(value, notes)))
-      throw new Problem("SIGNATURE_NEEDED", `${subject} has changed meanwhile: sign it again`, details);
+    const earlier = recordAbout(statement.subject, records);
+    const previousAt = earlier === undefined ? policy.changedAt(statement.subject) : versionAt(earlier.version);
+    if (versionAt(record.version) <= previousAt || !says(record, completed(statement, records)))
+      throw new Problem("SIGNATURE_NEEDED", `${statement.subject} has changed meanwhile: sign it again`, details);
     records.push(record);
   }
   return records;
 }
 
-function says(record: SignedRecord, body: ReturnType<typeof policyBody>): boolean {
-  return !isTombstone(record) && canonicalJson(record.body) === canonicalJson(body);
+function knowledgeFor({ policy, identity }: LocalPeer, statements: readonly Statement[]): Knowledge {
+  const versions = statements.filter((statement) => isVersion(statement) && !statement.is_for_later);
+  return {
+    origin: identity.peerId,
+    basis_by_subject: Object.fromEntries(
+      versions.map(({ subject, value, reinstates }) => [subject, policy.basisFor(subject, value, reinstates)]),
+    ),
+    ended_keys: versions.flatMap(({ subject, value }) => policy.keysEndedBy(subject, value)).slice(0, MAX_ENDED_KEYS),
+  };
+}
+
+function says(record: SignedRecord, { subject, value, notes, basis }: Statement): boolean {
+  return (
+    !isTombstone(record) &&
+    policySubjectOf(record.id) === subject &&
+    canonicalJson(record.body) === canonicalJson(policyBody(value, notes)) &&
+    isSameValue(basisOf(record), basis)
+  );
 }
 
 /** True if two values would be signed alike. */

@@ -17,7 +17,7 @@ import {
   operatorKeyFrom,
 } from "@arctic/core";
 import * as z from "zod";
-import { clientId } from "../schema/fields.ts";
+import { clientId } from "../schema/common/fields.ts";
 import { oldHashOf } from "./secret.ts";
 
 /** The field `stands_for` in the credential record of a stand-in. `accepted_until` is in milliseconds. */

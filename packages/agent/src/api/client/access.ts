@@ -1,17 +1,22 @@
 /** The client's methods for networks, rules and approvals. */
-import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord, versionAt } from "@arctic/core";
-import { APPROVALS_REQUIRED, DEVICE_RANGE, policySubjectOf, signNoProxy, signPolicy } from "@arctic/core/access";
+
+import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord } from "@arctic/core";
+import { APPROVALS_REQUIRED, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import type { Device, DeviceInput, Grant, Network, NetworkInput, Rule, RuleInput } from "../schema/access.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
+import type { Conflict, RevokedKey } from "../schema/revocation.ts";
 import type { Service } from "../schema/service.ts";
 import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
 import {
   deviceStatements,
+  dismissalStatements,
   networkStatements,
-  ruleStatement,
+  ruleStatements,
   type SigningFacts,
   type Statement,
   signingFactsSchema,
+  signStatement,
+  withKnowledge,
 } from "../statements.ts";
 import { ApiError, ConnectionError } from "./error.ts";
 import { allPages } from "./pages.ts";
@@ -41,13 +46,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       } catch (error) {
         const details = (error instanceof ApiError ? error.details : undefined) as Asked | undefined;
         if (details?.subject === undefined || !session.canSign || left === 0) throw error;
-        const statements = statementsFor(signingFactsSchema.parse(details.facts ?? {}), details.value ?? {});
+        const facts = signingFactsSchema.parse(details.facts ?? {});
+        const statements = withKnowledge(statementsFor(facts, details.value ?? {}), facts.knowledge);
         if (statements[0]?.subject !== details.subject) throw error;
-        const sign = (by: Decider) => {
-          const records = signAll({ ...by, after: msFromRfc3339(details.after) }, statements);
-          const isUnproxied = name === "putRule" && ruleBody(parts.body).proxy === false;
-          return isUnproxied ? records.flatMap((rule) => [rule, signNoProxy(by, rule)]) : records;
-        };
+        const sign = (by: Decider) => signAll({ ...by, after: msFromRfc3339(details.after) }, statements);
         decision = await session.decision(sign, headers);
       }
     }
@@ -77,6 +79,8 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       return false;
     throw error;
   };
+  const knowsRevocations = async (): Promise<boolean> =>
+    (await call("getAccess", {}, { ...direct, peer: extra.peer })).peers_without_revocations !== undefined;
   const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
 
   /** Carries out a write of a service, and approves what the request names. */
@@ -122,11 +126,28 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (page) => page.devices,
       ),
     getDevice: (name: string) => call("getDevice", { params: { name } }),
-    /** Adds a device, or replaces the one of that name. */
-    putDevice: (name: string, body: DeviceInput) =>
-      signed("putDevice", { params: { name }, body }, (facts) =>
+    /**
+     * Adds a device, or replaces the one of that name. A revoked key is reinstated if `reinstate` is true, and refused with
+     * `KEY_REVOKED` if it is false. By default, only adding a device reinstates its key.
+     */
+    putDevice: async (
+      name: string,
+      body: DeviceInput,
+      { reinstate }: { readonly reinstate?: boolean | undefined } = {},
+    ) => {
+      // An agent before 0.5 knows no revoked keys, and refuses the parameter.
+      const query = reinstate !== undefined && (await knowsRevocations()) ? { reinstate } : {};
+      return signed("putDevice", { params: { name }, query, body }, (facts) =>
         deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
-      ),
+      );
+    },
+    listRevokedKeys: (query: QueryOf<"listRevokedKeys"> = {}) => call("listRevokedKeys", { query }),
+    /** All pages of `listRevokedKeys`. Empty if the agent is older than 0.5. */
+    allRevokedKeys: (): Promise<RevokedKey[]> =>
+      allPages(
+        (query) => call("listRevokedKeys", { query }),
+        (page) => page.revoked_keys,
+      ).catch(emptyIfUnknown),
     deleteDevice: (name: string) =>
       signed("deleteDevice", { params: { name } }, (facts) => deviceStatements(nameOf(name), undefined, facts)),
     putDeviceRange: (cidr: string) =>
@@ -143,11 +164,24 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ),
     /** Allows connections, or replaces the rule of that name. */
     putRule: (name: string, body: RuleInput) =>
-      signed("putRule", { params: { name }, body }, (facts) => [ruleStatement(nameOf(name), ruleBody(body), facts)]),
+      signed("putRule", { params: { name }, body }, (facts) => ruleStatements(nameOf(name), ruleBody(body), facts)),
     deleteRule: (name: string) =>
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
+
+    listConflicts: (query: QueryOf<"listConflicts"> = {}) => call("listConflicts", { query }),
+    /** All pages of `listConflicts`. Empty if the agent is older than 0.5. */
+    allConflicts: (): Promise<Conflict[]> =>
+      allPages(
+        (query) => call("listConflicts", { query }),
+        (page) => page.conflicts,
+      ).catch(emptyIfUnknown),
+    /** Ends a conflict by signing its kept version again. Fails if the subject has changed since the conflict was read. */
+    dismissConflict: ({ subject, kept: { value } }: Pick<Conflict, "subject" | "kept">) =>
+      signed("dismissConflict", { body: { subject, value } }, (facts) =>
+        dismissalStatements(subject as Subject, value, facts),
+      ),
 
     getAccess: () => call("getAccess"),
     /** From now on, exits carry only approved services. It cannot be undone. */
@@ -181,14 +215,15 @@ const just = (subject: Statement["subject"], value: object | undefined): Stateme
 
 const ruleBody = (body: unknown): RuleInput => OPERATIONS.putRule.body.parse(body);
 
-/** A second record about one subject is dated just after the first. */
 function signAll(by: Decider, statements: readonly Statement[]): SignedRecord[] {
   const records: SignedRecord[] = [];
-  for (const { subject, value, notes } of statements) {
-    const earlier = records.find(({ id }) => policySubjectOf(id) === subject);
-    records.push(signPolicy({ ...by, after: earlier ? versionAt(earlier.version) : by.after }, subject, value, notes));
-  }
+  for (const statement of statements) records.push(signStatement(by, statement, records));
   return records;
+}
+
+function emptyIfUnknown(error: unknown): never[] {
+  if (error instanceof ApiError && error.code === "NOT_FOUND") return [];
+  throw error;
 }
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */

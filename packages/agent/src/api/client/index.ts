@@ -52,6 +52,7 @@ export {
 } from "../schema/access.ts";
 export type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
 export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "../schema/cluster.ts";
+export { readBy } from "../schema/common/fields.ts";
 export type {
   ClusterCredentials,
   CreateCredential,
@@ -61,12 +62,12 @@ export type {
   Token,
 } from "../schema/credential.ts";
 export type { Change, ClusterEvent, History } from "../schema/event.ts";
-export { readBy } from "../schema/fields.ts";
 export type { Fault, Readiness } from "../schema/health.ts";
 export type { LicenseReply } from "../schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "../schema/peer.ts";
 export { PROBLEM_CODES, type ProblemCode } from "../schema/problem.ts";
 export type { Hop, Report, Trace, TraceRequest } from "../schema/report.ts";
+export type { Conflict, RevokedKey } from "../schema/revocation.ts";
 export {
   type CreateService,
   createServiceSchema,

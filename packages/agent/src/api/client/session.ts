@@ -1,10 +1,10 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
 import { STREAM_TTL_SECONDS } from "../access/sign-token.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
+import type { Operation } from "../schema/common/operation.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
-import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
 import { ConnectionPool, type WireReply } from "./connection.ts";

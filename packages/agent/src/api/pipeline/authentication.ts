@@ -8,7 +8,7 @@ import type { Caller, TokenVerifier } from "../access/token.ts";
 import type { RequestHeaders, RequestOrigin } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
-import type { Access, Operation } from "../schema/operation.ts";
+import type { Access, Operation } from "../schema/common/operation.ts";
 import type { OperationName } from "../schema/operations.ts";
 import type { IncomingRequest } from "./incoming-request.ts";
 import type { Route } from "./router.ts";

@@ -10,6 +10,7 @@ import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
+import { conflictHandlers } from "../policy/conflicts.ts";
 import { deviceHandlers } from "../policy/devices.ts";
 import { networkHandlers } from "../policy/networks.ts";
 import { traceHandlers } from "../policy/trace.ts";
@@ -55,6 +56,7 @@ const HANDLERS: Handlers = {
   ...serviceHandlers,
   ...networkHandlers,
   ...deviceHandlers,
+  ...conflictHandlers,
   ...approvalHandlers,
   ...checkHandlers,
   ...traceHandlers,

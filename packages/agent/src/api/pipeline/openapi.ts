@@ -1,6 +1,6 @@
 import * as z from "zod";
+import type { Operation } from "../schema/common/operation.ts";
 import { tokenSchema } from "../schema/credential.ts";
-import type { Operation } from "../schema/operation.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
 

@@ -1,4 +1,4 @@
-import type { Operation } from "../schema/operation.ts";
+import type { Operation } from "../schema/common/operation.ts";
 import { OPERATIONS, type OperationName } from "../schema/operations.ts";
 
 /** The operation that a path leads to, and the values of the path's parameters. */

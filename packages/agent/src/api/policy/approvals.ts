@@ -2,17 +2,22 @@ import type { ServiceId } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval, hasFeature } from "@arctic/core/access";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { enact, isSameValue, type Signing } from "../access/enact.ts";
+import { enact, needsWrite, type Signing } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
 import type { Answer } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
+import { hasScope } from "../resources/report.ts";
 import { bodyOf, liveServices, serviceEtag, serviceRecord } from "../resources/service-records.ts";
 import type { AccessStatus, Grant } from "../schema/access.ts";
 import { grantOf, type ServiceWrite, withApproval } from "../service-grant.ts";
+import { conflictFaults } from "./conflicts.ts";
 
 export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {
-  getAccess: ({ peer }) => reply(accessStatusOf(peer())),
+  getAccess: (call) => {
+    const { faults, ...status } = accessStatusOf(call.peer());
+    return reply(hasScope(call, "access.read") ? { ...status, faults } : status);
+  },
   requireApproval: (call) => {
     if (!call.peer().policy.requiresApproval) enact(call, APPROVALS_REQUIRED, {});
     return reply(undefined);
@@ -47,7 +52,8 @@ function approve(call: Signing, id: ServiceId, grant: Grant): void {
   if (before !== undefined && (grant.source_peer_id ?? before.source_peer_id) !== before.source_peer_id)
     throw new Problem("CONFLICT", `the id ${id} belongs to a service of ${before.source_peer_id}`);
   const after = granted(before, grant);
-  if (after !== undefined && !isSameValue(before, after)) enact(call, `approval:${id}`, after);
+  if (after !== undefined && needsWrite(call.peer(), `approval:${id}`, before, after))
+    enact(call, `approval:${id}`, after);
 }
 
 /** `undefined` if the service has no approval, and the grant names only a part of it. */
@@ -66,12 +72,17 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
 }
 
 export function accessStatusOf(peer: LocalPeer): AccessStatus {
-  return { requires_approval: peer.policy.requiresApproval, outdated_peers: outdatedPeers(peer) };
+  return {
+    requires_approval: peer.policy.requiresApproval,
+    outdated_peers: peersWithout(peer, "access"),
+    peers_without_revocations: peersWithout(peer, "revocations"),
+    faults: conflictFaults(peer),
+  };
 }
 
-function outdatedPeers(peer: LocalPeer) {
+function peersWithout(peer: LocalPeer, feature: "access" | "revocations"): AccessStatus["outdated_peers"] {
   return peer.otherMembers().flatMap(({ peerId }) => {
     const body = peer.bodyOf(peerId);
-    return body === undefined || hasFeature(body, "access") ? [] : [{ peer_id: peerId, name: body.name }];
+    return body === undefined || hasFeature(body, feature) ? [] : [{ peer_id: peerId, name: body.name }];
   });
 }

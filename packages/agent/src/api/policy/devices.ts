@@ -16,18 +16,20 @@ import { deviceServiceOf, tunnelOfDevice } from "../../network/device-files.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { fault } from "../../problems/catalog.ts";
-import { enact, enactAll, isSameValue } from "../access/enact.ts";
+import { clientNames } from "../access/client-names.ts";
+import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 import { type Device, valueOfDevice } from "../schema/access.ts";
+import type { RevokedKey } from "../schema/revocation.ts";
 import { deviceStatements } from "../statements.ts";
 import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
 
 export const deviceHandlers: Pick<
   Handlers,
-  "listDevices" | "getDevice" | "putDevice" | "deleteDevice" | "putDeviceRange"
+  "listDevices" | "getDevice" | "putDevice" | "deleteDevice" | "putDeviceRange" | "listRevokedKeys"
 > = {
   listDevices: async (call) => {
     const peer = call.peer();
@@ -42,13 +44,29 @@ export const deviceHandlers: Pick<
     await announcementOf(call, call.body.peer_id);
     const [peer, { name }] = [call.peer(), call.params];
     const before = current(call, "device", peer.policy.devices);
+    const reinstated = reinstatedKey(call, before === undefined);
     const address = call.body.address ?? before?.address ?? newAddress(peer, call.body.public_key);
     const value = valueOfDevice(call.body, address);
     checkDevice(call, { name, ...value }, before);
     const facts = { address, had_network: before?.network !== undefined };
-    if (!isSameValue(before && signedPartOf(before), value))
-      enactAll(call, deviceStatements(name, call.body, facts), facts);
-    return reply(withTunnel(call));
+    if (needsWrite(peer, `device:${name}`, before && signedPartOf(before), value)) {
+      const statements = deviceStatements(name, call.body, facts);
+      enactAll(
+        call,
+        statements.map((statement) => ({ ...statement, reinstates: reinstated !== undefined })),
+        facts,
+      );
+    }
+    return reply({ ...withTunnel(call), reinstated });
+  },
+  listRevokedKeys: ({ peer, query }) => {
+    const sorted = [...peer().policy.revokedKeys.values()].sort((a, b) => (a.public_key < b.public_key ? -1 : 1));
+    const { items, ...next } = pageOf(sorted, ({ public_key }) => public_key, query);
+    const names = clientNames(peer().node);
+    return reply({
+      revoked_keys: items.map((key) => ({ ...key, revoked_by_name: names.get(key.revoked_by) })),
+      ...next,
+    });
   },
   // Rules may still name it: a lost device must be locked out at once.
   deleteDevice: (call) => {
@@ -83,7 +101,28 @@ export function deviceFrom(peer: LocalPeer, device: DeviceValue & Authored, now:
     ...(gateway === undefined ? [] : [fault("device_without_gateway", { detail: gateway })]),
   ];
   const problem = faults[0]?.facts.detail;
-  return { ...(device as unknown as Device), is_expired, etag: etagFor(peer, device), faults, problem };
+  return {
+    ...(device as unknown as Device),
+    ...peer.policy.originOfDevice(device.name),
+    is_expired,
+    etag: etagFor(peer, device),
+    faults,
+    problem,
+  };
+}
+
+/** Returns the revocation of the request's key, if there is one. Throws Problem unless the request reinstates that key. */
+function reinstatedKey({ peer, params, query, body }: Call<"putDevice">, isNew: boolean): RevokedKey | undefined {
+  const found = peer().policy.revokedKeys.get(body.public_key);
+  if (found === undefined) return undefined;
+  const revoked = { ...found, revoked_by_name: clientNames(peer().node).get(found.revoked_by) };
+  if (query.reinstate === undefined ? isNew : query.reinstate === "true") return revoked;
+  throw new Problem(
+    "KEY_REVOKED",
+    `this key of the device ${revoked.device} was revoked at ${revoked.revoked_at} by ${revoked.revoked_by_name ?? revoked.revoked_by}: ` +
+      `use a new key, or reinstate it with arctic devices ${isNew ? "add" : "update"} ${params.name} --public-key`,
+    revoked,
+  );
 }
 
 function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">) {

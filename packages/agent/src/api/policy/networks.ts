@@ -25,7 +25,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { fault } from "../../problems/catalog.ts";
-import { enact, enactAll, enactRule, isSameValue } from "../access/enact.ts";
+import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
@@ -33,7 +33,7 @@ import { type ApiContext, type Call, type Handlers, reply } from "../resources/c
 import { BEST_FIRST, peersWithoutAgent, planFaultOf, stateReportOfPeer } from "../resources/peer-state.ts";
 import { type Network, type Rule, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import type { Fault } from "../schema/health.ts";
-import { networkStatements, ruleStatement, type SigningFacts } from "../statements.ts";
+import { networkStatements, ruleStatements, type SigningFacts } from "../statements.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
 export const networkHandlers: Pick<
@@ -56,7 +56,7 @@ export const networkHandlers: Pick<
     const first_name = naming?.first_name ?? before?.first_name;
     checkNetwork(call, { name, first_name, ...value }, before);
     const invited = tickets.ofHosts.find(({ peer_id }) => value.peer_ids.every((id) => id === peer_id));
-    const is_unchanged = isSameValue(before && signedPartOf(before), value);
+    const is_unchanged = !needsWrite(peer, `network:${first_name ?? name}`, before && signedPartOf(before), value);
     const ends_with_ticket = invited !== undefined && !is_unchanged;
     const facts = { typed: typedIn(peer, [call.params.name]), naming, is_unchanged, ends_with_ticket };
     const endings = enactAll(call, networkStatements(call.params.name, call.body, facts), facts);
@@ -92,8 +92,8 @@ export const networkHandlers: Pick<
     if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the rule ${name} ${problem}`);
     const proxy = call.body.proxy === false ? false : undefined;
     const facts = { typed: typedIn(call.peer(), [...value.from, ...value.to]) };
-    if (!isSameValue(before && signedPartOf(before), { ...value, proxy }))
-      enactRule(call, ruleStatement(name, call.body, facts), facts, proxy ?? true);
+    if (needsWrite(call.peer(), `rule:${name}`, before && signedPartOf(before), { ...value, proxy }))
+      enactAll(call, ruleStatements(name, call.body, facts), facts);
     return reply(ruleFrom(sceneOf(call.peer(), call.context), existing("rule", name, call.peer().policy.rules)));
   },
   deleteRule: (call) => {

@@ -1,9 +1,10 @@
 import { MOST, readName, readPorts, readSelector } from "@arctic/core/access";
 import { hostPortReader, interfaceAddressReader, readHost } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./fields.ts";
+import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { faults } from "./health.ts";
-import { base, type Operation } from "./operation.ts";
+import { revokedKeySchema } from "./revocation.ts";
 
 /** The name of a network, a group or a rule. */
 const policyName = readBy(readName, z.string());
@@ -98,6 +99,10 @@ const accessSchema = z.object({
   requires_approval: z.boolean(),
   /** Members that know neither networks nor approvals. */
   outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
+  /** Members that follow the latest record, even if it has a revoked key or undoes a deletion. Absent before 0.5. */
+  peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
+  /** The first open conflicts between edits, if the caller has the scope `access.read`. */
+  faults,
 });
 export type AccessStatus = z.infer<typeof accessSchema>;
 
@@ -159,6 +164,9 @@ const deviceSchema = z.object({
   dns: z.array(z.string()).optional(),
   endpoint: z.string().optional(),
   ...changed,
+  /** The clients that added the device, and that gave it its present key. Absent before 0.5. */
+  added_by: clientId.optional(),
+  key_set_by: clientId.optional(),
   /** Only in the list of its own gateway, since the start of that data plane. `bytes_in` came from the device. */
   status: z
     .object({
@@ -267,8 +275,10 @@ export const accessOperations = {
     method: "PUT",
     path: "/v1/devices/{name}",
     summary: "Adds a device, or replaces the one of that name",
+    /** Whether to accept a revoked key. Default: only if the request adds the device. */
+    query: z.strictObject({ reinstate: z.enum(["true", "false"]).optional() }),
     body: deviceInputSchema,
-    reply: deviceWithTunnelSchema,
+    reply: deviceWithTunnelSchema.extend({ reinstated: revokedKeySchema.optional() }),
   },
   deleteDevice: {
     ...write,

@@ -13,7 +13,7 @@ import {
   peerId,
   publicKey,
   tlsFingerprint,
-} from "./fields.ts";
+} from "./common/fields.ts";
 
 /** Which cluster may take over the peer within an hour. Without either field, none may. */
 const takeoverFields = {

@@ -1,10 +1,19 @@
 import * as z from "zod";
 import { OLD_FIELDS } from "../deprecated/fields.ts";
 import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
+import {
+  clientId,
+  clusterId,
+  customerId,
+  instant,
+  licenseId,
+  peerId,
+  publicKey,
+  tlsFingerprint,
+} from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { eventSchema } from "./event.ts";
-import { clientId, clusterId, customerId, instant, licenseId, peerId, publicKey, tlsFingerprint } from "./fields.ts";
 import { licenseReplySchema, licenseStateSchema, putLicenseSchema } from "./license.ts";
-import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { joinSchema } from "./ticket.ts";
 

@@ -13,8 +13,8 @@ import {
   peerId,
   queryFlag,
   yesOrNo,
-} from "./fields.ts";
-import { base, type Operation } from "./operation.ts";
+} from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { ticketSchema } from "./ticket.ts";
 
 /** A scope's short or full name. */

@@ -1,9 +1,9 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
 import { OLD_FIELDS } from "../deprecated/fields.ts";
-import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, serviceId } from "./fields.ts";
+import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, serviceId } from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { licenseStateSchema } from "./license.ts";
-import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { localRoleSchema, serviceStateSchema } from "./service.ts";
 

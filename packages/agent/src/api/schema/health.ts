@@ -1,7 +1,7 @@
 import * as z from "zod";
+import { instant } from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { discoverySchema, jwksSchema } from "./credential.ts";
-import { instant } from "./fields.ts";
-import { base, type Operation } from "./operation.ts";
 
 const liveSchema = z.object({ status: z.literal("ok"), timestamp: instant });
 

@@ -1,12 +1,13 @@
 import type * as z from "zod";
 import { accessOperations } from "./access.ts";
 import { clusterOperations } from "./cluster.ts";
+import type { Operation } from "./common/operation.ts";
 import { credentialOperations } from "./credential.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
-import type { Operation } from "./operation.ts";
 import { peerOperations } from "./peer.ts";
 import { reportOperations } from "./report.ts";
+import { revocationOperations } from "./revocation.ts";
 import { serviceOperations } from "./service.ts";
 
 /** The API as one table. The server, the client and the OpenAPI document are derived from it. */
@@ -16,6 +17,7 @@ export const OPERATIONS = {
   ...peerOperations,
   ...serviceOperations,
   ...accessOperations,
+  ...revocationOperations,
   ...credentialOperations,
   ...reportOperations,
   ...historyOperations,

@@ -15,9 +15,9 @@ import {
   queryFlag,
   tlsFingerprint,
   yesOrNo,
-} from "./fields.ts";
+} from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { faults } from "./health.ts";
-import { base, type Operation } from "./operation.ts";
 import { createTicketSchema, listedTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
 
 /** `server` is the primary. The field's name `entry` has nothing to do with the entry of a service. */

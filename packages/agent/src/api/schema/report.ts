@@ -1,9 +1,9 @@
 import { readHost } from "@arctic/core/readers";
 import * as z from "zod";
+import { choice, instant, integer, peerId, readBy, serviceId } from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts";
-import { choice, instant, integer, peerId, readBy, serviceId } from "./fields.ts";
 import { checkSchema, faults } from "./health.ts";
-import { base, type Operation } from "./operation.ts";
 import { peerStateSchema } from "./peer.ts";
 import { serviceStateSchema } from "./service.ts";
 

@@ -13,8 +13,8 @@ import {
   readBy,
   serviceId,
   yesOrNo,
-} from "./fields.ts";
-import { base, type Operation } from "./operation.ts";
+} from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 
 const routeSchema = z.object({
   /** Unique in its service. */

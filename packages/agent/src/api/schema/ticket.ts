@@ -1,5 +1,15 @@
 import * as z from "zod";
-import { address, bytes32, clientId, clusterId, instant, licenseRoot, name, peerId, tlsFingerprint } from "./fields.ts";
+import {
+  address,
+  bytes32,
+  clientId,
+  clusterId,
+  instant,
+  licenseRoot,
+  name,
+  peerId,
+  tlsFingerprint,
+} from "./common/fields.ts";
 
 const license = z.record(z.string(), z.unknown());
 const records = z.array(z.record(z.string(), z.unknown())).max(1024);

@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { createId, type LicenseState, rfc3339FromMs } from "@arctic/core";
 import { beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped } from "../../../src/api/client/index.ts";
-import type { Operation } from "../../../src/api/schema/operation.ts";
+import type { Operation } from "../../../src/api/schema/common/operation.ts";
 import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 import { bootstrapped, clientOf } from "../../helpers/agents.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";

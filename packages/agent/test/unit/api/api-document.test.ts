@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import type { Operation } from "../../../src/api/schema/operation.ts";
+import type { Operation } from "../../../src/api/schema/common/operation.ts";
 import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 
 const PATH = new URL("../../../../../docs/api.md", import.meta.url);

@@ -1,7 +1,7 @@
 import { SCOPES, type Scope } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { requireAccess } from "../../../src/api/pipeline/authentication.ts";
-import type { Operation } from "../../../src/api/schema/operation.ts";
+import type { Operation } from "../../../src/api/schema/common/operation.ts";
 import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 
 const names = Object.keys(OPERATIONS) as OperationName[];

@@ -16,6 +16,7 @@ export { rollbackPlan } from "../../../history/rollback-plan.ts";
 export { inOrder, type Plan, requestOf, type Step, stepText } from "../../../history/steps.ts";
 export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
+export { conflictText } from "../../../problems/conflict-text.ts";
 export type { ClusterProblem } from "../../../problems/problem.ts";
 export { createDeviceKeys, deviceFile, reachText, wireguardKeyText } from "./device-file.ts";
 export { accessOf, type Preview, previewOf } from "./preview.ts";

@@ -1,0 +1,68 @@
+/** Lists and dismisses the conflicts between operators' concurrent edits. */
+import type { Subject } from "@arctic/core/access";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { fault } from "../../problems/catalog.ts";
+import { conflictText } from "../../problems/conflict-text.ts";
+import { clientNames } from "../access/client-names.ts";
+import { enactAll, isSameValue } from "../access/enact.ts";
+import { pageOf } from "../http/page.ts";
+import { Problem } from "../http/problem.ts";
+import { type Handlers, reply } from "../resources/context.ts";
+import { hasScope } from "../resources/report.ts";
+import type { Fault } from "../schema/health.ts";
+import type { Conflict } from "../schema/revocation.ts";
+import { dismissalStatements } from "../statements.ts";
+
+/** The status has to fit into a relayed answer. */
+const MAX_FAULTS = 20;
+
+export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict"> = {
+  listConflicts: ({ peer, query }) => {
+    const { items, ...next } = pageOf(conflictsOf(peer()), ({ subject }) => subject, query);
+    return reply({ conflicts: items, ...next });
+  },
+  // Signing the kept version again also corrects the 0.4 peers, which follow the latest record.
+  dismissConflict: (call) => {
+    const { subject, value } = call.body;
+    const scope = subject.startsWith("approval:") ? "services.write" : "access.write";
+    if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `dismissing this conflict needs the scope ${scope}`);
+    const conflict = call.peer().policy.conflicts.find((one) => one.subject === subject);
+    if (conflict === undefined) throw new Problem("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
+    if (!isSameValue(conflict.kept.value, value))
+      throw new Problem("PRECONDITION_FAILED", `${subject} has changed since it was read: look at the conflict again`);
+    const facts = { had_network: conflict.discarded.some((version) => version.value?.network !== undefined) };
+    enactAll(call, dismissalStatements(subject as Subject, value, facts), facts);
+    return reply(undefined);
+  },
+};
+
+export function conflictFaults(peer: LocalPeer): Fault[] {
+  return conflictsOf(peer)
+    .slice(0, MAX_FAULTS)
+    .map((conflict) => {
+      const { title, kept, discarded } = conflictText(conflict);
+      return fault("edit_conflict", { subject: conflict.subject, title, kept, discarded: discarded.join("; ") });
+    });
+}
+
+function conflictsOf({ policy, node }: LocalPeer): Conflict[] {
+  if (policy.conflicts.length === 0) return [];
+  const authors = clientNames(node);
+  const withAuthor = (version: Conflict["kept"]): Conflict["kept"] => ({
+    ...version,
+    changed_by_name: authors.get(version.changed_by),
+  });
+  return policy.conflicts.map(({ subject, kept, discarded }) => {
+    const [prefix = "", firstName = ""] = subject.split(":");
+    // The subjects of a network and of its names both use the network's first name.
+    const type = prefix === "name" ? "network" : prefix;
+    const renamed = type === "network" ? policy.networks.find(({ first_name }) => first_name === firstName) : undefined;
+    return {
+      subject,
+      type,
+      name: renamed?.name ?? firstName,
+      kept: withAuthor(kept),
+      discarded: discarded.map(withAuthor),
+    };
+  });
+}

@@ -1,0 +1,41 @@
+import { conflictText } from "@arctic/agent/client/portable";
+import * as Args from "@oclif/core/args";
+import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { oneLine } from "../../view/table.ts";
+
+export default class ConflictsDismiss extends ClusterCommand {
+  static override summary = "Accept the version that was kept, and stop reporting the conflict.";
+  static override description = "To get the discarded change instead, make that change again.";
+  static override examples = ["arctic conflicts dismiss rule:web"];
+  static override args = {
+    subject: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: "A name, or TYPE:NAME as the list shows it.",
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(ConflictsDismiss);
+    const { client } = await this.connect(flags);
+    const wanted = args.subject.trim().toLowerCase();
+    const matching = (await client.allConflicts()).filter(({ subject, name }) =>
+      [subject.toLowerCase(), name.toLowerCase()].includes(wanted),
+    );
+    const [conflict] = matching;
+    if (conflict === undefined)
+      throw new Failure(EXIT.general, "NOT_FOUND", `${args.subject} has no conflict.`, {
+        next: "See arctic conflicts list.",
+      });
+    if (matching.length > 1) {
+      const subjects = matching.map(({ subject }) => subject).join(", ");
+      throw usageFailure(`several conflicts have the name ${args.subject}.`, `Name one of ${subjects}.`);
+    }
+    await client.dismissConflict(conflict);
+    const { title, kept } = conflictText(conflict);
+    this.print(flags, { dismissed: conflict.subject }, () =>
+      oneLine(`Dismissed the conflict of ${title}. Kept ${kept}.`),
+    );
+  }
+}
