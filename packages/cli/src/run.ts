@@ -6,6 +6,9 @@ import manifest from "../package.json" with { type: "json" };
 /** oclif finds the commands in `commands/`: beside this file in the sources, and beside the built program. */
 const options = { root: import.meta.dirname, pjson: { ...manifest, name: "arctic" } } as unknown as Options;
 
+// Without SHELL, oclif looks the user up, and throws if a container runs under an id that has no account.
+process.env.SHELL ??= "/bin/sh";
+
 /** Runs the command that the words name. Throws what the command throws. */
 export async function run(argv: string[]): Promise<void> {
   await runOclif(argv, options);
