@@ -43,6 +43,7 @@ export const PROJECTS: readonly Project[] = [
 export const SYSTEM_TIER: readonly string[] = [
   ...SYSTEM_TESTS,
   "examples/custom-records/*.test.ts",
+  "examples/monitoring/*.test.ts",
   "packages/agent/test/integration/kills.test.ts",
   "packages/cli/test/integration/credentials.test.ts",
   "packages/cli/test/integration/interrupted.test.ts",

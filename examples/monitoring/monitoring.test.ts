@@ -21,14 +21,10 @@ it("the files match the table of metrics", () => {
 const folder = mkdtempSync(join(tmpdir(), "arctic-monitoring-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Debian's package would also start a server, so it is only unpacked. */
-function unpackedPrograms(): string {
-  const unpack = "apt-get download prometheus && dpkg-deb --extract prometheus_*.deb .";
-  spawnSync("sh", ["-c", unpack], { cwd: folder });
-  return join(folder, "usr/bin/");
-}
+/** The tests' set-up only unpacks Debian's package, which would otherwise add a server to the machine. */
+const UNPACKED = pathOf("../../var/debian/prometheus/usr/bin/");
 const isThere = (path: string) => spawnSync(path, ["--version"]).error === undefined;
-const bin = isThere("promtool") && isThere("prometheus") ? "" : unpackedPrograms();
+const bin = isThere("promtool") && isThere("prometheus") ? "" : UNPACKED;
 const promtool = (...args: string[]) => spawnSync(`${bin}promtool`, args, { encoding: "utf8" });
 const missing = isThere(`${bin}promtool`) ? undefined : "there is no promtool: install Debian's package prometheus";
 

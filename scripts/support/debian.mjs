@@ -52,8 +52,8 @@ export const benchPackages = {
   steady: [...trafficPackages, "iperf3"],
 };
 
-/** Installed, these would take over the machine's firewall. So they are only unpacked, into `var/debian`. */
-const UNPACKED = ["firewalld"];
+/** Installed, these would take over the machine's firewall, or add a server. So they are only unpacked, into `var/debian`. */
+const UNPACKED = ["firewalld", "prometheus"];
 const folderOf = (name) => join(root, "var", "debian", name);
 
 /**

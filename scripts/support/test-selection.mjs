@@ -17,6 +17,7 @@ export const VITEST = "node_modules/vitest/vitest.mjs";
 const NEEDS = [
   { packages: ["python3", "python3-cryptography"], files: /second-implementation/ },
   { packages: ["chromium"], files: /test\/browser\/|custom-records|quick-start/ },
+  { packages: ["prometheus"], files: /examples\/monitoring\//, isSystemOnly: true },
   { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },
   {

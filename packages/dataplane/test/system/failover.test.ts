@@ -78,52 +78,54 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
   });
 
   /** As examples/shared-gateway describes it. Here b and c are the two gateways of the server's network. */
-  test.skipIf(!existsSync(KEEPALIVED))("a network works both ways when its first gateway dies", async () => {
-    const { world, on } = exits;
-    const toLan = [
-      "ip link add br0 type bridge && ip link set br0 up && ip link set s0 master br0 && ip link set s1 master br0",
-      "ip route flush root 10.71.9.0/24 && ip addr add 10.71.9.2/24 dev br0",
-      "ip route replace 10.71.1.0/24 via 10.71.9.254",
-    ];
-    await world.inside("server", "sh", "-c", toLan.join(" && "));
-    await world.start("client", process.execPath, LAN_SERVER).waitFor(/listening/);
-    const [a, b, c] = await Promise.all([on("a").identity(), on("b").identity(), on("c").identity()]);
-    const lan = { groups: [], masquerade: false };
-    const networks: Network[] = [
-      { ...lan, name: "far", cidr: "10.71.1.0/24", peer_ids: [PEER_A] },
-      { ...lan, name: "shared", cidr: "10.71.9.0/24", peer_ids: [PEER_B, PEER_C] },
-    ];
-    const access = new Access(networks, [{ name: "mesh", from: ["all"], to: ["all"] }]);
-    const apply = (host: "a" | "b" | "c", self: PeerId, ...peers: PlanPeer[]) => {
-      const derived = planFromAccess(access, self);
-      return on(host).apply({ ...planOf(self, peers, [...derived.services]), access: derived.access });
-    };
-    await apply("a", PEER_A, planPeer(PEER_B, "b", ["10.71.2.2"], b), planPeer(PEER_C, "c", ["10.71.4.2"], c));
-    await apply("b", PEER_B, planPeer(PEER_A, "a", ["10.71.2.1"], a));
-    await apply("c", PEER_C, planPeer(PEER_A, "a", ["10.71.4.1"], a));
-    const conf = readFileSync(KEEPALIVED_CONF, "utf8")
-      .replace("10.8.0.1/24", "10.71.9.254/24")
-      .replace("10.9.0.10", "10.71.1.2")
-      .replace("eth0", "lan0");
-    const share = async (host: "b" | "c", priority: number): Promise<void> => {
-      const file = await world.file(`${host}.conf`, conf.replace("priority 120", `priority ${priority}`));
-      const pids = ["-p", `${file}.pid`, "-r", `${file}.vrrp`];
-      world.start(host, KEEPALIVED, "--dont-fork", "--log-console", "--use-file", file, ...pids);
-    };
-    await Promise.all([share("b", 120), share("c", 100)]);
-    const isAt = async (host: "b" | "c"): Promise<boolean> =>
-      (await world.inside(host, "ip", "addr", "show", "dev", "lan0")).includes("10.71.9.254/24");
-    const isSeenAsItself = async (host: "client" | "server", from: string, to: string): Promise<boolean> => {
-      const seen: Seen = JSON.parse(await world.inside(host, process.execPath, EXITS_SEEN, to, from));
-      return Object.values(seen)
-        .flat()
-        .every((address) => address === from);
-    };
-    const isOverLinks = async (): Promise<boolean> =>
-      (await isSeenAsItself("server", "10.71.9.2", "10.71.1.2")) &&
-      (await isSeenAsItself("client", "10.71.1.2", "10.71.9.2"));
-    await expect.poll(async () => (await isAt("b")) && !(await isAt("c")) && (await isOverLinks())).toBe(true);
-    await world.inside("b", "nft", SILENCE);
-    await expect.poll(async () => (await isAt("c")) && (await isOverLinks())).toBe(true);
+  describeUnlessMissing(existsSync(KEEPALIVED) ? undefined : "keepalived is not installed", "with VRRP", () => {
+    test("a network works both ways when its first gateway dies", async () => {
+      const { world, on } = exits;
+      const toLan = [
+        "ip link add br0 type bridge && ip link set br0 up && ip link set s0 master br0 && ip link set s1 master br0",
+        "ip route flush root 10.71.9.0/24 && ip addr add 10.71.9.2/24 dev br0",
+        "ip route replace 10.71.1.0/24 via 10.71.9.254",
+      ];
+      await world.inside("server", "sh", "-c", toLan.join(" && "));
+      await world.start("client", process.execPath, LAN_SERVER).waitFor(/listening/);
+      const [a, b, c] = await Promise.all([on("a").identity(), on("b").identity(), on("c").identity()]);
+      const lan = { groups: [], masquerade: false };
+      const networks: Network[] = [
+        { ...lan, name: "far", cidr: "10.71.1.0/24", peer_ids: [PEER_A] },
+        { ...lan, name: "shared", cidr: "10.71.9.0/24", peer_ids: [PEER_B, PEER_C] },
+      ];
+      const access = new Access(networks, [{ name: "mesh", from: ["all"], to: ["all"] }]);
+      const apply = (host: "a" | "b" | "c", self: PeerId, ...peers: PlanPeer[]) => {
+        const derived = planFromAccess(access, self);
+        return on(host).apply({ ...planOf(self, peers, [...derived.services]), access: derived.access });
+      };
+      await apply("a", PEER_A, planPeer(PEER_B, "b", ["10.71.2.2"], b), planPeer(PEER_C, "c", ["10.71.4.2"], c));
+      await apply("b", PEER_B, planPeer(PEER_A, "a", ["10.71.2.1"], a));
+      await apply("c", PEER_C, planPeer(PEER_A, "a", ["10.71.4.1"], a));
+      const conf = readFileSync(KEEPALIVED_CONF, "utf8")
+        .replace("10.8.0.1/24", "10.71.9.254/24")
+        .replace("10.9.0.10", "10.71.1.2")
+        .replace("eth0", "lan0");
+      const share = async (host: "b" | "c", priority: number): Promise<void> => {
+        const file = await world.file(`${host}.conf`, conf.replace("priority 120", `priority ${priority}`));
+        const pids = ["-p", `${file}.pid`, "-r", `${file}.vrrp`];
+        world.start(host, KEEPALIVED, "--dont-fork", "--log-console", "--use-file", file, ...pids);
+      };
+      await Promise.all([share("b", 120), share("c", 100)]);
+      const isAt = async (host: "b" | "c"): Promise<boolean> =>
+        (await world.inside(host, "ip", "addr", "show", "dev", "lan0")).includes("10.71.9.254/24");
+      const isSeenAsItself = async (host: "client" | "server", from: string, to: string): Promise<boolean> => {
+        const seen: Seen = JSON.parse(await world.inside(host, process.execPath, EXITS_SEEN, to, from));
+        return Object.values(seen)
+          .flat()
+          .every((address) => address === from);
+      };
+      const isOverLinks = async (): Promise<boolean> =>
+        (await isSeenAsItself("server", "10.71.9.2", "10.71.1.2")) &&
+        (await isSeenAsItself("client", "10.71.1.2", "10.71.9.2"));
+      await expect.poll(async () => (await isAt("b")) && !(await isAt("c")) && (await isOverLinks())).toBe(true);
+      await world.inside("b", "nft", SILENCE);
+      await expect.poll(async () => (await isAt("c")) && (await isOverLinks())).toBe(true);
+    });
   });
 });

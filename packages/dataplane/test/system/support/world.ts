@@ -185,8 +185,8 @@ export async function missingForWorld(): Promise<string | undefined> {
       "ip link add v0 type veth peer name v1 && ip link add m0 link v0 type macvlan mode bridge && ip tuntap add dev t0 mode tun",
     ]);
     return undefined;
-  } catch (error) {
-    return `no network namespaces with veth, macvlan and tun: ${error instanceof Error ? error.message : String(error)}`;
+  } catch {
+    return "no network namespaces with veth, macvlan and tun: they need CAP_SYS_ADMIN and CAP_NET_ADMIN";
   } finally {
     await run("ip", ["netns", "del", probe]).catch(() => {});
   }
