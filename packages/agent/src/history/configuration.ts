@@ -30,6 +30,11 @@ const FIELDS = {
   rule: ["name", "from", "to", "ports", "proxy"],
 };
 
+/** The fields of an item that an operator can set. */
+export function settingsOf(type: keyof typeof FIELDS, item: object): Settings {
+  return Object.fromEntries(FIELDS[type].map((field) => [field, (item as Settings)[field]]));
+}
+
 /** Whether the peer has left the cluster or was revoked. Both are permanent. */
 export function isEnded({ state }: Pick<Peer, "state">): boolean {
   return state === "left" || state === "revoked";
@@ -44,7 +49,7 @@ export function configurationOf({
   access,
 }: ClusterView): Configuration {
   const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
-    const settings = Object.fromEntries(FIELDS[type].map((field) => [field, item[field]]));
+    const settings = settingsOf(type, item);
     return { type, id, settings, etag: item.etag as string | undefined };
   };
   const subjects = [

@@ -10,10 +10,14 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
     const [old, next] = [before, after].map((settings) => settings[field] ?? (field === "proxy" || undefined));
     if (JSON.stringify(old) === JSON.stringify(next)) return [];
     const label = labelOf(field);
+    // A rule without ports allows all of them.
+    if (field === "ports" && (old === undefined || next === undefined))
+      return `${label}: ${old ?? "all"} → ${next ?? "all"}`;
     if (!Array.isArray(old ?? next) || !Array.isArray(next ?? old)) return `${label}: ${textOf(old)} → ${textOf(next)}`;
     const [had = [], has = []] = [old, next].map((list) => ((list ?? []) as unknown[]).map(textOf));
-    // The order of gateways says which one is preferred.
-    if (field === "peer_ids") return `${label}: ${had.join(" ")} → ${has.join(" ")}`;
+    // The order of gateways and resolvers says which one is preferred.
+    if (field === "peer_ids" || field === "dns")
+      return `${label}: ${had.join(" ") || "none"} → ${has.join(" ") || "none"}`;
     const removed = had.filter((text) => !has.includes(text)).map((text) => `-${text}`);
     const added = has.filter((text) => !had.includes(text)).map((text) => `+${text}`);
     return removed.length + added.length === 0 ? [] : `${label}: ${shortList([...removed, ...added])}`;

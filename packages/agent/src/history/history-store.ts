@@ -19,10 +19,21 @@ export interface Baseline {
   readonly since: Millis;
 }
 
+/** This peer does not know the configuration between these times. `from` is 0 if the gap has no known start. */
+export interface Gap {
+  readonly from: Millis;
+  readonly until: Millis;
+}
+
+/** Gaps are rows of the table `change`, so they age out with the changes around them. */
+const GAP = "(gap)";
+const MAX_GAPS = 200;
+
 export interface HistoryUpdate {
   /** `undefined` deletes a subject. */
   readonly settingsByKey: ReadonlyMap<string, string | undefined>;
   readonly changes: readonly Change[];
+  readonly gaps?: readonly Gap[];
 }
 
 /** A change's place in the history. */
@@ -51,6 +62,8 @@ const MIGRATIONS: readonly Migration[] = [
 
 /** Each method throws if the disk fails, and the next call tries again. */
 export class HistoryStore {
+  /** The time since which the recorder fails to write. It is in memory, because the disk may be full. */
+  failingSince: Millis | undefined;
   readonly #path: string;
   readonly #log: Log;
   readonly #limitBytes: number;
@@ -80,7 +93,7 @@ export class HistoryStore {
     });
   }
 
-  add({ settingsByKey, changes }: HistoryUpdate): void {
+  add({ settingsByKey, changes, gaps = [] }: HistoryUpdate): void {
     this.#transaction((database) => {
       putSettings(database, settingsByKey);
       const latestOf = database.prepare("SELECT max(at) AS at FROM change WHERE subject = ?");
@@ -92,6 +105,11 @@ export class HistoryStore {
         const document = JSON.stringify(change);
         insert.run(at, change.type, change.subject_id, document);
         bytes += Buffer.byteLength(document);
+      }
+      for (const gap of merged(gaps)) {
+        const document = JSON.stringify(gap);
+        insert.run(gap.until, GAP, GAP, document);
+        bytes += document.length;
       }
       while (bytes > this.#limitBytes) bytes -= deleteOldest(database);
       database.prepare("UPDATE origin SET bytes = ?").run(bytes);
@@ -111,6 +129,13 @@ export class HistoryStore {
       )
       .all(...(before ?? [Number.MAX_SAFE_INTEGER, 0]), JSON.stringify(types), limit)
       .map((row) => ({ change: JSON.parse(String(row.document)), position: [Number(row.at), Number(row.sequence)] }));
+  }
+
+  /** The newest first. Beyond {@link MAX_GAPS}, the oldest count as one. */
+  gaps(): Gap[] {
+    const rows = this.#database.prepare("SELECT document FROM change WHERE subject = ? AND type = ?").all(GAP, GAP);
+    const gaps = merged(rows.map(({ document }) => JSON.parse(String(document))));
+    return gaps.slice(0, MAX_GAPS + 1).map((gap, index) => (index === MAX_GAPS ? { ...gap, from: 0 } : gap));
   }
 
   since(): Millis | undefined {
@@ -153,6 +178,17 @@ export class HistoryStore {
   }
 }
 
+/** Joins the gaps that overlap. The newest comes first. */
+function merged(gaps: readonly Gap[]): Gap[] {
+  const joined: Gap[] = [];
+  for (const gap of gaps.toSorted((a, b) => b.until - a.until)) {
+    const later = joined.at(-1);
+    if (later === undefined || gap.until < later.from) joined.push(gap);
+    else joined[joined.length - 1] = { from: Math.min(gap.from, later.from), until: later.until };
+  }
+  return joined;
+}
+
 function putSettings(database: DatabaseSync, settingsByKey: HistoryUpdate["settingsByKey"]): void {
   const put = database.prepare("INSERT OR REPLACE INTO subject VALUES (?, ?)");
   const drop = database.prepare("DELETE FROM subject WHERE key = ?");
@@ -167,10 +203,17 @@ function deleteOldest(database: DatabaseSync): number {
   const deleted = database
     .prepare(
       `DELETE FROM change WHERE sequence = (SELECT sequence FROM change ORDER BY at, sequence LIMIT 1)
-       RETURNING at, octet_length(document) AS bytes`,
+       RETURNING at, octet_length(document) AS bytes, document ->> '$.batch.id' AS batch`,
     )
     .get();
   if (deleted === undefined) throw new Error("the history counts more bytes than it has");
-  database.prepare("UPDATE origin SET since = max(since, ?)").run(Number(deleted.at) + 1);
+  // A command that has lost a step is incomplete, so the history begins after its next step.
+  const nextStep = database
+    .prepare(
+      `SELECT at FROM (SELECT at, document FROM change ORDER BY at, sequence LIMIT 100)
+       WHERE document ->> '$.batch.id' = ? LIMIT 1`,
+    )
+    .get(deleted.batch ?? null);
+  database.prepare("UPDATE origin SET since = max(since, ?)").run(Number((nextStep ?? deleted).at) + 1);
   return Number(deleted.bytes);
 }

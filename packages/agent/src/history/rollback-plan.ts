@@ -1,13 +1,18 @@
 import type { Change } from "../api/schema/event.ts";
 import { type Configuration, isEnded, peersIn, type Subject, successorOf, withPeersMapped } from "./configuration.ts";
 import type { Settings } from "./describe.ts";
-import { inOrder, type Plan, type Step } from "./steps.ts";
+import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback-keys.ts";
+import { inOrder, type Step } from "./steps.ts";
 
 /**
  * The steps that undo these changes, which come newest first. Members, clients and the license stay as they are, and so
  * does everything that a revocation has changed, unless a new host has replaced the revoked one.
  */
-export function rollbackPlan(changes: readonly Change[], { subjects, peers }: Configuration): Plan {
+export function rollbackPlan(
+  changes: readonly Change[],
+  { subjects, peers }: Configuration,
+  keys: KeyFacts = { revokedKeys: [] },
+): RollbackPlan {
   const successor = (id: string) => successorOf(id, peers);
   const isGone = (id: string) => peers.some((peer) => peer.id === id && isEnded(peer));
   const presentByKey = new Map(subjects.map((subject) => [`${subject.type} ${subject.id}`, subject]));
@@ -39,7 +44,9 @@ export function rollbackPlan(changes: readonly Change[], { subjects, peers }: Co
   // The operator may have created a service again by hand, for the new host of a site.
   const isStandIn = ({ type, present, wanted }: Step) =>
     type === "service" && wanted === undefined && keptServices.has(String(present?.settings.name));
-  return { steps: inOrder(withRecreatedPaired(steps.filter((step) => !isStandIn(step)))), notes };
+  const paired = withRecreatedPaired(steps.filter((step) => !isStandIn(step)));
+  const allowed = withoutRevokedKeys(paired, changes, subjects, keys);
+  return { steps: inOrder(allowed.steps), notes: [...notes, ...allowed.notes], warnings: allowed.warnings };
 }
 
 /** Only the fields that the changes touched go back, because a peer also updates its own record. */

@@ -1,13 +1,17 @@
 /** The steps by which a rollback, or the replacement of a host, changes the configuration. Pure. */
+import { Access, type Device, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import type { Peer } from "../api/schema/peer.ts";
-import type { Subject } from "./configuration.ts";
+import type { Configuration, Subject } from "./configuration.ts";
 import { differencesOf, type Settings, settingsText } from "./describe.ts";
+import { grantsAccess } from "./grants.ts";
 
 /** Creates a subject if there is no `present` one, and deletes it if nothing is `wanted`. */
 export interface Step {
   readonly type: string;
   readonly present?: Subject | undefined;
   readonly wanted?: Settings | undefined;
+  /** True if the step may give a device a revoked key. */
+  readonly reinstates?: boolean;
 }
 
 export interface Plan {
@@ -31,10 +35,8 @@ export function inOrder(steps: readonly Step[]): Step[] {
   const namesDeleted = ({ settings }: Subject) =>
     [settings.from, settings.to].flat().some((name) => deleted.includes(name));
   return steps
-    .filter(({ present, wanted }) =>
-      present && wanted ? differencesOf(present.settings, wanted, String).length > 0 : (present ?? wanted),
-    )
-    .flatMap((step) => {
+    .filter(isChanging)
+    .flatMap((step): Step | Step[] => {
       const { type, present, wanted } = step;
       const isInTheWay = type === "rule" && present && wanted && namesDeleted(present);
       return isInTheWay
@@ -47,16 +49,60 @@ export function inOrder(steps: readonly Step[]): Step[] {
     .sort((a, b) => ORDER.indexOf(kindOf(a)) - ORDER.indexOf(kindOf(b)));
 }
 
+export function isChanging({ present, wanted }: Step): boolean {
+  if (present === undefined || wanted === undefined) return (present ?? wanted) !== undefined;
+  return differencesOf(present.settings, wanted, String).length > 0;
+}
+
+/** The networks, devices and rules that exist after the steps. */
+export function accessAfter(subjects: readonly Subject[], steps: readonly Step[]): Access {
+  const replaced = new Set(steps.map(({ present }) => present));
+  const settingsOf = <T>(wantedType: string) =>
+    [
+      ...subjects
+        .filter((subject) => subject.type === wantedType && !replaced.has(subject))
+        .map(({ settings }) => settings),
+      ...steps.filter(({ type }) => type === wantedType).flatMap(({ wanted }) => wanted ?? []),
+    ] as T[];
+  const ofDevices = settingsOf<Device>("device").flatMap(networksOfDevice);
+  return new Access([...settingsOf<Network>("network"), ...ofDevices], settingsOf<Rule>("rule"));
+}
+
 function kindOf({ type, present, wanted }: Step): string {
   return `${present === undefined ? "create" : wanted === undefined ? "delete" : "change"} ${type}`;
 }
 
 /** One line for a step, with what it changes. */
 export function stepText(step: Step, peers: readonly Peer[]): string {
+  return `${kindOf(step)} ${(step.present?.settings ?? step.wanted)?.name}: ${fieldsOf(step, peers).join(", ")}`;
+}
+
+/** A step as a plan shows it. */
+export interface StepDetails {
+  readonly text: string;
+  /** The fields that an update changes, such as `groups: +staff`. */
+  readonly changes: readonly string[];
+  readonly grants_access: boolean;
+}
+
+export function detailsOf(steps: readonly Step[], { subjects, peers }: Configuration): StepDetails[] {
+  const access = accessAfter(subjects, steps);
+  return steps.map((step) => {
+    const { type, present, wanted } = step;
+    // A write approves a service that waits for an approval.
+    const before = present?.isBlocked ? undefined : present?.settings;
+    return {
+      text: stepText(step, peers),
+      changes: present && wanted ? fieldsOf(step, peers) : [],
+      grants_access: wanted !== undefined && grantsAccess(type, before, wanted, access),
+    };
+  });
+}
+
+function fieldsOf({ present, wanted }: Step, peers: readonly Peer[]): string[] {
   const nameOf = (text: string) => peers.find(({ id }) => id === text)?.name || text;
-  const [before, after] = [step.present?.settings, step.wanted];
-  const details = before && after ? differencesOf(before, after, nameOf) : settingsText(before ?? after ?? {}, nameOf);
-  return `${kindOf(step)} ${(before ?? after)?.name}: ${details.join(", ")}`;
+  if (present && wanted) return differencesOf(present.settings, wanted, nameOf);
+  return settingsText(present?.settings ?? wanted ?? {}, nameOf);
 }
 
 /** The API's name for the subject of a step, and the body of its request. A deletion has none. */

@@ -1,9 +1,10 @@
-import type { Change } from "@arctic/agent/client";
+import type { Change, Conflict } from "@arctic/agent/client";
 import { entriesOf, type HistoryEntry } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { conflictLines } from "../access/conflicts.ts";
 import { timeFrom } from "../flags/time-flag.ts";
-import { readHistory } from "../history/configuration.ts";
+import { readHistory, unlessUnavailable } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { integerFlag } from "../oclif/read-flags.ts";
 import { withName } from "../session/pick.ts";
@@ -13,7 +14,7 @@ export default class History extends ClusterCommand {
   static override summary = "Show who changed what, and when.";
   static override description =
     "Lists the changes of peers, networks, rules, services, clients and the license, the newest first. The steps of one command are one entry. Every peer keeps the " +
-    "latest 16 MiB of them, from the time when it joined. --json also has the settings before and after each change.";
+    "latest 16 MiB of them, from the time when it joined. An open conflict shows both the kept and the discarded version. --json also has the settings before and after each change.";
   static override examples = [
     "arctic history",
     "arctic history web --limit 5",
@@ -42,16 +43,26 @@ export default class History extends ClusterCommand {
         const steps = entry.steps.filter(isWanted);
         return steps.length === 0 ? [] : { ...entry, steps };
       });
-    const { changes: all, since } = await readHistory(client, (read) => wantedIn(read).length > limit);
+    const { changes: all, since, gaps = [] } = await readHistory(client, (read) => wantedIn(read).length > limit);
     const wanted = wantedIn(all);
     const entries = wanted.slice(0, limit);
     const changes = entries.flatMap(({ steps }) => steps);
     const more = wanted.length > limit ? "\nThere are older changes: raise --limit." : "";
-    this.print(flags, { changes, since }, () =>
-      changes.length === 0
-        ? `The answering peer has seen no such change since ${since}.`
-        : entriesTable(entries) + more,
-    );
+    const isWantedConflict = ({ name, kept, discarded }: Conflict) =>
+      matches(args.name, undefined, name) &&
+      [kept, ...discarded].some(({ changed_at, changed_by }) => {
+        const author = all.find(({ by }) => by === changed_by)?.by_name ?? changed_by;
+        return Date.parse(changed_at) >= from && matches(flags.by, changed_by, author);
+      });
+    const conflicts = ((await unlessUnavailable(client.allConflicts())) ?? []).filter(isWantedConflict);
+    this.print(flags, { changes, since, gaps, conflicts }, () => {
+      const listed =
+        changes.length === 0
+          ? `The answering peer has seen no such change since ${since}.`
+          : entriesTable(entries) + more;
+      const open = conflicts.flatMap((conflict) => conflictLines(conflict));
+      return open.length === 0 ? listed : [listed, "", "Open conflicts:", ...open].join("\n");
+    });
   }
 }
 

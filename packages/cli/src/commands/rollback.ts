@@ -1,9 +1,20 @@
-import type { Change, Client } from "@arctic/agent/client";
-import { changesSince, entriesOf, type HistoryEntry, rollbackPlan, stepText } from "@arctic/agent/client/portable";
+import type { Change, Client, History, Peer } from "@arctic/agent/client";
+import {
+  adviceFor,
+  changesSince,
+  detailsOf,
+  entriesOf,
+  findGap,
+  gapAt,
+  type HistoryEntry,
+  type RollbackPoint,
+  rollbackPlan,
+  withGrantMark,
+} from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { timeFrom } from "../flags/time-flag.ts";
-import { readConfiguration, readHistory } from "../history/configuration.ts";
+import { historyReader, readConfiguration, readHistory } from "../history/configuration.ts";
 import { carryOut } from "../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
@@ -16,8 +27,9 @@ export default class Rollback extends ClusterCommand {
   static override summary = "Restore an earlier configuration.";
   static override description =
     "Undoes the latest command with all its steps, or the given one and all later ones. It shows the difference and asks first. The rollback " +
-    "is a new change, so you can undo it too. It restores networks, rules, services and the settings of peers. It never " +
-    "adds or revokes a peer or a client, and never undoes a revocation. Exits with 6 if a step needs a peer that is down.";
+    "is a new change, so you can undo it too. It restores networks, devices, rules, services and the settings of peers. It never " +
+    "adds or revokes a peer or a client, and never undoes their revocation. A revoked device key stays locked out, unless you undo " +
+    "exactly the deletion of that device. It marks the steps that grant access, and refuses if this peer's history has a gap. Exits with 6 if a step needs a peer that is down.";
   static override examples = [
     "arctic rollback",
     "arctic rollback 3f9a1c07 --dry-run",
@@ -38,25 +50,38 @@ export default class Rollback extends ClusterCommand {
     const { client } = await this.connect(flags);
     // In this order, a change between the two reads makes its step fail.
     const present = await readConfiguration(client);
-    const changes = await (to === undefined ? changesFrom(client, args.change) : changesAfter(client, to));
-    const { steps, notes } = rollbackPlan(changes, present);
-    const texts = steps.map((step) => stepText(step, present.peers));
+    const { peers } = present;
+    const undone = await (to === undefined ? changesFrom(client, peers, args.change) : changesAfter(client, peers, to));
+    await requireNoGap(client, peers, undone);
+    const { changes, target } = undone;
+    const revokedKeys = await client.allRevokedKeys();
+    const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target });
+    const details = detailsOf(steps, present);
     const entries = entriesOf(changes);
     const oldest = entries.at(-1);
     const lines = [
       ...(oldest === undefined ? [] : [headline(oldest, entries.length)]),
-      ...texts.map((text, index) => `${String(index + 1).padStart(3)}. ${text}`),
+      ...details.map(
+        ({ text, grants_access }, index) => `${String(index + 1).padStart(3)}. ${withGrantMark(text, grants_access)}`,
+      ),
       ...notes.map((note) => `  !  ${note}`),
+      ...warnings.map((warning) => `Warning: ${warning}`),
       ...(steps.length === 0 ? ["Nothing to do."] : []),
     ].map(oneLine);
-    const plan = { undoes: changes.map(({ id }) => id), steps: texts, notes };
+    const plan = {
+      undoes: changes.map(({ id }) => id),
+      steps: details.map(({ text }) => text),
+      step_details: details,
+      notes,
+      warnings,
+    };
     if (flags["dry-run"] || steps.length === 0) {
       if (!flags["dry-run"] && notes.length > 0) process.exitCode = EXIT.general;
       return this.print(flags, { ...plan, done: [], skipped: [] }, () => lines.join("\n"));
     }
     say(lines.join("\n"));
     await confirm("Roll back?", flags);
-    const outcome = await carryOut(client, steps, present.peers, `arctic rollback ${oldest?.id}`);
+    const outcome = await carryOut(client, steps, peers, `arctic rollback ${target ?? `--to ${to}`}`);
     this.print(flags, { ...plan, ...outcome }, () => `Done: ${countText(outcome.done.length, "step")}.`);
   }
 }
@@ -66,27 +91,66 @@ function headline({ id, at, by_name }: HistoryEntry, count: number): string {
   return `To undo the change ${id} by ${by_name} at ${at.replace(/\.\d+Z$/, "Z")}${later}:`;
 }
 
+/** What the operator asks to undo. */
+interface Undone {
+  readonly history: History;
+  readonly point: RollbackPoint;
+  /** The newest first. */
+  readonly changes: readonly Change[];
+  /** The id of the chosen entry or step. Absent with `--to`. */
+  readonly target?: string;
+}
+
+async function requireNoGap(
+  client: Client,
+  peers: readonly Peer[],
+  { history, point, changes }: Undone,
+): Promise<void> {
+  const gap = await findGap(history, point, changes, peers, historyReader(client));
+  if (gap === undefined) return;
+  const message = `the answering peer's history has a gap: ${gap.reason}. Nothing was changed.`;
+  throw new Failure(EXIT.general, "HISTORY_GAP", oneLine(message), { next: oneLine(gap.remedy) });
+}
+
 /** The given change and all later ones, or else the latest one. */
-async function changesFrom(client: Client, text: string | undefined): Promise<Change[]> {
+async function changesFrom(client: Client, peers: readonly Peer[], text: string | undefined): Promise<Undone> {
   const wanted = text?.trim().toLowerCase();
   const isMeant = ({ id, steps }: HistoryEntry) =>
     wanted === undefined || [id, ...steps.map((step) => step.id)].includes(wanted);
+  const undoneIn = (history: History): Undone | undefined => {
+    const entry = entriesOf(history.changes).find(isMeant);
+    if (entry === undefined) return undefined;
+    const changes = changesSince(history.changes, entry);
+    const point = { at: (changes.at(-1) ?? entry).at, isLatest: wanted === undefined };
+    return { history, point, changes, target: wanted ?? entry.id };
+  };
   // The steps of a command may go on in the next page.
-  const { changes, since } = await readHistory(client, (read) => entriesOf(read).slice(0, -1).some(isMeant));
-  const entry = entriesOf(changes).find(isMeant);
-  if (entry !== undefined) return changesSince(changes, entry);
+  const history = await readHistory(client, (read) => entriesOf(read).slice(0, -1).some(isMeant));
+  const undone = undoneIn(history);
+  if (undone !== undefined) return undone;
+  const advice = await adviceFor(peers, historyReader(client), (other) => {
+    const point = undoneIn(other)?.point;
+    return point !== undefined && gapAt(other, point) === undefined;
+  });
   const what = text === undefined ? "no change" : `no change "${text}"`;
-  throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer has seen ${what} since ${since}.`, {
-    next: "arctic history lists the changes. A peer that joined earlier may know more: ask it with --peer.",
+  throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer has seen ${what} since ${history.since}.`, {
+    next: oneLine(`arctic history lists the changes. ${advice}`),
   });
 }
 
-async function changesAfter(client: Client, time: string): Promise<Change[]> {
+async function changesAfter(client: Client, peers: readonly Peer[], time: string): Promise<Undone> {
   const isLater = ({ at }: Change) => Date.parse(at) > Date.parse(time);
-  const { changes, since } = await readHistory(client, (read) => !read.every(isLater));
-  const oldest = entriesOf(changes).findLast(({ steps }) => steps.some(isLater));
-  if (Date.parse(time) >= Date.parse(since)) return oldest === undefined ? [] : changesSince(changes, oldest);
-  throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer's history only begins at ${since}.`, {
-    next: "Choose a later time, or ask a peer that joined earlier with --peer.",
-  });
+  const history = await readHistory(client, (read) => !read.every(isLater));
+  const afterTime = { at: new Date(Date.parse(time) + 1).toISOString() };
+  if (Date.parse(time) < Date.parse(history.since)) {
+    const advice = await adviceFor(peers, historyReader(client), (other) => gapAt(other, afterTime) === undefined);
+    throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer's history only begins at ${history.since}.`, {
+      next: oneLine(`Choose a later time, or another peer. ${advice}`),
+    });
+  }
+  const oldest = entriesOf(history.changes).findLast(({ steps }) => steps.some(isLater));
+  const changes = oldest === undefined ? [] : changesSince(history.changes, oldest);
+  // A command that was running at that time is undone from its first step.
+  const point = changes.findLast((change) => !isLater(change)) ?? afterTime;
+  return { history, point, changes };
 }

@@ -1,6 +1,21 @@
 /** The steps that make a cluster's networks and rules match a compose file. */
-import { ApiError, type Client, type Device, type Network, type Rule } from "@arctic/agent/client";
-import { accessOf } from "@arctic/agent/client/portable";
+import {
+  ApiError,
+  type Client,
+  type Device,
+  differencesOf,
+  type Network,
+  type RevokedKey,
+  type Rule,
+} from "@arctic/agent/client";
+import {
+  accessOf,
+  grantsAccess,
+  narrowedRuleText,
+  selectsAny,
+  settingsOf,
+  withoutAbsentDevices,
+} from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
 import { Access, type AccessDifference, accessDifference, networksOfDevice } from "@arctic/core/access";
 import { putRule } from "../access/changes.ts";
@@ -13,32 +28,56 @@ import {
   networkOf,
   networksOfDevices,
 } from "./access-schema.ts";
+import { allowedDevices, type Skipped } from "./revoked-keys.ts";
 import type { Compose } from "./schema.ts";
 
 export interface ObservedAccess {
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
   readonly devices?: readonly Device[] | undefined;
+  readonly revokedKeys?: readonly RevokedKey[];
   /** Absent unless an operator has set it. */
   readonly deviceRange?: string | undefined;
   readonly requiresApproval: boolean;
 }
 
-/** `etag`: what the plan saw. Absent if there was nothing of that name. */
+/** Creates or updates a network, a device or a rule. */
+interface Put {
+  /** What the plan saw. Absent if there was nothing of that name. */
+  readonly etag: string | undefined;
+  /** The fields that an update changes. */
+  readonly differs: readonly string[];
+  readonly isGranting: boolean;
+}
+
 export type AccessStep =
-  | { readonly type: "put_network"; readonly network: ComposeNetwork; readonly etag: string | undefined }
-  | { readonly type: "put_rule"; readonly rule: ComposeRule; readonly etag: string | undefined }
-  | { readonly type: "put_device"; readonly device: ComposeDevice; readonly etag: string | undefined }
+  | (Put & { readonly type: "put_network"; readonly network: ComposeNetwork })
+  | (Put & { readonly type: "put_rule"; readonly rule: ComposeRule })
+  /** `isKeyMoved`: an earlier step takes the key from another device, which revokes it. This step reinstates it. */
+  | (Put & { readonly type: "put_device"; readonly device: ComposeDevice; readonly isKeyMoved: boolean })
   | { readonly type: "put_range"; readonly cidr: string; readonly etag?: undefined }
   | { readonly type: "delete_device"; readonly name: string; readonly etag: string }
   | { readonly type: "delete_network"; readonly name: string; readonly etag: string }
-  /** `isReplaced`: it names a network that is deleted, and a later step creates it anew. */
-  | { readonly type: "delete_rule"; readonly name: string; readonly etag: string; readonly isReplaced: boolean };
+  | {
+      readonly type: "delete_rule";
+      readonly name: string;
+      readonly etag: string;
+      readonly why: keyof typeof REASON_TO_DELETE;
+    };
+
+const REASON_TO_DELETE = {
+  pruned: "it is not in the file",
+  /** A later step creates the rule anew. */
+  replaced: "it names a network that is not in the file",
+  revoked: "in the file, one of its sides has only devices whose keys are revoked",
+};
 
 export interface AccessPlan extends AccessDifference {
   readonly steps: readonly AccessStep[];
   /** Networks and rules that are not in the file and stay, such as `rule web`. */
   readonly unlisted: readonly string[];
+  /** What is left out because of revoked keys. */
+  readonly skipped: readonly Skipped[];
   /** Present if a network of the file overlaps one that stays. */
   readonly conflict?: string;
 }
@@ -49,7 +88,9 @@ const NOTHING: ObservedAccess = { networks: [], rules: [], requiresApproval: fal
 export async function observeAccess(client: Client): Promise<ObservedAccess | undefined> {
   try {
     const [networks, rules, status] = await Promise.all([client.allNetworks(), client.allRules(), client.getAccess()]);
-    return { networks, rules, ...(await observeDevices(client)), requiresApproval: status.requires_approval };
+    const devices = await observeDevices(client);
+    const revokedKeys = await client.allRevokedKeys();
+    return { networks, rules, ...devices, revokedKeys, requiresApproval: status.requires_approval };
   } catch (error) {
     if (error instanceof ApiError && ["NOT_FOUND", "FORBIDDEN"].includes(error.code)) return undefined;
     throw error;
@@ -67,53 +108,64 @@ export async function observeDevices(client: Client): Promise<Pick<ObservedAcces
  * alone, and one without `devices` leaves the devices.
  */
 export function planAccess(
-  compose: Pick<Compose, "networks" | "access" | "devices" | "device_range">,
-  { networks, rules, devices = [], deviceRange }: ObservedAccess = NOTHING,
+  compose: Pick<Compose, "peers" | "networks" | "access" | "devices" | "device_range">,
+  { networks, rules, devices = [], revokedKeys = [], deviceRange }: ObservedAccess = NOTHING,
   idOf: (peer: string) => string | undefined,
   isPruning: boolean,
 ): AccessPlan {
   if ((compose.networks ?? compose.access ?? compose.devices ?? compose.device_range) === undefined)
-    return { steps: [], unlisted: [], opens: [], closes: [] };
-  const [wantedNetworks, wantedRules] = [compose.networks ?? [], compose.access ?? []];
-  const [otherNetworks, otherRules] = [unnamed(networks, wantedNetworks), unnamed(rules, wantedRules)];
-  const [gone, kept] = isPruning ? [otherNetworks, []] : [[], otherNetworks];
-  const ofDevices = planDevices(compose.devices, devices, idOf, isPruning);
-  const { device_range: range = deviceRange } = compose;
+    return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
+  const { networks: wantedNetworks = [], access: listedRules = [], device_range: range = deviceRange } = compose;
+  const otherNetworks = unnamed(networks, wantedNetworks);
+  const otherRules = unnamed(rules, listedRules);
+  const gone = isPruning ? otherNetworks : [];
+  const allowed = allowedDevices(compose.devices ?? [], devices, revokedKeys);
+  const ofDevices = planDevices(compose.devices && allowed.devices, devices, idOf, isPruning);
   const goneNames = new Set(gone.map(({ name }) => name));
   const deleted = isPruning
     ? rules.filter((rule) => otherRules.includes(rule) || [...rule.from, ...rule.to].some((one) => goneNames.has(one)))
     : [];
   const resolved = wantedNetworks.map((network) => networkOf(network, idOf));
   const after = new Access(
-    [...kept, ...ofDevices.networks, ...resolved],
-    [...(isPruning ? [] : otherRules), ...wantedRules],
+    [...(isPruning ? [] : otherNetworks), ...ofDevices.networks, ...resolved],
+    [...(isPruning ? [] : otherRules), ...listedRules],
   );
-  const [conflict] = [...resolved, ...(compose.devices ?? [])].flatMap(({ name }) => conflictText(name, after));
+  const [conflict] = [...resolved, ...allowed.devices].flatMap(({ name }) => conflictText(name, after));
+  const peerNames = new Map(compose.peers.map(({ name }) => [idOf(name), name]));
+  const putOf: PutOf = (type, current, wanted) => {
+    const before = current && settingsOf(type, current);
+    const settings = settingsOf(type, wanted);
+    return {
+      etag: current?.etag,
+      differs: before === undefined ? [] : differencesOf(before, settings, (id) => peerNames.get(id) ?? id),
+      isGranting: grantsAccess(type, before, settings, after),
+    };
+  };
+  const absent = new Access(networksOfDevices(allowed.absent, idOf), []);
+  const narrow = (rule: ComposeRule) => withoutAbsentDevices(rule, after, (selector) => selectsAny(absent, selector));
+  const ofRules = planRules(listedRules, unnamed(rules, deleted), narrow, putOf);
   const steps: AccessStep[] = [
-    ...deleted.map((rule) => ({
-      type: "delete_rule" as const,
-      name: rule.name,
-      etag: rule.etag,
-      isReplaced: !otherRules.includes(rule),
-    })),
+    ...deleted.map((rule): AccessStep => {
+      const why = otherRules.includes(rule) ? "pruned" : "replaced";
+      return { type: "delete_rule", name: rule.name, etag: rule.etag, why };
+    }),
     ...ofDevices.deletions,
     ...gone.map(({ name, etag }) => ({ type: "delete_network" as const, name, etag })),
     ...wantedNetworks.flatMap((network): AccessStep[] => {
       const current = networks.find(({ name }) => name === network.name);
-      const isSame = current !== undefined && networkKey(current) === networkKey(networkOf(network, idOf));
-      return isSame ? [] : [{ type: "put_network", network, etag: current?.etag }];
+      const put = putOf("network", current, networkOf(network, idOf));
+      return isNeeded(put) ? [{ type: "put_network", network, ...put }] : [];
     }),
     ...(range === undefined || range === deviceRange ? [] : [{ type: "put_range" as const, cidr: range }]),
-    ...ofDevices.puts,
-    ...wantedRules.flatMap((rule): AccessStep[] => {
-      const current = rules.find((one) => one.name === rule.name && !deleted.includes(one));
-      return current !== undefined && ruleKey(current) === ruleKey(rule)
-        ? []
-        : [{ type: "put_rule", rule, etag: current?.etag }];
+    ...ofDevices.pairs.flatMap(({ current, device, isKeyMoved }): AccessStep[] => {
+      const put = putOf("device", current, { ...device, peer_id: idOf(device.peer) ?? device.peer });
+      return isNeeded(put) ? [{ type: "put_device", device, isKeyMoved, ...put }] : [];
     }),
+    ...ofRules.steps,
   ];
   return {
     steps,
+    skipped: [...allowed.skipped, ...ofRules.skipped],
     ...(conflict === undefined ? {} : { conflict }),
     unlisted: isPruning
       ? []
@@ -126,6 +178,35 @@ export function planAccess(
   };
 }
 
+type PutOf = (type: "network" | "device" | "rule", current: Network | Device | Rule | undefined, wanted: object) => Put;
+
+function isNeeded({ etag, differs }: Put): boolean {
+  return etag === undefined || differs.length > 0;
+}
+
+/** @param narrow takes the devices that stay deleted out of a rule */
+function planRules(
+  listed: readonly ComposeRule[],
+  present: readonly Rule[],
+  narrow: (rule: ComposeRule) => ComposeRule | undefined,
+  putOf: PutOf,
+): Pick<AccessPlan, "steps" | "skipped"> {
+  const skipped: Skipped[] = [];
+  const steps = listed.flatMap((given): AccessStep[] => {
+    const { name } = given;
+    const current = present.find((rule) => rule.name === name);
+    if (!isNeeded(putOf("rule", current, given))) return [];
+    const rule = narrow(given);
+    if (rule !== given)
+      skipped.push({ text: `${rule ? "part of the " : ""}rule ${name}`, reason: narrowedRuleText(given, rule) });
+    // The present rule may allow what the file takes away.
+    if (rule === undefined) return current ? [{ type: "delete_rule", name, etag: current.etag, why: "revoked" }] : [];
+    const put = putOf("rule", current, rule);
+    return isNeeded(put) ? [{ type: "put_rule", rule, ...put }] : [];
+  });
+  return { steps, skipped };
+}
+
 function planDevices(
   wanted: readonly ComposeDevice[] | undefined,
   present: readonly Device[],
@@ -134,17 +215,17 @@ function planDevices(
 ) {
   const others = unnamed(present, wanted ?? []);
   const [gone, kept] = isPruning && wanted !== undefined ? [others, []] : [[], others];
+  const releasedKeys = new Set(gone.map(({ public_key }) => public_key));
   const pairs = (wanted ?? []).map((given) => {
     const current = present.find(({ name }) => name === given.name);
-    return { current, device: { ...given, address: given.address ?? current?.address } };
+    const isKeyMoved = releasedKeys.has(given.public_key);
+    if (current !== undefined && current.public_key !== given.public_key) releasedKeys.add(current.public_key);
+    const expires_at = given.expires_at && new Date(given.expires_at).toISOString();
+    return { current, isKeyMoved, device: { ...given, expires_at, address: given.address ?? current?.address } };
   });
-  const changed = pairs.filter(
-    ({ current, device }) =>
-      current === undefined || deviceKey(current, current.peer_id) !== deviceKey(device, idOf(device.peer)),
-  );
   return {
     deletions: gone.map(({ name, etag }): AccessStep => ({ type: "delete_device", name, etag })),
-    puts: changed.map(({ current, device }): AccessStep => ({ type: "put_device", device, etag: current?.etag })),
+    pairs,
     unlisted: wanted === undefined ? [] : kept.map(({ name }) => `device ${name}`),
     networks: [
       ...kept.filter(({ is_expired }) => !is_expired).flatMap(networksOfDevice),
@@ -154,22 +235,6 @@ function planDevices(
       ),
     ],
   };
-}
-
-function deviceKey(
-  { public_key, address, network, groups, expires_at = "", dns, endpoint }: ComposeDevice | Device,
-  gateway: string | undefined,
-): string {
-  return JSON.stringify([
-    gateway,
-    public_key,
-    address,
-    network,
-    groups.toSorted(),
-    Date.parse(expires_at),
-    dns,
-    endpoint,
-  ]);
 }
 
 export function isAccessStep(step: { readonly type: string }): step is AccessStep {
@@ -197,7 +262,7 @@ export async function applyAccessStep(client: Client, step: AccessStep, idOf: (p
     }
     case "put_device": {
       const { name, peer, ...device } = step.device;
-      return void (await writer.putDevice(name, { ...device, peer_id: idOf(peer) }));
+      return void (await writer.putDevice(name, { ...device, peer_id: idOf(peer) }, { reinstate: step.isKeyMoved }));
     }
     case "put_range":
       return client.putDeviceRange(step.cidr);
@@ -233,7 +298,7 @@ export function accessStepText(step: AccessStep): string {
     case "delete_network":
       return `delete ${subjectOf(step)}: it is not in the file`;
     case "delete_rule":
-      return `delete rule ${step.name}: ${step.isReplaced ? "it names a network that is not in the file" : "it is not in the file"}`;
+      return `delete rule ${step.name}: ${REASON_TO_DELETE[step.why]}`;
   }
 }
 
@@ -248,12 +313,4 @@ function unnamed<T extends { readonly name: string }>(
 function conflictText(name: string, access: Access): string[] {
   const conflict = access.conflictOf(name);
   return conflict === undefined ? [] : [`the network ${name} ${conflict}`];
-}
-
-function networkKey({ cidr, as, peer_ids, groups, masquerade }: ReturnType<typeof networkOf>): string {
-  return JSON.stringify([cidr, as, peer_ids, groups.toSorted(), masquerade]);
-}
-
-function ruleKey({ from, to, ports, proxy = true }: ComposeRule | Rule): string {
-  return JSON.stringify([proxy, ...[from, to, ports].map((list) => list && [...new Set(list)].sort())]);
 }

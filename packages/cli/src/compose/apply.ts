@@ -24,7 +24,7 @@ export interface ApplyOptions {
 export interface Applied {
   readonly clusterId: string | undefined;
   readonly done: readonly Step[];
-  /** Skipped steps, with `isIgnoringUnreachable`. */
+  /** What was skipped for a revoked key, or with `isIgnoringUnreachable`. */
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
 }
 
@@ -71,7 +71,8 @@ class PlanRunner {
   }
 
   async run(): Promise<Applied> {
-    const { steps, unreachable } = this.#prepared.plan;
+    const { steps, unreachable, access } = this.#prepared.plan;
+    this.#failed.push(...access.skipped);
     for (const { peer, reason } of unreachable) this.#failed.push({ text: `peer ${peer}`, reason });
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
     const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add" && !closesApi(step));

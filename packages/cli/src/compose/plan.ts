@@ -1,4 +1,5 @@
 import type { CreateService, Peer, RouteInput, Service, UpdatePeer, UpdateService } from "@arctic/agent/client";
+import { peerGrants, serviceGrants } from "@arctic/agent/client/portable";
 import { hostPortReader } from "@arctic/core/readers";
 import { type AccessPlan, type AccessStep, type ObservedAccess, planAccess } from "./access-plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
@@ -31,6 +32,7 @@ export type Step =
       readonly peer: string;
       readonly change: UpdatePeer;
       readonly differs: readonly string[];
+      readonly isGranting: boolean;
     }
   | { readonly type: "create_service"; readonly service: ComposeService }
   | {
@@ -40,6 +42,7 @@ export type Step =
       /** The service as the plan saw it. */
       readonly current: Service;
       readonly differs: readonly string[];
+      readonly isGranting: boolean;
     }
   | {
       readonly type: "delete_service";
@@ -192,7 +195,8 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   if (change.addresses !== undefined)
     differs.push(`address: ${announced.join(" ") || "none"} → ${addresses.join(" ")}`);
   if (change.description !== undefined) differs.push(`description: "${current?.description ?? ""}" → "${description}"`);
-  return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs }];
+  const isGranting = peerGrants({ api_access: currentAccess, dashboard: currentWebui }, change);
+  return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs, isGranting }];
 }
 
 /** `undefined` if the file has no `server` section. The roles then stay as they are. */
@@ -226,9 +230,12 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
   const steps = observed.services
     .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
     .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
-  if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, current, differs });
-  else if (current.approval === "missing" && observed.access?.requiresApproval)
-    steps.push({ type: "approve_service", current });
+  const isBlocked = current.approval === "missing" && observed.access?.requiresApproval === true;
+  const wanted = { ...serviceFields(service), target_peer_id: targetId ?? service.target_peer };
+  // An update also approves the service.
+  const isGranting = isBlocked || serviceGrants(current, wanted);
+  if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, current, differs, isGranting });
+  else if (isBlocked) steps.push({ type: "approve_service", current });
   return steps;
 }
 

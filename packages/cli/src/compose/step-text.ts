@@ -1,4 +1,5 @@
-import { accessStepText } from "./access-plan.ts";
+import { type StepDetails, withGrantMark } from "@arctic/agent/client/portable";
+import { accessStepText, isAccessStep } from "./access-plan.ts";
 import type { Plan, Step } from "./plan.ts";
 
 /** One line for a step. */
@@ -31,16 +32,43 @@ const REASON_TO_DELETE = {
   repeated: "its source peer has two of that name, and the file has one",
 };
 
+const ALWAYS_GRANTING: readonly Step["type"][] = ["add", "create_service", "approve_service"];
+
+/** A step for JSON and YAML output. */
+export function stepValue(step: Step): StepDetails & Pick<Step, "type"> {
+  return {
+    type: step.type,
+    text: stepText(step),
+    changes: "differs" in step ? step.differs : [],
+    grants_access: "isGranting" in step ? step.isGranting : ALWAYS_GRANTING.includes(step.type),
+  };
+}
+
+/** The text of a peer or a service lists its changed fields already. */
+function planLine(step: Step): string {
+  const { text, changes, grants_access } = stepValue(step);
+  const fields = isAccessStep(step) && changes.length > 0 ? ` (${changes.join(", ")})` : "";
+  return withGrantMark(text + fields, grants_access);
+}
+
 export function planText(plan: Plan): string {
   const steps = isEqual(plan)
     ? ["Nothing to do: the cluster matches the file."]
-    : plan.steps.map((step, index) => `${String(index + 1).padStart(3)}. ${stepText(step)}`);
+    : plan.steps.map((step, index) => `${String(index + 1).padStart(3)}. ${planLine(step)}`);
   const away = plan.unreachable.map(({ peer, reason }) => `  !  ${peer} cannot be reached: ${reason}`);
   const { opens, closes, unlisted } = plan.access;
   const staying = unlisted.map(
     (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
   );
-  return [...steps, ...accessLines("opens", opens), ...accessLines("closes", closes), ...staying, ...away].join("\n");
+  const skipped = plan.access.skipped.map(({ text, reason }) => `  !  skipped ${text}: ${reason}`);
+  return [
+    ...steps,
+    ...accessLines("opens", opens),
+    ...accessLines("closes", closes),
+    ...skipped,
+    ...staying,
+    ...away,
+  ].join("\n");
 }
 
 const ACCESS_LINES_SHOWN = 50;
@@ -53,14 +81,14 @@ function accessLines(verb: string, all: readonly string[]): string[] {
 
 /** Whether the cluster has nothing more and nothing less than the file asks for. Services that are not in the file do not count. */
 export function isEqual({ steps, access }: Plan): boolean {
-  return steps.length === 0 && access.unlisted.length === 0;
+  return steps.length === 0 && access.unlisted.length === 0 && access.skipped.length === 0;
 }
 
 /** The plan for JSON and YAML output. */
 export function planValue(plan: Plan) {
   return {
     equal: isEqual(plan) && plan.unreachable.length === 0,
-    steps: plan.steps.map((step) => ({ type: step.type, text: stepText(step) })),
+    steps: plan.steps.map(stepValue),
     unreachable: plan.unreachable,
     unlisted_services: plan.unlisted,
     access: plan.access,

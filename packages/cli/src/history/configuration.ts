@@ -1,7 +1,12 @@
 /** Reads the cluster's present configuration, and its history. */
 
-import { ApiError, type Change, type Client, type Peer } from "@arctic/agent/client";
-import { type ClusterView, type Configuration, configurationOf } from "@arctic/agent/client/portable";
+import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/agent/client";
+import {
+  type ClusterView,
+  type Configuration,
+  configurationOf,
+  type HistoryReader,
+} from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** `missing` names the lists that the caller may not read. They are empty, like those that the agent is too old for. */
@@ -53,17 +58,26 @@ export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undef
 }
 
 /** Reads the history from its newest change, until `isEnough` says so or it ends. */
-export async function readHistory(
-  client: Client,
-  isEnough: (changes: readonly Change[]) => boolean,
-): Promise<{ changes: Change[]; since: string }> {
+export async function readHistory(client: Client, isEnough: (changes: readonly Change[]) => boolean): Promise<History> {
   const changes: Change[] = [];
   for (let cursor: string | undefined; ; ) {
     const page = await client.getHistory({ cursor, limit: cursor === undefined ? 100 : 1000 }).catch(explainOldAgent);
     changes.push(...page.changes);
     cursor = page.next_cursor;
-    if (cursor === undefined || isEnough(changes)) return { changes, since: page.since };
+    if (cursor === undefined || isEnough(changes)) return { ...page, changes };
   }
+}
+
+/** Asks other peers through the agent of this client. */
+export function historyReader(client: Client): HistoryReader {
+  return ({ id }) =>
+    client
+      .viaPeer(id)
+      .getHistory({ limit: 1000 })
+      .catch((error: unknown) => {
+        if (error instanceof ApiError || error instanceof ConnectionError) return undefined;
+        throw error;
+      });
 }
 
 /** The record of a peer that left or was revoked is gone. The recent history may still have its name. */

@@ -63,12 +63,13 @@ function failureAfter(error: unknown, done: readonly string[], next: string): un
 }
 
 function send(client: Client, step: Step): Promise<unknown> {
-  const { type, present } = step;
+  const { type, present, reinstates: reinstate = false } = step;
   const { id, body } = requestOf(step);
   const writer = present === undefined ? client.ifNew() : client;
   if (type === "peer") return client.updatePeer(id as Peer["id"], body as UpdatePeer);
   if (type === "network") return body ? writer.putNetwork(id, body as NetworkInput) : client.deleteNetwork(id);
-  if (type === "device") return body ? writer.putDevice(id, body as DeviceInput) : client.deleteDevice(id);
+  if (type === "device")
+    return body ? writer.putDevice(id, body as DeviceInput, { reinstate }) : client.deleteDevice(id);
   if (type === "rule") return body ? putRule(writer, id, body as RuleInput) : client.deleteRule(id);
   if (body === undefined) return client.deleteService(id as Service["id"]);
   return present === undefined

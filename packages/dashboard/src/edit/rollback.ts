@@ -1,13 +1,15 @@
-import type { AccessStatus, Change, Peer } from "@arctic/agent/client";
+import type { AccessStatus, History, Peer, RevokedKey } from "@arctic/agent/client";
 import {
   changesSince,
   configurationOf,
   createBatch,
+  detailsOf,
+  findGap,
   type HistoryEntry,
   requestOf,
   rollbackPlan,
   type Step,
-  stepText,
+  withGrantMark,
 } from "@arctic/agent/client/portable";
 import { request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
@@ -22,22 +24,48 @@ const PATHS: Readonly<Record<Step["type"], string>> = {
 };
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
-export async function rollbackTo(entry: HistoryEntry, changes: readonly Change[], state: State): Promise<Question> {
+export async function rollbackTo(entry: HistoryEntry, history: History, state: State): Promise<Question> {
   // The page's own list lacks the revoked peers, whose services must stay ended.
-  const [{ peers }, access] = await Promise.all([
+  const [{ peers }, access, revokedKeys] = await Promise.all([
     request<{ peers: Peer[] }>("GET", "/v1/peers"),
     request<AccessStatus>("GET", "/v1/access"),
+    allRevokedKeys(),
   ]);
-  const { steps, notes } = rollbackPlan(changesSince(changes, entry), configurationOf({ ...state, peers, access }));
+  const changes = changesSince(history.changes, entry);
+  const gap = await findGap(history, changes.at(-1) ?? entry, changes, peers, historyOf);
+  if (gap !== undefined) {
+    const lines = [`A rollback could restore the wrong settings: ${gap.reason}.`, gap.remedy];
+    return { title: "This peer's history has a gap", lines, act: undefined };
+  }
+  const present = configurationOf({ ...state, peers, access });
+  const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");
     for (const step of steps) await send(step, batch);
   };
   return {
     title: steps.length === 0 ? "There is nothing to undo" : "Undo this change and all later ones?",
-    lines: [...steps.map((step) => stepText(step, peers)), ...notes],
+    lines: [
+      ...warnings.map((warning) => `Warning: ${warning}`),
+      ...detailsOf(steps, present).map(({ text, grants_access }) => withGrantMark(text, grants_access)),
+      ...notes,
+    ],
+    isShownInFull: true,
     act: steps.length === 0 ? undefined : act,
   };
+}
+
+function historyOf({ id }: Peer): Promise<History | undefined> {
+  return request<History>("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
+}
+
+async function allRevokedKeys(cursor?: string): Promise<RevokedKey[]> {
+  const path = `/v1/access/revoked-keys${cursor === undefined ? "" : `?cursor=${encodeURIComponent(cursor)}`}`;
+  const { revoked_keys, next_cursor } = await request<{ revoked_keys: RevokedKey[]; next_cursor?: string }>(
+    "GET",
+    path,
+  );
+  return next_cursor === undefined ? revoked_keys : [...revoked_keys, ...(await allRevokedKeys(next_cursor))];
 }
 
 function send(step: Step, batch: string): Promise<unknown> {
@@ -45,5 +73,10 @@ function send(step: Step, batch: string): Promise<unknown> {
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };
   if (step.type === "service" && step.present === undefined) return request("POST", "/v1/services", options);
-  return request(body === undefined ? "DELETE" : "PUT", `${PATHS[step.type]}/${encodeURIComponent(id)}`, options);
+  const query = step.type === "device" && body !== undefined ? `?reinstate=${step.reinstates === true}` : "";
+  return request(
+    body === undefined ? "DELETE" : "PUT",
+    `${PATHS[step.type]}/${encodeURIComponent(id)}${query}`,
+    options,
+  );
 }

@@ -7,6 +7,8 @@ export interface Question {
   readonly title: string;
   /** Its effects, one in each line. */
   readonly lines: readonly string[];
+  /** True if the dialog must show all lines, however many there are. */
+  readonly isShownInFull?: boolean;
   /** Absent if there is nothing to do. */
   readonly act: (() => Promise<unknown>) | undefined;
 }
@@ -24,7 +26,7 @@ export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question 
     setQuestion(await ask());
   };
   const close = () => dialog.current?.close();
-  const { title = "", lines = [], act } = question ?? {};
+  const { title = "", lines = [], isShownInFull, act } = question ?? {};
   return (
     <>
       <button type="button" class="danger" onClick={() => run(open)}>
@@ -32,7 +34,7 @@ export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question 
       </button>
       <dialog ref={dialog} aria-label={title || verb} onClose={() => setQuestion(undefined)}>
         {question !== undefined && <h2>{title}</h2>}
-        <Lines lines={lines} />
+        <Lines lines={lines} limit={isShownInFull ? lines.length : SHOWN_LINES} />
         <Refusal error={refusal} />
         <div class="actions">
           <button type="button" onClick={close}>
@@ -49,13 +51,13 @@ export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question 
   );
 }
 
-export function Lines({ lines }: { readonly lines: readonly string[] }) {
+export function Lines({ lines, limit = SHOWN_LINES }: { readonly lines: readonly string[]; readonly limit?: number }) {
   return (
     <ul class="lines">
-      {lines.slice(0, SHOWN_LINES).map((line) => (
+      {lines.slice(0, limit).map((line) => (
         <li key={line}>{line}</li>
       ))}
-      {lines.length > SHOWN_LINES && <li>and {lines.length - SHOWN_LINES} more</li>}
+      {lines.length > limit && <li>and {lines.length - limit} more</li>}
     </ul>
   );
 }

@@ -36,20 +36,21 @@ function recordBehind(
 ): SignedRecord | undefined {
   const revocation = arrived?.findLast(({ kind }) => kind === "revocation");
   const decision = (kind: string, about: string) => registry.live(kind).find((one) => subjectOf(one.id) === about);
-  const statement = (subject: string, among: readonly SignedRecord[] = registry.live("policy")) =>
-    among
-      .filter((one) => one.kind === "policy" && policySubjectOf(one.id) === subject)
-      .sort((a, b) => b.version - a.version)[0];
-  const rename = arrived?.findLast((one) => one.kind === "policy" && policySubjectOf(one.id).startsWith("name:"));
-  if (type === "rule")
-    return statement(`rule:${id}`, arrived) ?? statement(`proxy:${id}`, arrived) ?? rename ?? revocation;
-  if (type === "network") return statement(`network:${id}`, arrived) ?? statement(`name:${id}`, arrived) ?? revocation;
-  if (type === "device") return statement(`device:${id}`, arrived) ?? revocation;
-  if (type === "setting" || type === "range") return statement(`setting:${id}`, arrived) ?? revocation;
+  const isNew = (one: SignedRecord | undefined) =>
+    one !== undefined && (arrived?.some(({ signature }) => signature === one.signature) ?? true);
+  const newlyInForce = (...subjects: string[]) => subjects.map((subject) => policy.recordOf(subject)).find(isNew);
+  const statements = arrived?.filter(({ kind }) => kind === "policy") ?? [];
+  // A removal may void a subject's latest version, and so bring a record into force that arrived earlier.
+  const indirect = (subject: string) => revocation ?? (statements.length > 0 ? policy.recordOf(subject) : undefined);
+  const rename = statements.findLast((one) => policySubjectOf(one.id).startsWith("name:"));
+  if (type === "rule") return newlyInForce(`rule:${id}`, `proxy:${id}`) ?? rename ?? indirect(`rule:${id}`);
+  if (type === "network") return newlyInForce(`network:${id}`, `name:${id}`) ?? indirect(`network:${id}`);
+  if (type === "device") return newlyInForce(`device:${id}`) ?? indirect(`device:${id}`);
+  if (type === "setting" || type === "range") return newlyInForce(`setting:${id}`) ?? revocation;
   if (type === "peer" && action === "created") return decision("admission", id) ?? record;
   if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");
   if (action !== "deleted") return record;
-  if (type === "service" && policy.approvalOf(id) === "ended") return statement(`approval:${id}`);
+  if (type === "service" && policy.approvalOf(id) === "ended") return policy.recordOf(`approval:${id}`);
   const host = (owner || id) as PeerId;
   const own = [registry.get(type, host, id), registry.get("peer", host, host)];
   return own.find((one) => one !== undefined && isTombstone(one)) ?? decision("revocation", host) ?? revocation;

@@ -1,5 +1,5 @@
 import { includesScope, rfc3339FromMs } from "@arctic/core";
-import type { Position } from "../../history/history-store.ts";
+import type { HistoryStore, Position } from "../../history/history-store.ts";
 import { messageOf } from "../../host/log.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
@@ -37,8 +37,19 @@ function pageBefore({ context, caller, query }: Call<"getHistory">, before: Posi
   return {
     changes: page.map(({ change }) => change),
     since: rfc3339FromMs(context.history.since() ?? context.clock.now()),
+    gaps: gapsOf(context.history),
     next_cursor: page.length < found.length ? page.at(-1)?.position.join("-") : undefined,
   };
+}
+
+function gapsOf(store: HistoryStore): History["gaps"] {
+  // Without the latest changes, a rollback to any point would leave some of them in force.
+  if (store.failingSince !== undefined) return [{}];
+  const since = store.since() ?? 0;
+  return store
+    .gaps()
+    .filter(({ until }) => until >= since)
+    .map(({ from, until }) => ({ from: from === 0 ? undefined : rfc3339FromMs(from), until: rfc3339FromMs(until) }));
 }
 
 function positionFrom(cursor: string | undefined): Position | undefined {

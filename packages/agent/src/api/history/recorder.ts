@@ -25,6 +25,7 @@ import { clientNames } from "../access/client-names.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
 import type { Change } from "../schema/event.ts";
 import { causeOf } from "./causes.ts";
+import { gapsRevealedBy } from "./missed.ts";
 import { type Subject, serviceSubjectsOf, subjectsOf } from "./subjects.ts";
 
 const RETRY_MS = 10_000;
@@ -63,13 +64,23 @@ export function recordHistory(
     for (const [key, { settings }] of subjectByKey) if (before.get(key) !== settings) settingsByKey.set(key, settings);
     for (const key of only?.map((record) => keyOf({ type: "service", id: record.id, record })) ?? before.keys())
       if (before.has(key) && !subjectByKey.has(key)) settingsByKey.set(key, undefined);
-    if (settingsByKey.size === 0 && !arrived?.some(({ kind }) => kind === "policy")) return;
+    const { failingSince } = store;
+    const hasPolicy = arrived?.some(({ kind }) => kind === "policy") === true;
+    if (settingsByKey.size === 0 && !hasPolicy && failingSince === undefined) return;
     const scene = { peer, arrived, now, since, before, clientNames: clientNames(peer.node) };
     const changes = [...settingsByKey.keys()].flatMap((key) => changeOf(key, subjectByKey.get(key), scene) ?? []);
     // Peers give changes of the same instant the same order.
     changes.sort((a, b) => (`${b.type}${b.subject_id}` < `${a.type}${a.subject_id}` ? -1 : 1));
     changes.push(...approvalsIn(scene));
-    if (settingsByKey.size + changes.length > 0) store.add({ settingsByKey, changes });
+    const gaps = hasPolicy ? gapsRevealedBy(arrived, peer.policy, now) : [];
+    if (failingSince !== undefined) {
+      const from = changes.reduce((first, { at }) => Math.min(first, Date.parse(at)), failingSince) - 1;
+      gaps.push({ from, until: now });
+    } else if (arrived === undefined && changes.some(({ type }) => type !== "license")) {
+      // At a start, the history does not match the records. Either file may be the older one.
+      gaps.push({ from: 0, until: now });
+    }
+    if (settingsByKey.size + changes.length + gaps.length > 0) store.add({ settingsByKey, changes, gaps });
     for (const [key, settings] of settingsByKey) {
       if (settings === undefined) before.delete(key);
       else before.set(key, settings);
@@ -81,12 +92,14 @@ export function recordHistory(
       compare(arrived, services);
     } catch (error) {
       if (cancelRetry === undefined) log.warn("history.not_written", { reason: messageOf(error) });
+      store.failingSince ??= clock.now();
       cancelRetry?.();
       cancelRetry = clock.after(RETRY_MS, () => record(undefined));
       return;
     }
     cancelRetry?.();
     cancelRetry = undefined;
+    store.failingSince = undefined;
   };
 
   const unsubscribe = peer.subscribe((notice) => {
@@ -172,10 +185,13 @@ function headOf(
   identity: string,
   cause: SignedRecord | undefined,
   scene: Scene,
-): Pick<Change, "id" | "at" | "by" | "by_name" | "batch"> {
+): Pick<Change, "id" | "at" | "signed_at" | "by" | "by_name" | "batch"> {
+  const at = cause === undefined ? scene.now : timeOf(cause, scene);
+  const signedAt = cause === undefined ? at : versionAt(cause.version);
   return {
     id: createHash("sha256").update(identity).digest("hex").slice(0, 8),
-    at: rfc3339FromMs(cause === undefined ? scene.now : timeOf(cause, scene)),
+    at: rfc3339FromMs(at),
+    signed_at: signedAt === at ? undefined : rfc3339FromMs(signedAt),
     ...authorOf(cause, scene),
     batch: batchFrom((cause as { readonly batch?: unknown } | undefined)?.batch),
   };

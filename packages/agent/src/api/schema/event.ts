@@ -54,6 +54,8 @@ const changeSchema = z.object({
   /** The same on every peer. */
   id: z.string(),
   at: instant,
+  /** The time by the clock of its author, if that differs from `at`. */
+  signed_at: instant.optional(),
   /** The client that made the change, or `root` for a host's recovery token. Absent if no record says so. */
   by: z.string().optional(),
   /** For a person: the client's name, or its id if it has none. */
@@ -82,8 +84,10 @@ export type Change = z.infer<typeof changeSchema>;
 const historySchema = z.object({
   /** The newest first, and only those whose subject the caller may read. */
   changes: z.array(changeSchema),
-  /** The answering peer knows no change from before this time. */
+  /** The answering peer may lack changes from before this time. */
   since: instant,
+  /** Later periods whose changes it has missed, the newest first. Without `from` the start is unknown. Without `until` the gap lasts. */
+  gaps: z.array(z.object({ from: instant.optional(), until: instant.optional() })).optional(),
   next_cursor: nextCursor,
 });
 export type History = z.infer<typeof historySchema>;

@@ -1,7 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Change } from "../../../src/api/client/index.ts";
+import { gapAt } from "../../../src/history/gaps.ts";
 import { HistoryStore } from "../../../src/history/history-store.ts";
 import { clientOf, until } from "../../helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
@@ -24,6 +25,20 @@ it("has each change of a service at once, and a comparison of everything finds n
   expect(await actions()).toEqual(all);
   await client.createCredential({ scopes: ["peers.read"] });
   expect(await actions()).toEqual(all);
+});
+
+it("reports a gap while it cannot be written, and keeps that period as a gap", async () => {
+  const cluster = await startCluster(1);
+  onTestFinished(() => cluster.remove());
+  const { client, made } = cluster.at(0);
+  const put = (cidr: string) => client.putNetwork("hq", { cidr, peer_ids: [made.peer_id] });
+  const add = vi.spyOn(HistoryStore.prototype, "add").mockImplementation(() => {
+    throw new Error("database or disk is full");
+  });
+  const missed = await put("10.1.0.0/24").finally(() => add.mockRestore());
+  expect(gapAt(await client.getHistory(), { at: missed.changed_at })).toContain("cannot write");
+  const next = await put("10.2.0.0/24");
+  expect(gapAt(await client.getHistory(), { at: next.changed_at })).toContain("lacks changes from between");
 });
 
 describe("the history of a cluster", () => {
@@ -117,6 +132,11 @@ describe("the history of a cluster", () => {
     const kept = store.read(["peer"], undefined, 100).map(({ change }) => change);
     expect(kept).toEqual(changes.slice(store.since()).reverse());
     expect(kept).toHaveLength(Math.floor(1000 / JSON.stringify(changes.at(-1)).length));
+    const batch = { id: "apply", command: "compose apply" };
+    store.begin("clu", { settingsByKey: new Map(), since: 0 });
+    store.add({ settingsByKey: new Map(), changes: changes.map((change) => ({ ...change, batch })) as Change[] });
+    const [oldestStepAt] = store.read(["peer"], undefined, 100).at(-1)?.position ?? [];
+    expect(oldestStepAt, "a command that has lost steps is incomplete").toBeLessThan(Number(store.since()));
     store.close();
   });
 });

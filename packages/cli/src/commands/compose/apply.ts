@@ -8,7 +8,7 @@ import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts
 import type { Plan } from "../../compose/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import type { Compose } from "../../compose/schema.ts";
-import { isEqual, planText, planValue, stepText } from "../../compose/step-text.ts";
+import { isEqual, planText, planValue, stepValue } from "../../compose/step-text.ts";
 import {
   composeAt,
   composePath,
@@ -32,7 +32,7 @@ export default class ComposeApply extends ClusterCommand {
     "Bootstraps new hosts, adds them to the cluster, creates and updates networks, rules and services, and waits until all peers have the new",
     "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes the others only",
     "with --prune, or if a peer has two services of one name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
-    `\${NAME} in the file stands for an environment variable. Exits with 6 if --ignore-unreachable skipped something.`,
+    `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key, or if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
     "arctic compose apply cluster.yaml --save-config",
@@ -85,8 +85,8 @@ export default class ComposeApply extends ClusterCommand {
     if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
-    const removed = plan.steps.filter(({ type }) =>
-      ["delete_network", "delete_device", "delete_rule"].includes(type),
+    const removed = plan.steps.filter((step) =>
+      step.type === "delete_rule" ? step.why !== "revoked" : ["delete_network", "delete_device"].includes(step.type),
     ).length;
     if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
     if (isBootstrapping) access.store.requireWritable();
@@ -122,7 +122,7 @@ function appliedValue(applied: Applied) {
   return {
     cluster_id: applied.clusterId,
     changed: applied.done.length > 0,
-    done: applied.done.map((step) => ({ type: step.type, text: stepText(step) })),
+    done: applied.done.map(stepValue),
     failed: applied.failed,
   };
 }

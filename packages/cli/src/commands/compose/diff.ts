@@ -18,7 +18,7 @@ const DIFFERENT = 2;
 export default class ComposeDiff extends ClusterCommand {
   static override summary = "Show what arctic compose apply would change.";
   static override description =
-    "Changes nothing. Says which access between networks opens and closes. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
+    "Changes nothing. Lists the changed fields, marks the steps that grant access, and says which access between networks opens and closes. Exits with 0 if the cluster matches the file, and with 2 if it does not.";
   static override examples = ["arctic compose diff cluster.yaml"];
   static override args = fileArgs;
   static override flags = {

@@ -140,3 +140,32 @@ test("a rollback never undoes a part of a command, also if two commands ran at o
     }),
   );
 });
+
+test("a rollback reinstates a key only if the operator names its latest deletion", () => {
+  const laptop = { name: "laptop", public_key: "key", address: "10.213.0.1", groups: [] };
+  const at = "2026-01-01T00:00:00.000Z";
+  const batch = { id: "apply", command: "compose apply" };
+  const deletion = { ...change("device", "laptop", laptop), id: "step", action: "deleted" as const, at, batch };
+  const other = { ...change("service", "svc_1", undefined, service("web")), id: "other", batch };
+  const reinstates = (target: string | undefined, revokedAt: readonly string[], fields: Partial<Change> = {}) => {
+    const revokedKeys = revokedAt.map((revoked_at) => ({
+      public_key: "key",
+      device: "laptop",
+      revoked_at,
+      revoked_by: "bob",
+    }));
+    const { steps } = rollbackPlan(
+      [other, { ...deletion, ...fields }],
+      { subjects: [], peers: [] },
+      { revokedKeys, target },
+    );
+    return steps.some(({ type }) => type === "device");
+  };
+  const later = "2026-01-01T00:01:00.000Z";
+  expect(reinstates("step", [at])).toBe(true);
+  expect(reinstates("step", [later], { signed_at: later }), "the author's clock was ahead").toBe(true);
+  expect(reinstates("step", [later]), "it was revoked again").toBe(false);
+  expect(reinstates("apply", [at]), "the command did more").toBe(false);
+  expect(reinstates(undefined, [at]), "with --to").toBe(false);
+  expect(reinstates("other", []), "through a 0.4 agent").toBe(false);
+});

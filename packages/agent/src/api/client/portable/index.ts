@@ -8,12 +8,30 @@ export {
   peersIn,
   reasonForReplacing,
   type Subject,
+  settingsOf,
   successorOf,
   withPeersMapped,
 } from "../../../history/configuration.ts";
 export type { Settings } from "../../../history/describe.ts";
+export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "../../../history/gaps.ts";
+export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "../../../history/grants.ts";
+export {
+  narrowedRuleText,
+  revocationText,
+  selectsAny,
+  skippedDeviceText,
+  withoutAbsentDevices,
+} from "../../../history/revoked-keys.ts";
 export { rollbackPlan } from "../../../history/rollback-plan.ts";
-export { inOrder, type Plan, requestOf, type Step, stepText } from "../../../history/steps.ts";
+export {
+  detailsOf,
+  inOrder,
+  type Plan,
+  requestOf,
+  type Step,
+  type StepDetails,
+  stepText,
+} from "../../../history/steps.ts";
 export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
 export { conflictText } from "../../../problems/conflict-text.ts";

@@ -1,0 +1,27 @@
+/** Finds the changes of networks, devices and rules that this peer learns of too late to record them. */
+
+import { LIMITS, type Millis, type SignedRecord, versionAt } from "@arctic/core";
+import { type Policy, policySubjectOf } from "@arctic/core/access";
+import type { Gap } from "../../history/history-store.ts";
+
+/** The gaps that these records reveal. A record that is already replaced when it arrives never shows as a change. */
+export function gapsRevealedBy(arrived: readonly SignedRecord[], policy: Policy, now: Millis): Gap[] {
+  return arrived.flatMap((record): Gap[] => {
+    const subject = record.kind === "policy" ? policySubjectOf(record.id) : "";
+    const inForce = /^(network|name|device|rule):/.test(subject) ? policy.recordOf(subject) : undefined;
+    if (inForce === undefined) return [];
+    const until = Math.min(now, versionAt(inForce.version));
+    // The other peers have erased the records that such an old one replaced.
+    if (versionAt(record.version) < now - LIMITS.retentionMs) return [{ from: 0, until }];
+    const isSameCommand = batchOf(record) !== undefined && batchOf(record) === batchOf(inForce);
+    if (record.version >= inForce.version || isSameCommand) return [];
+    // A discarded version was never part of this peer's configuration.
+    const { discarded = [] } = policy.conflicts.find((conflict) => conflict.subject === subject) ?? {};
+    if (discarded.some(({ changed_at }) => Date.parse(changed_at) === versionAt(record.version))) return [];
+    return [{ from: Math.min(versionAt(record.version), until - 1), until }];
+  });
+}
+
+function batchOf(record: SignedRecord): unknown {
+  return (record as { readonly batch?: unknown }).batch;
+}

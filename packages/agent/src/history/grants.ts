@@ -1,0 +1,102 @@
+/** Decides whether a step of a plan grants access. Pure. */
+import {
+  type Access,
+  contains,
+  endOfDevice,
+  joinPorts,
+  type Network,
+  parsePorts,
+  type Rule,
+} from "@arctic/core/access";
+import { parseCidr } from "@arctic/core/cidr";
+import type { RouteInput } from "../api/schema/service.ts";
+import type { Settings } from "./describe.ts";
+
+/** The line of a step, marked if the step grants access. */
+export function withGrantMark(text: string, isGranting: boolean): string {
+  return isGranting ? `${text}  [grants access]` : text;
+}
+
+/**
+ * Whether the new settings of a subject allow something that its old settings do not. Each subject is judged alone, so a new rule
+ * grants access even if another rule allows the same.
+ * @param before `undefined` if the subject is created
+ * @param access the networks and rules after the whole plan
+ */
+export function grantsAccess(type: string, before: Settings | undefined, after: Settings, access: Access): boolean {
+  switch (type) {
+    case "device":
+      return before === undefined || deviceGrants(before, after);
+    case "network":
+      return networkGrants(before as Network | undefined, after as unknown as Network, access);
+    case "rule":
+      return before === undefined || ruleGrants(before as unknown as Rule, after as unknown as Rule, access);
+    case "service":
+      return before === undefined || serviceGrants(before, after);
+    default:
+      return before === undefined || peerGrants(before, after);
+  }
+}
+
+/** Whether a service carries traffic that it did not carry before. */
+export function serviceGrants(before: Settings, after: Settings): boolean {
+  const routesOf = ({ routes = [] }: Settings) => routes as readonly RouteInput[];
+  const isCarried = ({ source_cidr, dest_cidr }: RouteInput) =>
+    routesOf(before).some((old) => covers(old.source_cidr, source_cidr) && covers(old.dest_cidr, dest_cidr));
+  const fields = ["target_peer_id", "requires_interface", "interface_parent", "desired_ipv4_cidr", "desired_ipv6_cidr"];
+  return fields.some((field) => after[field] && after[field] !== before[field]) || !routesOf(after).every(isCarried);
+}
+
+/** Whether a peer opens its API or its dashboard. */
+export function peerGrants(before: Settings, after: Settings): boolean {
+  const opensApi = after.api_access === "full" && before.api_access !== "full";
+  return opensApi || (after.dashboard === true && before.dashboard !== true);
+}
+
+function deviceGrants(before: Settings, after: Settings): boolean {
+  const hasLargerLan =
+    after.network !== undefined && (before.network === undefined || !covers(before.network, after.network));
+  return (
+    after.public_key !== before.public_key ||
+    // A rule may name the new address.
+    after.address !== before.address ||
+    endOfDevice(after) > endOfDevice(before) ||
+    hasNewItem(before.groups, after.groups) ||
+    hasLargerLan
+  );
+}
+
+function networkGrants(before: Network | undefined, after: Network, { rules }: Access): boolean {
+  const isWider =
+    before === undefined ||
+    !covers(before.cidr, after.cidr) ||
+    !covers(before.as ?? before.cidr, after.as ?? after.cidr) ||
+    hasNewItem(before.groups, after.groups) ||
+    hasNewItem(before.peer_ids, after.peer_ids);
+  const selections = isWider ? rules.flatMap(({ from, to }) => [...from, ...to]) : [];
+  return selections.some(({ networks }) => networks.some(({ name }) => name === after.name));
+}
+
+function ruleGrants(before: Rule, after: Rule, access: Access): boolean {
+  const addressesOf = (side: readonly string[]) => side.flatMap((selector) => access.select(selector).addresses);
+  const isWider = (side: "from" | "to") => {
+    const allowed = addressesOf(before[side]);
+    const added = addressesOf(after[side].filter((selector) => !before[side].includes(selector)));
+    return added.some((cidr) => !allowed.some((outer) => contains(outer, cidr)));
+  };
+  const portsOf = (...rules: Rule[]) =>
+    JSON.stringify(joinPorts(rules.map(({ ports }) => ports?.flatMap((text) => parsePorts(text) ?? []))));
+  return isWider("from") || isWider("to") || portsOf(before, after) !== portsOf(before);
+}
+
+/** Whether one CIDR contains another. `undefined` stands for all addresses. */
+function covers(outer: unknown, inner: unknown): boolean {
+  if (outer === undefined) return true;
+  const outerCidr = parseCidr(String(outer));
+  const innerCidr = parseCidr(String(inner));
+  return outerCidr !== undefined && innerCidr !== undefined && contains(outerCidr, innerCidr);
+}
+
+function hasNewItem(before: unknown, after: unknown): boolean {
+  return (after as readonly string[]).some((item) => !(before as readonly string[]).includes(item));
+}

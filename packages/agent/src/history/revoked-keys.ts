@@ -1,0 +1,49 @@
+/** What compose files and rollbacks leave out because a device's key is revoked, and how they say so. Pure. */
+import type { Access, Rule } from "@arctic/core/access";
+import type { RevokedKey } from "../api/schema/revocation.ts";
+
+/** `revoked_by` is a client's name or id. */
+export type Revocation = Omit<RevokedKey, "revoked_by"> & { readonly revoked_by: string };
+
+export function revocationText({ revoked_at, revoked_by, revoked_by_name }: Revocation): string {
+  return `was revoked at ${revoked_at.replace(/\.\d+Z$/, "Z")} by ${revoked_by_name ?? revoked_by}`;
+}
+
+/** Why a plan does not create a device, and the remedy. */
+export function skippedDeviceText(name: string, revocation: Revocation): string {
+  return (
+    `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name}. ` +
+    `If the old key is safe, add --public-key=${revocation.public_key}`
+  );
+}
+
+/**
+ * The rule without the items that stand for absent devices alone, which an agent would refuse. Returns the same object if there
+ * are no such items, and `undefined` if a side has no others.
+ * @param access the networks after the plan
+ * @param isAbsent whether an item selects a device that the plan leaves out
+ */
+export function withoutAbsentDevices<T extends Pick<Rule, "from" | "to">>(
+  rule: T,
+  access: Access,
+  isAbsent: (selector: string) => boolean,
+): T | undefined {
+  const isKept = (selector: string) => !isAbsent(selector) || selectsAny(access, selector);
+  const from = rule.from.filter(isKept);
+  const to = rule.to.filter(isKept);
+  if (from.length === 0 || to.length === 0) return undefined;
+  return from.length === rule.from.length && to.length === rule.to.length ? rule : { ...rule, from, to };
+}
+
+/** Whether an item of a rule stands for a LAN or a device. */
+export function selectsAny(access: Access, selector: string): boolean {
+  return access.select(selector).networks.some(({ isInternet }) => !isInternet);
+}
+
+/** What {@link withoutAbsentDevices} has done to a rule. */
+export function narrowedRuleText(rule: Pick<Rule, "from" | "to">, narrowed: typeof rule | undefined): string {
+  if (narrowed === undefined) return "one of its sides has only devices whose keys are revoked, so it is left out";
+  const kept = [...narrowed.from, ...narrowed.to];
+  const dropped = new Set([...rule.from, ...rule.to].filter((selector) => !kept.includes(selector)));
+  return `it applies without ${[...dropped].join(", ")}, because of a revoked key`;
+}

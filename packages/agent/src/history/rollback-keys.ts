@@ -1,0 +1,105 @@
+/** Keeps a rollback from restoring revoked keys, unless the operator undoes the deletion that revoked them. Pure. */
+import { lanNameOf, type Rule } from "@arctic/core/access";
+import type { Change } from "../api/schema/event.ts";
+import { entriesOf } from "./batch.ts";
+import type { Subject } from "./configuration.ts";
+import type { Settings } from "./describe.ts";
+import {
+  narrowedRuleText,
+  type Revocation,
+  revocationText,
+  selectsAny,
+  skippedDeviceText,
+  withoutAbsentDevices,
+} from "./revoked-keys.ts";
+import { accessAfter, isChanging, type Plan, type Step } from "./steps.ts";
+
+export interface KeyFacts {
+  readonly revokedKeys: readonly Revocation[];
+  /** The id of the entry or step that the operator undoes. Absent if the operator named a time. */
+  readonly target?: string | undefined;
+}
+
+export interface RollbackPlan extends Plan {
+  /** One for each revoked key that the steps reinstate. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Takes revoked keys out of the steps that undo `changes`. A deleted device stays deleted, and a device with a new key keeps it.
+ * @param changes the newest first
+ */
+export function withoutRevokedKeys(
+  steps: readonly Step[],
+  changes: readonly Change[],
+  subjects: readonly Subject[],
+  { revokedKeys, target }: KeyFacts,
+): RollbackPlan {
+  const named = namedDeletions(changes, target);
+  // A key that moves to another name is revoked by one step, and reinstated by a later one.
+  const moving = new Set(steps.filter(releasesKey).map(({ present }) => present?.settings.public_key));
+  const notes: string[] = [];
+  const warnings: string[] = [];
+  const skipped: Step[] = [];
+
+  const kept = steps.flatMap((step): Step[] => {
+    const { type, present, wanted } = step;
+    if (type !== "device" || wanted === undefined || wanted.public_key === present?.settings.public_key) return [step];
+    const key = String(wanted.public_key);
+    const name = String(wanted.name);
+    if (moving.has(key)) return [{ ...step, reinstates: true }];
+    const removal = changes.find(({ before, after }) => before?.public_key === key && after?.public_key !== key);
+    if (removal === undefined) return [step];
+    // A 0.4 agent or CLI signs no revocation, so the history counts too.
+    const seen = { public_key: key, device: name, revoked_at: signedAt(removal), revoked_by: removal.by_name };
+    const another = revokedKeys.find(
+      ({ public_key, revoked_at }) => public_key === key && Date.parse(revoked_at) !== Date.parse(seen.revoked_at),
+    );
+    const revocation = another ?? seen;
+    if (another === undefined && named.includes(removal)) {
+      warnings.push(`the key of the device ${name} ${revocationText(revocation)}. This rollback lets it in again.`);
+      return [{ ...step, reinstates: true }];
+    }
+    if (present === undefined) {
+      notes.push(`the device ${name} is not restored: ${skippedDeviceText(name, revocation)}`);
+      skipped.push(step);
+      return [];
+    }
+    notes.push(
+      `the device ${name} keeps its new key: the old key ${revocationText(revocation)}, and stays locked out. ` +
+        `For another file, run: arctic devices update ${name} --new-key`,
+    );
+    return [{ ...step, wanted: { ...wanted, public_key: present.settings.public_key } }];
+  });
+
+  const access = accessAfter(subjects, kept);
+  const absent = accessAfter([], skipped);
+  const revokedNames = new Set(revokedKeys.flatMap(({ device }) => [device, lanNameOf(device)]));
+  const isAbsent = (selector: string) =>
+    selectsAny(absent, selector) || (revokedNames.has(selector) && access.select(selector).networks.length === 0);
+  const narrowed = kept.map((step) => {
+    if (step.type !== "rule" || step.wanted === undefined || !isChanging(step)) return step;
+    const rule = step.wanted as Settings & Rule;
+    const wanted = withoutAbsentDevices(rule, access, isAbsent);
+    if (wanted !== rule) notes.push(`the rule ${rule.name}: ${narrowedRuleText(rule, wanted)}`);
+    return { ...step, wanted };
+  });
+  return { steps: narrowed, notes, warnings };
+}
+
+function releasesKey({ type, present, wanted }: Step): boolean {
+  return type === "device" && present !== undefined && wanted === undefined;
+}
+
+function signedAt({ at, signed_at = at }: Change): string {
+  return signed_at;
+}
+
+/** The deletions that the target stands for. A command that did more than delete may be undone for another reason. */
+function namedDeletions(changes: readonly Change[], target: string | undefined): readonly Change[] {
+  if (target === undefined) return [];
+  const steps = entriesOf(changes).find(({ id }) => id === target)?.steps ?? changes.filter(({ id }) => id === target);
+  const isDeletion = ({ action, revoked, batch }: Change) =>
+    (action === "deleted" && revoked === undefined) || batch?.command === "devices delete";
+  return steps.every(isDeletion) ? steps : [];
+}

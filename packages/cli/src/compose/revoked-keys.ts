@@ -1,0 +1,46 @@
+/** Takes revoked keys out of a compose file, so that the rest of an old file still applies. Pure. */
+import type { Device, RevokedKey } from "@arctic/agent/client";
+import { revocationText, skippedDeviceText } from "@arctic/agent/client/portable";
+import type { ComposeDevice } from "./access-schema.ts";
+
+/** A part of the file that the plan leaves out. */
+export interface Skipped {
+  readonly text: string;
+  readonly reason: string;
+}
+
+interface AllowedDevices {
+  /** A device that has a new key in the cluster has that key here. */
+  readonly devices: readonly ComposeDevice[];
+  /** The devices that stay deleted. */
+  readonly absent: readonly ComposeDevice[];
+  readonly skipped: readonly Skipped[];
+}
+
+export function allowedDevices(
+  listed: readonly ComposeDevice[],
+  present: readonly Device[],
+  revokedKeys: readonly RevokedKey[],
+): AllowedDevices {
+  const revocationByKey = new Map(revokedKeys.map((revocation) => [revocation.public_key, revocation]));
+  const absent: ComposeDevice[] = [];
+  const skipped: Skipped[] = [];
+  const devices = listed.flatMap((device) => {
+    const revocation = revocationByKey.get(device.public_key);
+    if (revocation === undefined) return device;
+    const { name } = device;
+    const current = present.find((other) => other.name === name);
+    if (current === undefined) {
+      absent.push(device);
+      const reason = `${skippedDeviceText(name, revocation)}. Otherwise remove the device from the file`;
+      skipped.push({ text: `device ${name}`, reason });
+      return [];
+    }
+    skipped.push({
+      text: `key of the device ${name}`,
+      reason: `it ${revocationText(revocation)}, so the device keeps its new key. Put that key in the file: ${current.public_key}`,
+    });
+    return { ...device, public_key: current.public_key };
+  });
+  return { devices, absent, skipped };
+}
