@@ -64,31 +64,9 @@ export function hasUnacknowledged(socket: Socket): boolean {
   return readInfo(socket) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
 }
 
-/** Sizes the buffer for received bytes. @param limitBps 0 if there is no limit. */
-export function sizeReceiveBuffer(socket: Socket, limitBps: number): void {
-  const fd = fdOf(socket);
-  if (fd === undefined || !readInfo(socket)) return;
-  const bytes = receiveBufferBytes(info.readUInt32LE(MIN_RTT_AT) / 1000, limitBps);
-  if (bytes === undefined) setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
-  else setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
-}
-
-/** The most that Linux allows by default (`rmem_max`). It doubles each size for its own bookkeeping. */
-const MAX_RECEIVE_BYTES = 208 * 1024;
-const MIN_RECEIVE_BYTES = 4 * 1024;
-/** Up to this round trip, the largest buffer carries several Gbit/s. */
-const NEAR_MS = 1;
-/** The doubled buffer and the read that waits for the limiter then hold 50 ms together. */
-const LIMITED_QUEUE_MS = 12.5;
-
-/**
- * The buffer that a sender needs to keep its rate. All beyond that would only be a queue. Undefined for a far and fast sender,
- * whose buffer the kernel has to tune.
- */
-export function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
-  const forLimit = Math.ceil((limitBps / 8000) * (LIMITED_QUEUE_MS + 2 * roundTripMs));
-  if (limitBps > 0 && forLimit <= MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forLimit);
-  return roundTripMs <= NEAR_MS ? MAX_RECEIVE_BYTES : undefined;
+/** The shortest round trip that the connection has seen. Undefined if the socket is closed. */
+export function minRoundTripMs(socket: Socket): number | undefined {
+  return readInfo(socket) ? info.readUInt32LE(MIN_RTT_AT) / 1000 : undefined;
 }
 
 /** The beginning of struct tcp_info. Times are in microseconds. */
@@ -105,7 +83,8 @@ function readInfo(socket: Socket): boolean {
 
 const optionBytes = Buffer.alloc(4);
 
-function setOption(fd: number, level: number, name: number, value: number): void {
+/** Sets an option whose value is an integer. */
+export function setOption(fd: number, level: number, name: number, value: number): void {
   optionBytes.writeInt32LE(value);
   libc().setsockopt(fd, level, name, optionBytes, optionBytes.length);
 }
@@ -116,11 +95,8 @@ const LINGER = { reset: Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]), end_of_stream: Bu
 const IP_OPTIONS = { 4: { level: 0, trafficClass: 1, hops: 2 }, 6: { level: 41, trafficClass: 67, hops: 16 } } as const;
 const MSG_PEEK = 0x2;
 const MSG_DONTWAIT = 0x40;
-const SO_RCVBUF = 8;
 const SO_KEEPALIVE = 9;
 const SO_LINGER = 13;
-/** Since Linux 5.14. */
-const SO_BUF_LOCK = 72;
 const IPPROTO_TCP = 6;
 const TCP_NODELAY = 1;
 const TCP_KEEPIDLE = 4;

@@ -5,15 +5,9 @@ import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { adoptAccepted, fdOf, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
-import {
-  closeWith,
-  hasUnacknowledged,
-  prepareLanSocket,
-  resetSocket,
-  sizeReceiveBuffer,
-  wasReset,
-} from "./lan-socket.ts";
+import { closeWith, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
+import { ReceiveBuffer } from "./receive-buffer.ts";
 
 /**
  * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
@@ -69,9 +63,6 @@ type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
 /** Errors of a source port that another connection to the same destination still uses, or that is privileged. */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
 
-/** Up to here, the kernel has not enlarged a connection's receive buffer. */
-const SHORT_FLOW_BYTES = 64 * 1024;
-
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
 export class Splice {
@@ -89,9 +80,10 @@ export class Splice {
   #hasFlowEnded = false;
   /** The connection was reset. Its earlier data is still delivered, and data for it is dropped. */
   #isBroken = false;
-  #readBytes = 0;
-  /** The limit for which the receive buffer was sized. */
-  #sizedForBps: number | undefined;
+  /** Undefined until the socket is connected. */
+  #receiveBuffer: ReceiveBuffer | undefined;
+  #isPaused = false;
+  #nextReadBytes = READ_BYTES;
   #state: "connecting" | "splicing" | "finished";
 
   constructor(job: SpliceJob) {
@@ -104,7 +96,10 @@ export class Splice {
     );
     this.#state = job.end.type === "dial" ? "connecting" : "splicing";
     if (job.end.type === "dial") this.#dial(job.end, 0);
-    else this.#socket = this.#watch(adoptAccepted(job.end.socket, this.#onRead())).resume();
+    else {
+      this.#socket = this.#watch(adoptAccepted(job.end.socket, this.#onRead()));
+      this.#startReading();
+    }
     this.handler = this.#flowHandler();
     flow.attach(this.handler);
   }
@@ -152,15 +147,23 @@ export class Splice {
     this.#job.flow.accept();
     this.#job.watcher.connected();
     prepareLanSocket(fdOf(socket) ?? -1);
-    socket.resume();
+    this.#startReading();
     this.#writeGathered();
     if (this.#hasFlowEnded) socket.end();
+  }
+
+  #startReading(): void {
+    this.#receiveBuffer = new ReceiveBuffer(this.#socket, this.#job.limit.bitsPerSecond);
+    this.#socket.resume();
   }
 
   #onRead(): OnRead {
     return {
       buffer: readBuffer,
-      nextBytes: () => this.#job.flow.readBytes ?? READ_BYTES,
+      nextBytes: () => {
+        this.#nextReadBytes = this.#job.flow.readBytes ?? READ_BYTES;
+        return this.#nextReadBytes;
+      },
       callback: (length, buffer) => this.#read(length, buffer),
       onEnded: closeCleanly,
     };
@@ -193,22 +196,11 @@ export class Splice {
     if (this.#state === "finished") return false;
     const piece = buffers.copy(buffer.subarray(0, length));
     this.#job.watcher.fromSocket(length);
-    this.#readBytes += length;
-    this.#fitReceiveBuffer();
+    this.#receiveBuffer?.afterRead(length, this.#job.limit.bitsPerSecond);
     // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
     this.#fromSocket.push(piece);
-    return this.#fromSocket.waitingBytes === 0 && !this.#isFlowFull;
-  }
-
-  /** Short flows without a limit save the system calls. */
-  #fitReceiveBuffer(): void {
-    const { bitsPerSecond: limit } = this.#job.limit;
-    const before = this.#sizedForBps;
-    const isDue =
-      before === undefined ? limit > 0 || this.#readBytes > SHORT_FLOW_BYTES : Math.abs(limit - before) > before / 4;
-    if (!isDue) return;
-    this.#sizedForBps = limit;
-    sizeReceiveBuffer(this.#socket, limit);
+    this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;
+    return !this.#isPaused;
   }
 
   #passToFlow({ bytes, giveBack }: PooledBuffer): void {
@@ -217,7 +209,10 @@ export class Splice {
   }
 
   #resumeIfClear(): void {
-    if (this.#state === "splicing" && this.#fromSocket.waitingBytes === 0) this.#socket.resume();
+    if (this.#state !== "splicing" || this.#fromSocket.waitingBytes > 0) return;
+    if (this.#isPaused) this.#receiveBuffer?.beforeResume(this.#nextReadBytes);
+    this.#isPaused = false;
+    this.#socket.resume();
   }
 
   #break(): void {

@@ -1,0 +1,107 @@
+import type { Socket } from "node:net";
+import { libc, SOL_SOCKET } from "../../linux/libc.ts";
+import { fdOf } from "../link/node-internals.ts";
+import { minRoundTripMs, setOption } from "./lan-socket.ts";
+
+/**
+ * Bounds the kernel's receive buffer of a connection to a client or a server.
+ *
+ * The buffer's free space backs the window that TCP has advertised, so it must not be taken away (RFC 9293, section 3.8.6).
+ * Otherwise the kernel drops data inside the window while the reader pauses. The sender then backs off exponentially, and stays
+ * silent long after the pause. So a buffer grows at once, but shrinks only by the space that the next read frees.
+ */
+export class ReceiveBuffer {
+  readonly #socket: Socket;
+  #limitBps = 0;
+  #readBytes = 0;
+  /** The value for SO_RCVBUF that the buffer still has to shrink to. */
+  #shrinkTo: number | undefined;
+
+  /**
+   * Create it before the first read of a connected socket, because reads make the kernel enlarge the buffer.
+   * @param limitBps 0 if there is no limit.
+   */
+  constructor(socket: Socket, limitBps: number) {
+    this.#socket = socket;
+    this.#chooseSize(limitBps);
+  }
+
+  /** Chooses the size again if the limit has changed, and once when the round trip is better known. */
+  afterRead(bytes: number, limitBps: number): void {
+    const wasShort = this.#readBytes <= SHORT_FLOW_BYTES;
+    this.#readBytes += bytes;
+    const hasLimitChanged = Math.abs(limitBps - this.#limitBps) > this.#limitBps / 4;
+    if (hasLimitChanged || (wasShort && this.#readBytes > SHORT_FLOW_BYTES)) this.#chooseSize(limitBps);
+  }
+
+  /** Shrinks a buffer that is too large. The caller must then read from the socket, with room for `readBytes`. */
+  beforeResume(readBytes: number): void {
+    if (this.#shrinkTo === undefined) return;
+    const fd = fdOf(this.#socket);
+    if (fd === undefined) return;
+    const { used, size } = memoryOf(fd);
+    const freed = used <= readBytes ? used : readBytes - MAX_PACKET_BYTES;
+    const bytes = Math.max(this.#shrinkTo, Math.ceil((size - freed) / 2));
+    // The kernel may cut a larger value down to `rmem_max`, which would be too large a step.
+    if (freed <= 0 || bytes > MAX_RECEIVE_BYTES) return;
+    setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
+    if (bytes === this.#shrinkTo) this.#shrinkTo = undefined;
+  }
+
+  #chooseSize(limitBps: number): void {
+    this.#limitBps = limitBps;
+    this.#shrinkTo = undefined;
+    const fd = fdOf(this.#socket);
+    const roundTripMs = minRoundTripMs(this.#socket);
+    if (fd === undefined || roundTripMs === undefined) return;
+    const bytes = receiveBufferBytes(roundTripMs, limitBps);
+    if (bytes === undefined) {
+      setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
+      return;
+    }
+    // Either option stops the kernel from enlarging the buffer.
+    const safeBytes = Math.max(bytes, Math.ceil(memoryOf(fd).size / 2));
+    if (safeBytes <= MAX_RECEIVE_BYTES) setOption(fd, SOL_SOCKET, SO_RCVBUF, safeBytes);
+    else setOption(fd, SOL_SOCKET, SO_BUF_LOCK, SOCK_RCVBUF_LOCK);
+    if (safeBytes > bytes) this.#shrinkTo = bytes;
+  }
+}
+
+/** Up to here, the size rests on the handshake's round trip, which may include the time for ARP. */
+const SHORT_FLOW_BYTES = 64 * 1024;
+/** The kernel frees a packet when all of it is read. GRO merges packets up to this size. */
+const MAX_PACKET_BYTES = 64 * 1024;
+/** The most that Linux allows by default (`rmem_max`). It doubles each size for its own bookkeeping. */
+const MAX_RECEIVE_BYTES = 208 * 1024;
+const MIN_RECEIVE_BYTES = 4 * 1024;
+/** Up to this round trip, the largest buffer carries several Gbit/s. */
+const NEAR_MS = 1;
+/** The doubled buffer and the read that waits for the limiter then hold 50 ms together. */
+const LIMITED_QUEUE_MS = 12.5;
+
+/**
+ * The buffer that a sender needs to keep its rate. All beyond that would only be a queue. Undefined for a far and fast sender,
+ * whose buffer the kernel has to tune.
+ */
+function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
+  const forLimit = Math.ceil((limitBps / 8000) * (LIMITED_QUEUE_MS + 2 * roundTripMs));
+  if (limitBps > 0 && forLimit <= MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forLimit);
+  return roundTripMs <= NEAR_MS ? MAX_RECEIVE_BYTES : undefined;
+}
+
+/** The size of a receive buffer and the bytes in use, both with the kernel's bookkeeping. */
+function memoryOf(fd: number): { readonly used: number; readonly size: number } {
+  memoryLength.writeUInt32LE(memory.length);
+  libc().getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, memoryLength);
+  return { used: memory.readUInt32LE(0), size: memory.readUInt32LE(4) };
+}
+
+/** SK_MEMINFO_RMEM_ALLOC and SK_MEMINFO_RCVBUF, see sock_diag(7). */
+const memory = Buffer.alloc(8);
+const memoryLength = Buffer.alloc(4);
+
+const SO_RCVBUF = 8;
+const SO_MEMINFO = 55;
+/** Since Linux 5.14. */
+const SO_BUF_LOCK = 72;
+const SOCK_RCVBUF_LOCK = 2;
