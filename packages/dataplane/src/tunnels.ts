@@ -59,7 +59,8 @@ export class Tunnels {
       ...{ folder: state.path, overlapMs: tunnelKeyOverlapMs, lifetimeMs: tunnelKeyLifetimeMs },
       onRotated: () => {
         log.info({ public_key: this.rotation.announced }, "tunnel_key_taken");
-        this.#events.onChange();
+        // A poll installs the key. A full reconciliation would hold up the polls that have to follow the peers' keys next.
+        if (!this.#isStopped) this.#poll();
       },
       onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
     });
@@ -70,7 +71,11 @@ export class Tunnels {
     clearTimeout(this.#pollTimer);
     const delayMs = this.tempest.pollDelayMs;
     if (this.#isStopped || delayMs === undefined) return;
-    this.#pollTimer = setTimeout(() => this.#events.onPollDue().finally(() => this.schedulePoll()), delayMs);
+    this.#pollTimer = setTimeout(() => this.#poll(), delayMs);
+  }
+
+  #poll(): void {
+    void this.#events.onPollDue().finally(() => this.schedulePoll());
   }
 
   stopTimers(): void {

@@ -5,7 +5,7 @@ import { HANDSHAKE_FRESH_MS, type WireguardPeer, type WireguardPeerStatus } from
 /**
  * Decides which key of a peer carries its traffic. A peer announces its next key some minutes before it uses it. During that
  * time WireGuard accepts handshakes with both keys, but only one can have the overlay address.
- * The key with the latest handshake gets it.
+ * The announced key gets it with its first handshake, because a peer does not return to its previous key.
  */
 
 /** The keys in use by peer id, so that a restart during a rotation continues with them. */
@@ -75,17 +75,14 @@ export class PeerKeys {
   }
 
   /**
-   * Selects keys by their latest handshakes. Ignores those from before this host changed its own key. Returns the ids of the
-   * peers whose keys have changed: `trying` has those whose selected key has no session yet.
+   * Selects keys by their handshakes. Returns the ids of the peers whose keys have changed: `trying` has those whose selected
+   * key has no session yet.
    */
   follow(statusByKey: ReadonlyMap<string, WireguardPeerStatus>, now: number, own: OwnKey) {
-    const [changed, trying]: [string[], string[]] = [[], []];
-    const sessionAt = (key: string): number => {
-      const { handshakeAt = 0, precisionMs = 1 } = statusByKey.get(key) ?? {};
-      return handshakeAt + precisionMs <= own.at ? 0 : handshakeAt;
-    };
+    const changed: string[] = [];
+    const trying: string[] = [];
     for (const [peerId, key] of this.#keysByPeer) {
-      const next = followed(key, sessionAt, now, own);
+      const next = followed(key, statusByKey, now, own);
       if (next === key) continue;
       this.#keysByPeer.set(peerId, next);
       changed.push(peerId);
@@ -104,25 +101,33 @@ function keyOf(announced: string, known: PeerKey | undefined, now: number): Peer
 }
 
 /** Returns the same object if nothing changes. */
-function followed(key: PeerKey, sessionAt: (key: string) => number, now: number, own: OwnKey): PeerKey {
-  const other = otherOf(key);
-  if (other === undefined) return key;
-  const ownAt = sessionAt(key.carrying);
-  const otherAt = sessionAt(other);
-  // The kernel gives whole seconds. A peer never returns to its previous key, so of equal times the announced key's is later.
-  if (otherAt > ownAt || (otherAt > 0 && otherAt === ownAt && other === key.announced))
-    return chosen(key, other, now, 0);
-  if (ownAt > 0 && now - ownAt < HANDSHAKE_FRESH_MS)
-    return key.carrying === key.announced ? chosen(key, key.carrying, now, 0) : key;
+function followed(
+  key: PeerKey,
+  statusByKey: ReadonlyMap<string, WireguardPeerStatus>,
+  now: number,
+  own: OwnKey,
+): PeerKey {
+  const { announced, previous, carrying } = key;
+  if (previous === undefined) return key;
+  // This handshake proves that the peer has switched, even if a change of this host's key has since ended the session.
+  if (statusByKey.get(announced)?.handshakeAt !== undefined) return chosen(key, announced, now);
+  if (hasSession(statusByKey.get(previous), now, own)) return carrying === previous ? key : chosen(key, previous, now);
+  const other = carrying === announced ? previous : announced;
   const tryMs = Math.min(TRY_MS.first * 2 ** key.tries, TRY_MS.most);
   const dueAt = Math.max(key.chosenAt, own.at) + tryMs * (own.publicKey > key.announced ? YIELDING_FACTOR : 1);
   return now < dueAt ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
 }
 
+/** A session ends with age, and when this host changes its own key. */
+function hasSession(status: WireguardPeerStatus | undefined, now: number, own: OwnKey): boolean {
+  const { handshakeAt, precisionMs = 1 } = status ?? {};
+  return handshakeAt !== undefined && handshakeAt + precisionMs > own.at && now - handshakeAt < HANDSHAKE_FRESH_MS;
+}
+
 /** Once the announced key is in use, the previous one is forgotten. */
-function chosen(key: PeerKey, carrying: string, now: number, tries: number): PeerKey {
+function chosen(key: PeerKey, carrying: string, now: number): PeerKey {
   const previous = carrying === key.announced ? undefined : key.previous;
-  return { ...key, previous, carrying, chosenAt: now, tries };
+  return { ...key, previous, carrying, chosenAt: now, tries: 0 };
 }
 
 function otherOf({ announced, previous, carrying }: PeerKey): string | undefined {

@@ -126,7 +126,7 @@ export class TunnelController {
 
   /**
    * Switches to the next key of each peer that uses it already, and to another endpoint if a peer does not answer or if the
-   * path to it drops large packets.
+   * path to it drops large packets. Installs this host's own key if it has changed.
    */
   async poll(): Promise<void> {
     const { wireguard } = this.#options;
@@ -143,7 +143,8 @@ export class TunnelController {
     const renewed = new Set([...moved, ...trying]);
     if (renewed.size > 0) await this.#configure(wireguard, tunnel, renewed);
     const hasResumed = [...this.#absent].some((peerId) => !this.#endpoints.absent.has(peerId));
-    if (changed.length + moved.size > 0 || hasResumed) await this.#configure(wireguard, tunnel);
+    const hasRotated = this.#ownKey?.publicKey !== this.#options.tunnelKey().publicKey;
+    if (changed.length + moved.size > 0 || hasResumed || hasRotated) await this.#configure(wireguard, tunnel);
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
@@ -182,9 +183,9 @@ export class TunnelController {
     const all = this.#peerKeys.wireguardPeers(located, now, this.#absent);
     const omitted = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));
     const peers = all.filter(({ publicKey }) => !omitted.has(publicKey));
+    await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });
     // Sessions end with our old key. After a restart, those of the existing device are still valid.
     if (this.#ownKey?.publicKey !== publicKey) this.#ownKey = { publicKey, at: this.#ownKey === undefined ? 0 : now };
-    await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });
     await state.save(PEER_KEYS_FILE, JSON.stringify(this.#peerKeys.stored));
   }
 }

@@ -1,26 +1,27 @@
 import { execFile } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { programArguments } from "../../../../../test/support/programs.ts";
 import { type Pair, startPair } from "../support/pair.ts";
 import { routed, SERVICE_ROUTED } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
+import { type Child, missingForWorld } from "../support/world.ts";
 
-/** Real WireGuard between two data planes, while a client asks the server for an echo every 50 ms. */
-const PING_MS = 50;
+/** Real WireGuard between two data planes. `npm run bench -- continuity` measures the pause that a rotation causes. */
+const WAIT = { timeout: 30_000, interval: 200 };
 const OVERLAP_S = 2;
 const SERVER = "10.71.3.2";
 
 let pair: Pair;
+let pings: Child;
 
 describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
   beforeAll(async () => {
     pair = await startPair(["--tunnel-key-overlap", String(OVERLAP_S)]);
     await announced();
     await pair.active("a");
-    await pair.ping(SERVER);
+    pings = pair.world.start("client", "ping", "-n", "-i", "0.05", SERVER);
+    await pings.waitFor(/bytes from/);
   });
   afterAll(() => pair?.destroy());
 
@@ -30,22 +31,17 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     ["both at once", ["a", "b"]],
   ] as const)("change, %s, and the tunnel keeps carrying", async (_, hosts) => {
     const before = await Promise.all(hosts.map((host) => runningKey(host)));
-    const silence = silenceWhile(OVERLAP_S + 6);
-    await sleep(500);
     const next = await Promise.all(
       hosts.map(async (host) => (await pair.client(host).rotateTunnelKey()).tunnel.public_key),
     );
-    // The other host knows the next key now, but the tunnel still uses the current one.
-    await announced();
-    expect(await Promise.all(hosts.map((host) => runningKey(host)))).toEqual(before);
     expect(next).not.toEqual(before);
-    // A tunnel with a wrong key would stay silent for the last six seconds.
-    expect(await silence).toBeLessThan(4_000);
-    expect(await Promise.all(hosts.map((host) => runningKey(host)))).toEqual(next);
-    for (const host of ["a", "b"] as const) {
-      expect((await peersOf(host)).length).toBe(1);
-      expect((await pair.service(host, SERVICE_ROUTED)).state).toBe("active");
-    }
+    await announced();
+    await expect.poll(() => Promise.all(hosts.map((host) => runningKey(host))), WAIT).toEqual(next);
+    for (const host of ["a", "b"] as const) await expect.poll(() => peersOf(host), WAIT).toHaveLength(1);
+    // The old keys are gone, so further replies have used the new keys.
+    const printed = pings.output().length;
+    await expect.poll(() => pings.output().slice(printed), WAIT).toContain("bytes from");
+    for (const host of ["a", "b"] as const) expect((await pair.service(host, SERVICE_ROUTED)).state).toBe("active");
   });
 
   test("a command announces a next key", async () => {
@@ -60,6 +56,9 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     const after = (await pair.client("a").identity()).tunnel.public_key;
     expect(stdout).toBe(`${after} is announced as the tunnel's next key\n`);
     expect(after).not.toBe(before);
+    await announced();
+    await expect.poll(() => runningKey("a"), WAIT).toBe(after);
+    await expect.poll(() => peersOf("b"), WAIT).toHaveLength(1);
   });
 
   test("a peer that starts during a rotation uses the current key", async () => {
@@ -69,6 +68,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     const before = await runningKey("a");
     await pair.client("a").rotateTunnelKey();
     await announced();
+    expect(await runningKey("a")).toBe(before);
     await pair.process("b").end("SIGKILL");
     await pair.restart("b");
     await announced();
@@ -92,22 +92,3 @@ const show = (host: "a" | "b"): Promise<string[]> => {
 const peersOf = async (host: "a" | "b"): Promise<string[]> => (await show(host)).slice(1);
 const runningKey = async (host: "a" | "b"): Promise<string> =>
   Buffer.from((await show(host))[0]?.split("\t")[1] ?? "", "base64").toString("base64url");
-
-/** The longest time without an answer, in milliseconds, while echoes were asked for every 50 ms. */
-async function silenceWhile(seconds: number): Promise<number> {
-  const count = (seconds * 1000) / PING_MS;
-  const text = await pair.world.inside(
-    "client",
-    "sh",
-    "-c",
-    `ping -n -c ${count} -i ${PING_MS / 1000} -W 1 ${SERVER} || true`,
-  );
-  const answered = [...text.matchAll(/icmp_seq=(\d+) ttl/g)].map(([, sequence]) => Number(sequence));
-  let longest = 0;
-  let last = 0;
-  for (const sequence of [...answered, count + 1]) {
-    longest = Math.max(longest, sequence - last - 1);
-    last = sequence;
-  }
-  return longest * PING_MS;
-}

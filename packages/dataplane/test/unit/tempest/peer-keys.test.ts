@@ -84,6 +84,22 @@ describe("a peer's keys", () => {
     expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
   });
 
+  test("a handshake with the next key counts even if this host has changed its own key since", () => {
+    has(FIRST);
+    has(NEXT);
+    expect(follow(shaken({ [FIRST]: 5_000, [NEXT]: 100 }), NOW, NOW - 50)).toBe(true);
+    expect(has(NEXT)).toEqual(["carrying B"]);
+  });
+
+  test("an expired session of the old key does not cut short a try of the next key", () => {
+    has(FIRST);
+    has(NEXT);
+    const expired = shaken({ [FIRST]: 200_000 });
+    follow(expired, NOW + 250, 0);
+    follow(expired, NOW + 450, 0);
+    expect(has(NEXT)).toEqual(["carrying B", "standby A"]);
+  });
+
   test("the key that gets an answer stays, and the other is removed", () => {
     has(FIRST);
     has(NEXT);
