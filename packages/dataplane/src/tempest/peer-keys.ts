@@ -59,6 +59,15 @@ export class PeerKeys {
     return this.#keysByPeer.get(peerId)?.carrying;
   }
 
+  /** The status of the peer's key in use, or of its other key if only that key has had a handshake. */
+  statusOf(peerId: string, statusByKey: ReadonlyMap<string, WireguardPeerStatus>): WireguardPeerStatus | undefined {
+    const key = this.#keysByPeer.get(peerId);
+    if (key === undefined) return undefined;
+    const carrying = statusByKey.get(key.carrying);
+    const other = statusByKey.get(otherOf(key) ?? "");
+    return carrying?.handshakeAt === undefined && other?.handshakeAt !== undefined ? other : carrying;
+  }
+
   /** Returns the peers of a plan for WireGuard. Forgets all others. */
   wireguardPeers(peers: readonly DesiredTunnelPeer[], now: number, absent?: ReadonlySet<string>): WireguardPeer[] {
     const named = new Set(peers.map(({ peerId }) => peerId));

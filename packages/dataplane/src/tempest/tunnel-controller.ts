@@ -135,16 +135,23 @@ export class TunnelController {
     const [status, now] = [this.#clock.date(await wireguard.status()), this.#clock.now()];
     this.#noteEndpoints(status);
     const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
-    const statusOf = (peerId: string) => status.get(peerKeys.carrying(peerId) ?? "");
+    // A key that is being tried has no session, but that does not mean that the peer's endpoint has failed.
+    const statusOf = (peerId: string) => peerKeys.statusOf(peerId, status);
     const reachable = tunnel.peers.flatMap(({ peerId }) => (statusOf(peerId)?.handshakeAt === undefined ? [] : peerId));
     const narrow = new Set(this.#probes.advance(tunnel, new Set(reachable), performance.now()));
     const moved = this.#endpoints.advance(statusOf, narrow, now);
+    // The peer may have roamed away from the endpoint that the search chose. Its other key has to start on the path that works.
+    const staying = changed.filter((peerId) => !moved.has(peerId));
+    const lastEndpoints = new Map(
+      staying.map((peerId) => [peerKeys.carrying(peerId) ?? "", statusOf(peerId)?.endpoint]),
+    );
     // WireGuard repeats a failed handshake after five seconds, but starts one at once with a peer that is new to it.
     const renewed = new Set([...moved, ...trying]);
-    if (renewed.size > 0) await this.#configure(wireguard, tunnel, renewed);
+    if (renewed.size > 0) await this.#configure(wireguard, tunnel, lastEndpoints, renewed);
     const hasResumed = [...this.#absent].some((peerId) => !this.#endpoints.absent.has(peerId));
     const hasRotated = this.#ownKey?.publicKey !== this.#options.tunnelKey().publicKey;
-    if (changed.length + moved.size > 0 || hasResumed || hasRotated) await this.#configure(wireguard, tunnel);
+    if (changed.length + moved.size > 0 || hasResumed || hasRotated)
+      await this.#configure(wireguard, tunnel, lastEndpoints);
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
@@ -172,8 +179,16 @@ export class TunnelController {
     if (!isDeepStrictEqual(endpoints, this.#directEndpoints)) this.#directEndpoints = endpoints;
   }
 
-  /** @param without peers to leave out, so that WireGuard forgets them. */
-  async #configure(wireguard: Wireguard, tunnel: DesiredTunnel, without: ReadonlySet<string> = NONE): Promise<void> {
+  /**
+   * @param lastEndpoints by public key, for the keys that take over a peer's traffic.
+   * @param without peers to leave out, so that WireGuard forgets them.
+   */
+  async #configure(
+    wireguard: Wireguard,
+    tunnel: DesiredTunnel,
+    lastEndpoints?: ReadonlyMap<string, string | undefined>,
+    without: ReadonlySet<string> = NONE,
+  ): Promise<void> {
     const { state, tunnelKey } = this.#options;
     const { privateKey, publicKey } = tunnelKey();
     const now = this.#clock.now();
@@ -182,7 +197,11 @@ export class TunnelController {
     this.#absent = new Set(this.#endpoints.absent);
     const all = this.#peerKeys.wireguardPeers(located, now, this.#absent);
     const omitted = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));
-    const peers = all.filter(({ publicKey }) => !omitted.has(publicKey));
+    const peers = all
+      .filter(({ publicKey }) => !omitted.has(publicKey))
+      .map((peer) =>
+        lastEndpoints?.has(peer.publicKey) ? { ...peer, lastEndpoint: lastEndpoints.get(peer.publicKey) } : peer,
+      );
     await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });
     // Sessions end with our old key. After a restart, those of the existing device are still valid.
     if (this.#ownKey?.publicKey !== publicKey) this.#ownKey = { publicKey, at: this.#ownKey === undefined ? 0 : now };

@@ -40,6 +40,8 @@ export type WireguardPeer =
       readonly type: "carrying";
       readonly publicKey: string;
       readonly endpoint: WireguardEndpoint;
+      /** `address:port` at which the peer was last seen. A key that takes over the traffic starts there instead of at `endpoint`. */
+      readonly lastEndpoint?: string | undefined;
       readonly overlayAddress: string;
       /** WireGuard sends an absent peer no keepalives, and so no handshakes without traffic. */
       readonly isAbsent?: boolean;
@@ -87,7 +89,7 @@ export function allowedIpsOf(peer: WireguardPeer): readonly string[] {
 /** The endpoint to set. Undefined if the peer keeps its present one. */
 export function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string | undefined {
   if (peer.type !== "carrying") return peer.type === "roaming" ? peer.lastEndpoint : undefined;
-  return planned === endpointText(peer.endpoint) ? undefined : endpointText(peer.endpoint);
+  return planned === endpointText(peer.endpoint) ? undefined : (peer.lastEndpoint ?? endpointText(peer.endpoint));
 }
 
 export const base64FromKey = (key: string): string => Buffer.from(key, "base64url").toString("base64");

@@ -125,7 +125,7 @@ export class Scheduler {
     flow.waitsIn = undefined;
   }
 
-  /** Schedules a write on the ready bulk  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
+  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
   #scheduleBulk(): void {
     if (this.#bulkFlows.size === 0) return;
     let best: MuxChannel | undefined;
