@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { within } from "../../examples/quickstart/cluster.ts";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { run } from "../../examples/quickstart/host/command.ts";
@@ -30,17 +30,24 @@ describeSystem("a running cluster", allCapabilities, () => {
   });
 
   test("a download, UDP and ICMP lose nothing while agents are killed and restarted", async () => {
+    const reached = recordSteps();
     const endPing = await cluster.startPing();
     const datagrams = cluster.startInClient(DATAGRAMS);
     await expect.poll(datagrams.output).toContain("sending");
     const download = cluster.startInClient(SLOW_DOWNLOAD);
     await poll(60_000, async () => ((await flowsOpen()) > 0 ? undefined : "alpha counts no open flow"));
-    for (const host of ["alpha", "gamma"] as const) await restartAgent(host);
+    reached("the traffic flows");
+    for (const host of ["alpha", "gamma"] as const) {
+      await restartAgent(host);
+      reached(`${host} has restarted`);
+    }
     // The download must outlast the restarts to prove anything.
     expect(download.isRunning()).toBe(true);
 
     expect(JSON.parse(await download.end("SIGTERM"))).toEqual({ sha256: seededHash(SEED, BYTES) });
+    reached("the download has ended");
     expect(await endPing()).toBe(0);
+    reached("ping has ended");
     const udp = JSON.parse((await datagrams.end("SIGTERM")).replace("sending", "")) as {
       sent: number;
       answered: number;
@@ -68,6 +75,14 @@ describeSystem("a running cluster", allCapabilities, () => {
     expect(echoed).toContain("3 received");
   });
 });
+
+/** Returns a function that records a step. A test that fails prints its steps, because a timeout does not say where it waited. */
+function recordSteps(): (step: string) => void {
+  const startedAt = performance.now();
+  const steps: string[] = [];
+  onTestFailed(() => void process.stderr.write(`Completed steps: ${steps.join(", ") || "none"}\n`));
+  return (step) => void steps.push(`${step} (${Math.round(performance.now() - startedAt)} ms)`);
+}
 
 /** The WireGuard peers of a host, with keys in base64url as in the plan. */
 async function wireguardPeersOf(host: HostName): Promise<{ key: string; allowedIps: string }[]> {
