@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { routed } from "../packages/dataplane/test/system/support/plans.ts";
 import { BUILT, NODE } from "./dataplane/testbeds.ts";
-import { limited, type Row, report } from "./support/report.ts";
+import { limited, type Row, report, row } from "./support/report.ts";
 
 /** Measures how exactly TCP, UDP and both together keep a service's limit over ten seconds, in each direction. */
 
@@ -33,13 +33,15 @@ interface Load {
 const TCP: Load = { name: "TCP", flows: FLOWS, udpShare: 0 };
 const UDP: Load = { name: "UDP", flows: 0, udpShare: 1.5 };
 const BOTH: Load = { name: "TCP and UDP", flows: FLOWS, udpShare: 1.5 };
+const MANY: Load = { name: "six TCP flows", flows: 6, udpShare: 0 };
+const LITTLE_UDP: Load = { name: "TCP and a little UDP", flows: FLOWS, udpShare: 0.2 };
 
 async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
   const limit = { bandwidth_limit_mbps: mbps };
   await pair.apply([{ ...routed("entry"), ...limit }], [{ ...routed("exit"), ...limit }]);
   await Promise.all([pair.active("a"), pair.active("b")]);
   const rows: Row[] = [];
-  for (const load of mbps > UDP_UP_TO_MBPS ? [TCP] : [TCP, UDP, BOTH]) {
+  for (const load of mbps > UDP_UP_TO_MBPS ? [TCP] : [TCP, MANY, UDP, BOTH, LITTLE_UDP]) {
     for (const direction of ["up", "down"]) {
       const argv = ["measure", SERVER, direction, values.seconds, load.flows, load.udpShare * mbps].map(String);
       const result = await pair.world.inside("client", ...NODE, STREAM, ...argv);
@@ -49,6 +51,13 @@ async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
       const name = `${load.name} at ${mbps} Mbit/s, ${direction}: ${arrived.toFixed(mbps < 100 ? 2 : 1)} arrived, off by`;
       process.stderr.write(`${name} ${off.toFixed(1)} %${load === BOTH ? `, UDP ${udp.toFixed(1)} of it` : ""}\n`);
       rows.push(limited(name, "%", off, OFF_AT_MOST));
+      const rates = load.udpShare > 0 ? [...tcp, udp] : tcp;
+      if (rates.length > 1)
+        rows.push(
+          row("the same: the slowest flow", "Mbit/s", Math.min(...rates), "an equal share", mbps / rates.length, {
+            atLeast: 0.5,
+          }),
+        );
     }
   }
   return rows;

@@ -1,5 +1,4 @@
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
@@ -11,7 +10,6 @@ import { onLan, PEER_A, PEER_B, routed } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
 
 const missing = await missingForWorld();
-const BLAST = fileURLToPath(new URL("./support/udp-blast.ts", import.meta.url));
 
 describeUnlessMissing(missing, "a data plane protects its host", () => {
   let pair: Pair;
@@ -84,22 +82,6 @@ describeUnlessMissing(missing, "a data plane protects its host", () => {
         `ip link del forged; ip addr del ${overlayAddress(PEER_B)}/128 dev c0; ip -6 route del ${overlayAddress(PEER_A)}/128`,
       );
     }
-  });
-
-  test("applies the service's limit to traffic other than TCP, in each direction", async () => {
-    const { world } = pair;
-    const limited = { bandwidth_limit_mbps: 10 };
-    await pair.apply([{ ...routed("entry"), ...limited }], [{ ...routed("exit"), ...limited }]);
-    await pair.active("a");
-    const sink = world.start("server", process.execPath, BLAST, "sink");
-    await sink.waitFor(/ready/);
-    // Three times the limit for four seconds; the sink measures the middle.
-    await world.inside("client", process.execPath, BLAST, "send", "10.71.3.2", "30", "4");
-    const mbps = Number((await sink.waitFor(/rate ([0-9.]+)/)).split(" ")[1]);
-    expect(mbps).toBeGreaterThan(1);
-    expect(mbps).toBeLessThan(11);
-    await pair.apply([routed("entry")], [routed("exit")]);
-    expect(await world.behindVeth("a", "tc", "qdisc", "show", "dev", vxlanName(PEER_B))).not.toContain("htb");
   });
 
   test("does not change foreign links, rules and tables", async () => {

@@ -1,94 +1,98 @@
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
+import { vxlanName } from "../../src/planning/names.ts";
 import { type Pair, startPair } from "./support/pair.ts";
-import { routed, SERVICE_ROUTED } from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
+import { PEER_A, PEER_B, routed, SERVICE_ROUTED } from "./support/plans.ts";
+import { type Child, missingForWorld } from "./support/world.ts";
+
+/**
+ * Tests that a limit reaches the kernel and is shared with the workers. `limiter.test.ts` and `limit-shares.test.ts` check the rates
+ * on virtual time, and `npm run bench -- limits` measures them.
+ */
 
 const missing = await missingForWorld();
 const STREAM = fileURLToPath(new URL("./support/stream.ts", import.meta.url));
-const MBPS = 20;
-const SECONDS = 2;
-/**
- * `npm run bench -- limits` measures the rates. A busy machine may carry far less here, and delayed data arrives in bursts.
- * Without the limit, or if TCP and UDP had one each, at least twice the limit would arrive.
- */
-const MOST = MBPS * 1.5;
-const LEAST = MBPS * 0.05;
+const SERVER = "10.71.3.2";
+/** Low enough for a busy machine to exceed it. */
+const MBPS = 4;
+const WAIT = { timeout: 30_000, interval: 200 };
 
-interface Arrived {
-  readonly tcp: readonly number[];
-  readonly udp: number;
-}
-
-describeUnlessMissing(missing, "a limit of 20 Mbit/s, with two workers on each host", () => {
+describeUnlessMissing(missing, "a limit of 4 Mbit/s, with two workers on each host", () => {
   let pair: Pair;
+  const programs: Child[] = [];
 
   beforeAll(async () => {
     pair = await startPair(["--workers", "2"]);
     const limited = { bandwidth_limit_mbps: MBPS };
     await pair.apply([{ ...routed("entry"), ...limited }], [{ ...routed("exit"), ...limited }]);
     await Promise.all([pair.active("a"), pair.active("b")]);
-    await pair.world.start("server", process.execPath, STREAM, "serve").waitFor(/listening/);
   });
 
   afterAll(async () => {
     await pair?.destroy();
   });
 
-  const measure = async (direction: string, flows: number, udpMbps: number): Promise<Arrived> => {
-    const argv = ["measure", "10.71.3.2", direction, SECONDS, flows, udpMbps].map(String);
-    return JSON.parse(await pair.world.inside("client", process.execPath, STREAM, ...argv));
-  };
-  const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
+  afterEach(stopLoad);
 
-  test.each(["up", "down"])("applies to one TCP flow, %s", async (direction) => {
-    const { tcp } = await measure(direction, 1, 0);
-    expect(sum(tcp)).toBeGreaterThan(LEAST);
-    expect(sum(tcp)).toBeLessThan(MOST);
+  async function startLoad(direction: string, tcpFlows: number, udpMbps: number): Promise<void> {
+    const server = pair.world.start("server", process.execPath, STREAM, "serve");
+    programs.push(server);
+    await server.waitFor(/listening/);
+    const argv = ["measure", SERVER, direction, 600, tcpFlows, udpMbps].map(String);
+    programs.push(pair.world.start("client", process.execPath, STREAM, ...argv));
+  }
+
+  async function stopLoad(): Promise<void> {
+    await Promise.all(programs.splice(0).map((program) => program.end("SIGKILL")));
+  }
+
+  const dropsAt = async (host: "a" | "b") => (await pair.service(host, SERVICE_ROUTED)).limit_drops;
+
+  describe.each([
+    ["up", "a", "b", PEER_B, "bytes_in"],
+    ["down", "b", "a", PEER_A, "bytes_out"],
+  ] as const)("%s", (direction, sender, receiver, receiverId, counter) => {
+    const tunnelClass = () => pair.world.behindVeth(sender, "tc", "class", "show", "dev", vxlanName(receiverId));
+
+    async function expectArrivals(by: "pegasus" | "tempest"): Promise<void> {
+      const bytes = async () => (await pair.service(receiver, SERVICE_ROUTED))[by][counter];
+      const before = await bytes();
+      await expect.poll(bytes, WAIT).toBeGreaterThan(before + 200_000);
+    }
+
+    test("lowers the tunnel's rate while TCP is busy, and drops nothing of TCP", async () => {
+      const drops = await dropsAt(sender);
+      await startLoad(direction, 6, 0);
+      await expectArrivals("pegasus");
+      await expect.poll(tunnelClass, WAIT).toMatch(/ceil 2(M|\d{3}K)bit/);
+      await pair.active(sender);
+      await stopLoad();
+      await expect.poll(tunnelClass, WAIT).toMatch(/ceil (4M|3[89]\d\dK)bit/);
+      expect(await dropsAt(sender)).toBe(drops);
+    });
+
+    test.each([0, 2])(
+      "drops excess UDP on the host where it enters, and starves nothing, beside %i TCP flows",
+      async (flows) => {
+        const atSender = await dropsAt(sender);
+        const atReceiver = await dropsAt(receiver);
+        await startLoad(direction, flows, 3 * MBPS);
+        await expect.poll(() => dropsAt(sender), WAIT).toBeGreaterThan(atSender);
+        await expectArrivals("tempest");
+        if (flows > 0) await expectArrivals("pegasus");
+        expect(await dropsAt(receiver)).toBe(atReceiver);
+      },
+    );
   });
 
-  test.each(["up", "down"])("applies to six TCP flows together, on any worker, %s", async (direction) => {
-    const { tcp } = await measure(direction, 6, 0);
-    expect(sum(tcp)).toBeLessThan(MOST);
-    expect(Math.min(...tcp)).toBeGreaterThan(LEAST / 6);
+  test("completes six downloads at once, on any worker", async () => {
+    const downloads = await Promise.all(Array.from({ length: 6 }, () => pair.ask("tcp", SERVER, 100_000)));
+    expect(downloads.map(({ outcome }) => outcome)).toEqual(Array(6).fill("answered"));
   });
 
-  test.each(["up", "down"])("applies to TCP and UDP together, and neither starves the other, %s", async (direction) => {
-    const { tcp, udp } = await measure(direction, 2, 2 * MBPS);
-    expect(sum(tcp) + udp).toBeLessThan(MOST);
-    expect(sum(tcp)).toBeGreaterThan(LEAST);
-    expect(udp).toBeGreaterThan(LEAST);
-  });
-
-  test("gives TCP what UDP does not use", async () => {
-    const { tcp, udp } = await measure("up", 2, MBPS / 5);
-    expect(udp).toBeGreaterThan(0);
-    expect(sum(tcp)).toBeGreaterThan(LEAST);
-    expect(sum(tcp) + udp).toBeLessThan(MOST);
-  });
-
-  test("applies to UDP alone", async () => {
-    const { udp } = await measure("up", 0, 2 * MBPS);
-    expect(udp).toBeGreaterThan(LEAST);
-    expect(udp).toBeLessThan(MOST);
-  });
-
-  test("counts dropped packets on the host where they entered, and drops none of TCP", async () => {
-    const drops = async () => {
-      const [a, b] = [await pair.service("a", SERVICE_ROUTED), await pair.service("b", SERVICE_ROUTED)];
-      return { a: a.limit_drops, b: b.limit_drops };
-    };
-    const before = await drops();
-    await measure("up", 1, 0);
-    expect(await drops()).toEqual(before);
-    await measure("up", 0, 2 * MBPS);
-    const after = await drops();
-    expect(after.a - before.a).toBeGreaterThan(0);
-    expect(after.b).toBe(before.b);
-  });
-
-  test("is reported as applied at any rate of its class", async () => {
-    await Promise.all([pair.active("a"), pair.active("b")]);
+  test("leaves no queueing discipline behind when it is lifted", async () => {
+    await pair.apply([routed("entry")], [routed("exit")]);
+    expect(await pair.world.behindVeth("a", "tc", "qdisc", "show", "dev", vxlanName(PEER_B))).not.toContain("htb");
   });
 });

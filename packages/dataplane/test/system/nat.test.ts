@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { makeNatWorld, type NatKind, type NatWorld, type Site } from "./support/nat-world.ts";
@@ -41,11 +40,11 @@ describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
         return [from.kind, to.kind, peer?.relay_id, peer?.tunnel?.over_links === true];
       })
       .toEqual([from.kind, to.kind, relayId, overLinks]);
-    // The client goes on while its packets change to the direct path.
-    await sleep(1000);
+    // The same socket gets answers on the final path. `npm run bench -- continuity` measures the loss until then.
+    const printed = client.output().length;
+    await expect.poll(() => client.output().slice(printed)).toMatch(/(answer\n){20}/);
     client.process.kill("SIGTERM");
     const { sent, lost } = JSON.parse(await client.waitFor(/\{.*\}/));
-    expect(lost).toBeLessThan(sent / 2);
     if (!isWhole) return;
     const path = `TCP ${Math.round(tcpMs)} ms ${relayId ? "relayed" : "direct"}, UDP ${Math.round(udpMs)} ms`;
     const end = `${overLinks ? "over the links" : "direct"}, ${lost} of ${sent} packets lost`;

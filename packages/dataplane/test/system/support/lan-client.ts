@@ -4,7 +4,7 @@ import { connect } from "node:net";
 
 /**
  * `tcp ADDRESS BYTES` or `udp ADDRESS COUNT [PORT]`, to the tests' server. Prints one JSON line; its `outcome` is `answered` or
- * an error code. `steady ADDRESS` sends datagrams until SIGTERM, and prints the number of those without an answer.
+ * an error code. `steady ADDRESS` sends datagrams and prints a line for each answer. On SIGTERM it prints how many were lost.
  */
 
 const [protocol, address = "", count = "0", port = "9001"] = process.argv.slice(2);
@@ -57,6 +57,7 @@ function askSteadily(): void {
   socket.on("error", () => {});
   socket.on("message", () => {
     answers += 1;
+    process.stdout.write("answer\n");
   });
   socket.connect(Number(port), address, () => {
     const timer = setInterval(() => {
