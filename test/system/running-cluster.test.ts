@@ -15,6 +15,8 @@ import { describeSystem } from "../support/system.ts";
 
 const SEED = "running-cluster";
 const BYTES = 100_000_000;
+/** The set-up runs the whole quickstart, which takes minutes on a busy machine. */
+const SETUP_MS = 600_000;
 
 let folder = "";
 let cluster: RunningCluster;
@@ -23,7 +25,7 @@ describeSystem("a running cluster", allCapabilities, () => {
   beforeAll(async () => {
     folder = mkdtempSync("/tmp/arctic-running-cluster-");
     cluster = await startRunningCluster(join(folder, "run"));
-  });
+  }, SETUP_MS);
   afterAll(async () => {
     await cluster?.close();
     rmSync(folder, { recursive: true, force: true });
