@@ -22,10 +22,12 @@ export {
 export { approvedRoutes } from "./access/approval.ts";
 export {
   type Device,
+  deviceVersionsIn,
   endOfDevice,
   freeAddress,
   lanNameOf,
   networksOfDevice,
+  selectorsInside,
   usualRange,
   wireguardPublicKey,
 } from "./access/devices.ts";

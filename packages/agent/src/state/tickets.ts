@@ -89,8 +89,24 @@ export class Tickets {
   /** Deletes the ticket for this peer or client. Throws StoreError. */
   forget(id: string): void {
     this.#logins = this.#logins.filter(({ credential }) => credential.id !== id);
-    this.#keep(this.#open.filter(({ peer_id }) => peer_id !== id));
+    const rest = this.#open.filter(({ peer_id }) => peer_id !== id);
+    try {
+      this.#keep(rest);
+    } catch {
+      this.#keepOnFullDisk(rest);
+    }
     this.onChange();
+  }
+
+  /** Removes the file first, which needs no free space. So a restart cannot bring a withdrawn ticket back. */
+  #keepOnFullDisk(open: readonly OpenTicket[]): void {
+    this.#keep([]);
+    try {
+      this.#keep(open);
+    } catch {
+      // The other tickets work until the agent restarts.
+      this.#open = open;
+    }
   }
 
   /** To be called when the peer has connected: its host no longer needs the ticket. */

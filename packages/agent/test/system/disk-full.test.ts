@@ -4,14 +4,17 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { describeSystem } from "../../../../test/support/system.ts";
 import { ApiError, type Bootstrapped, type Client } from "../../src/api/client/index.ts";
+import { createDeviceKeys, prepareTicket } from "../../src/api/client/portable/index.ts";
 import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "../helpers/agent-process.ts";
 import { until } from "../helpers/agents.ts";
 import { type Authority, createAuthority } from "../helpers/authority.ts";
+import { reportWith, type ScriptedDataplane, startScriptedDataplane } from "../helpers/doubles/scripted-dataplane.ts";
 import { createSmallDisk, type SmallDisk } from "../helpers/small-disk.ts";
 
 describeSystem("an agent whose disk is full", ["namespaces"], () => {
   let authority: Authority;
   let disk: SmallDisk;
+  let dataplane: ScriptedDataplane;
   let otherState = "";
   let agent: AgentProcess;
   let other: AgentProcess;
@@ -22,7 +25,10 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
 
   const startAgent = (port = 0) =>
     startAgentProcess({
-      environment: loopbackEnvironment(disk.path, authority.rootsPath, port),
+      environment: {
+        ...loopbackEnvironment(disk.path, authority.rootsPath, port),
+        ARCTIC_DATAPLANE_SOCKET: join(otherState, "dataplane.sock"),
+      },
       within: disk.within,
     });
   const auth = () => ({
@@ -35,6 +41,8 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     authority = createAuthority();
     disk = await createSmallDisk(16);
     otherState = mkdtempSync(join(tmpdir(), "arctic-disk-other-"));
+    dataplane = startScriptedDataplane(join(otherState, "dataplane.sock"), reportWith([]));
+    dataplane.devicePort = 51_830;
     agent = await startAgent();
     other = await startAgentProcess({ environment: loopbackEnvironment(otherState, authority.rootsPath) });
     const license = authority.issue();
@@ -52,6 +60,7 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     otherClient?.close();
     await agent?.end("SIGKILL");
     await other?.end("SIGKILL");
+    dataplane?.close();
     disk?.remove();
     authority?.remove();
     rmSync(otherState, { recursive: true, force: true });
@@ -146,10 +155,21 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     await until("it is everywhere", async () => (await namesAt(otherClient)).includes("in the end"));
   });
 
-  it("obeys revocations although its reserve is used up, and stores them once there is space", async () => {
+  it("obeys revocations and deletions although its reserve is used up, and stores them once there is space", async () => {
     const [heard, told] = [await client.createCredential(), await client.createCredential()];
     const clientsAt = async (at: Client) => (await at.allCredentials()).map(({ client_id }) => client_id);
     await until("both know the clients", async () => (await clientsAt(otherClient)).length === 3);
+    await client.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });
+    await client.putDevice("laptop", { peer_id: made.peer_id, public_key: createDeviceKeys().public_key });
+    await client.putRule("web", { from: ["laptop"], to: ["hq"] });
+    const withdrawn = prepareTicket(Date.now()).body;
+    for (const ticket of [withdrawn, prepareTicket(Date.now()).body]) await client.createTicket(ticket);
+    const policyAt = async (at: Client) => [
+      ...(await at.allDevices()),
+      ...(await at.allRules()),
+      ...(await at.allNetworks()),
+    ];
+    await until("both know the policy", async () => (await policyAt(otherClient)).length === 3);
     disk.fill();
     // SQLite writes over its log before it needs new space.
     for (let count = 0; (await storageCheck()) === "ok"; count += 1)
@@ -157,6 +177,12 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     disk.fill();
     await otherClient.deleteCredential(heard.client_id);
     await expect(client.deleteCredential(told.client_id)).rejects.toThrow(/the change is in effect/);
+    const inEffect = { status: 507, details: { is_in_effect: true } };
+    await expect(client.deleteDevice("laptop")).rejects.toMatchObject(inEffect);
+    await expect(client.deleteRule("web")).rejects.toMatchObject(inEffect);
+    await expect(client.deleteNetwork("hq")).rejects.toMatchObject(inEffect);
+    await client.deleteTicket(withdrawn.peer_id);
+    await until("the deletions have spread", async () => (await policyAt(otherClient)).length === 0);
     for (const at of [client, otherClient])
       await until("both have ended", async () => (await clientsAt(at)).length === 1);
     disk.empty();
@@ -167,5 +193,8 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     client.close();
     client = agent.client(auth());
     expect(await clientsAt(client)).toEqual([made.client_id]);
+    expect(await policyAt(client)).toEqual([]);
+    expect(await client.allRevokedKeys()).toMatchObject([{ device: "laptop" }]);
+    expect((await client.listTickets()).tickets.map(({ id }) => id)).not.toContain(withdrawn.peer_id);
   });
 });

@@ -3,11 +3,13 @@ import { msFromRfc3339 } from "../base/time.ts";
 import { x25519PublicKey } from "../crypto/x25519.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
 import { type Cidr, formatAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
-import { listOf, matching, optional, text } from "../encoding/shape.ts";
+import { hasShape, listOf, matching, optional, text } from "../encoding/shape.ts";
 import { idOf, instant, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
-import { overlaps } from "./match.ts";
-import { exactly, groupsShape, MOST, type Network } from "./values.ts";
+import { policySubjectOf } from "../kinds/policy.ts";
+import type { LiveRecord } from "../registry/record.ts";
+import { contains, overlaps } from "./match.ts";
+import { exactly, groupsShape, MOST, type Network, type Rule } from "./values.ts";
 
 /** A laptop, a phone or a router that an operator has signed. */
 export interface Device {
@@ -56,6 +58,24 @@ export function networksOfDevice({
   const shared = { device, peer_ids: [peer_id], groups, masquerade: false };
   const lan = network === undefined ? [] : [{ ...shared, name: lanNameOf(device), cidr: network }];
   return [{ ...shared, name: device, cidr: `${address}/32` }, ...lan];
+}
+
+/** The devices in these policy records, whether they are in force or not. Peers keep a replaced record for 30 days. */
+export function deviceVersionsIn(records: readonly LiveRecord[]): Device[] {
+  return records.flatMap(({ id, body }) => {
+    const [type, name = ""] = policySubjectOf(id).split(":");
+    const value: unknown = body.value;
+    return type === "device" && hasShape(deviceShape, value) ? { ...value, name } : [];
+  });
+}
+
+/** The CIDRs of a rule that stand for the device's address, or for a part of the LAN behind it. */
+export function selectorsInside(device: Omit<Device, "public_key">, { from, to }: Rule): string[] {
+  const own = networksOfDevice(device).flatMap(({ cidr }) => parseCidr(cidr) ?? []);
+  return [...from, ...to].filter((selector) => {
+    const part = parseCidr(selector);
+    return part !== undefined && own.some((cidr) => contains(cidr, part));
+  });
 }
 
 /** The instant from which a device carries nothing. `Infinity` if there is none. */

@@ -246,5 +246,5 @@ export class Driver<State extends StoredState = StoredState> {
 /** A rotation alone does not count: its caller would get an error in place of the new secret. */
 function restricts(input: Input): boolean {
   if (input.type !== "decide") return input.type === "delete";
-  return input.records.every(isRestriction) && input.records.some(({ kind }) => kind === "revocation");
+  return input.records.every(isRestriction) && input.records.some(({ kind }) => kind !== "rotation");
 }

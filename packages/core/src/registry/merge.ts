@@ -28,9 +28,10 @@ export function compareByKind({ compare }: Pick<KindDefinition, "compare">, a: S
   return isTombstone(a) || isTombstone(b) ? 0 : (compare?.(a, b) ?? 0);
 }
 
-/** True for a record that ends something: a record, a peer, a client or a key. */
+/** True for a record that ends something: a record, a peer, a client, a key, or a subject of the policy. */
 export function isRestriction(record: SignedRecord): boolean {
-  return isTombstone(record) || record.kind === "revocation" || record.kind === "rotation";
+  if (isTombstone(record) || record.kind === "revocation" || record.kind === "rotation") return true;
+  return record.kind === "policy" && record.body.deleted === true;
 }
 
 /** True if an owner signed two contents under one version: a clone, a restored disk, or a lie. */

@@ -21,6 +21,8 @@ import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-ta
 export interface Flow extends Traffic {
   /** Present at an exit. Each field narrows the legs that may take the flow. */
   readonly from?: { readonly peerId?: string; readonly serviceId?: string; readonly byInterface?: boolean };
+  /** The names of the devices at its ends. A proposed rule uses them, because an address can pass to another device. */
+  readonly deviceNames?: { readonly from: string | undefined; readonly to: string | undefined };
 }
 
 export type Verdict =
@@ -117,7 +119,8 @@ const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): bool
 
 function denialOf(flow: Flow): string {
   const [from, to, ports] = [text(flow.source), text(flow.destination), portsOf(flow)];
-  return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow --from ${from} --to ${to} --ports ${ports}`;
+  const sides = `--from ${flow.deviceNames?.from ?? from} --to ${flow.deviceNames?.to ?? to}`;
+  return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow ${sides} --ports ${ports}`;
 }
 
 const notAmongSources = (source: IpAddress): string => `this host's exit_sources does not name ${text(source)}`;

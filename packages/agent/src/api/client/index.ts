@@ -95,6 +95,9 @@ export type { ClientAuth, ClientOptions } from "./session.ts";
  */
 export type Client = ReturnType<typeof createClient>;
 
+/** Receives a new secret before the request that activates it is sent, so that the caller has it even if the reply is lost. */
+export type OnSecret = (client: { readonly client_id: ClientId; readonly client_secret: string }) => void;
+
 export function createClient(options: ClientOptions) {
   return clientOver(new Session(options), { peer: options.peer, idempotencyKey: undefined });
 }
@@ -251,16 +254,13 @@ function clientOver(session: Session, extra: CallHeaders) {
         (page) => page.credentials,
       ),
     /** Creates a client. Its secret is only in the returned value. */
-    createCredential: async (body: BodyOf<"createCredential"> = {}) => {
+    createCredential: async (body: BodyOf<"createCredential"> = {}, onSecret?: OnSecret) => {
       const secret = newSecret();
-      const made = await decided("createCredential", { body }, (by, { scopes }) =>
-        createNamedClient(
-          by,
-          operatorKeyFrom(by.crypto, secret, { now: by.now }),
-          parseScopes(scopes as string[]),
-          body.name,
-        ),
-      );
+      const made = await decided("createCredential", { body }, (by, { scopes }) => {
+        const key = operatorKeyFrom(by.crypto, secret, { now: by.now });
+        onSecret?.({ client_id: key.clientId, client_secret: secret });
+        return createNamedClient(by, key, parseScopes(scopes as string[]), body.name);
+      });
       return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
     /** Signs a client that comes into being when somebody redeems the returned ticket. */
@@ -303,11 +303,12 @@ function clientOver(session: Session, extra: CallHeaders) {
     sync: () => call("sync"),
     getClusterCredentials: () => call("getClusterCredentials"),
     /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
-    rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}) => {
+    rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}, onSecret?: OnSecret) => {
       const secret = newSecret();
       const graceMs = body.now === true ? 0 : undefined;
       const rotated = await decided("rotateClusterCredentials", { body }, (by, { replaces }) => {
         const key = operatorKeyFrom(by.crypto, secret, { clientId: by.operator.clientId });
+        onSecret?.({ client_id: key.clientId, client_secret: secret });
         return rotateKey(by, key, replaces as OperatorKeyId[], graceMs);
       });
       const { client_id, rotation_id } = rotated;

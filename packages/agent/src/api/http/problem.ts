@@ -36,6 +36,7 @@ export function problemFromError(error: unknown): Problem | undefined {
     return new Problem(
       "STORAGE_FULL",
       `${error.isInEffect ? "" : "nothing was changed, because "}the disk does not take the change: ${error.message}`,
+      error.isInEffect ? { is_in_effect: true } : undefined,
     );
   }
   return undefined;

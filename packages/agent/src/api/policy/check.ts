@@ -1,6 +1,7 @@
 /** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
 import { type PeerId, parseAddress } from "@arctic/core";
 import { type Followed, followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
+import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
@@ -36,6 +37,11 @@ function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
   return { source, destination, protocol: range.protocol, port: range.first };
 }
 
+function deviceAt({ policy }: LocalPeer, address: IpAddress): string | undefined {
+  const text = formatAddress(address);
+  return policy.devices.find((device) => device.address === text)?.name;
+}
+
 /** A peer decides by its plan, which follows from the records, and by what it has reported. */
 function hopAt(peer: LocalPeer, id: PeerId): Hop {
   const [own, report] = [peer.planSource(), gatewayReportOf(peer, id)];
@@ -51,7 +57,11 @@ function hopAt(peer: LocalPeer, id: PeerId): Hop {
   const host = hostFactsOf(report ?? { links: [{ name: "", is_uplink: false, addresses }] });
   const table = routeTableOf(plan);
   return {
-    decide: (flow, serviceId) => decide(table, serviceId ? { ...flow, from: { serviceId } } : flow, host),
+    decide: (traffic, serviceId) => {
+      const deviceNames = { from: deviceAt(peer, traffic.source), to: deviceAt(peer, traffic.destination) };
+      const flow = { ...traffic, deviceNames };
+      return decide(table, serviceId ? { ...flow, from: { serviceId } } : flow, host);
+    },
     atItsSite: (address) => atThisSite(table, address),
     isHostAddress: host.isHostAddress,
     isFullyKnown: report ? !report.is_partial : !plan.access && !plan.services.some(({ role }) => role === "exit"),

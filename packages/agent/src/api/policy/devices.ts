@@ -4,6 +4,7 @@ import {
   contains,
   DEVICE_RANGE,
   type Device as DeviceValue,
+  deviceVersionsIn,
   endOfDevice,
   freeAddress,
   networksOfDevice,
@@ -25,6 +26,7 @@ import { askDataplane } from "../resources/report.ts";
 import { type Device, valueOfDevice } from "../schema/access.ts";
 import type { RevokedKey } from "../schema/revocation.ts";
 import { deviceStatements } from "../statements.ts";
+import { addressesInRules, checkInheritedRules } from "./address-reuse.ts";
 import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
 
 export const deviceHandlers: Pick<
@@ -48,6 +50,7 @@ export const deviceHandlers: Pick<
     const address = call.body.address ?? before?.address ?? newAddress(peer, call.body.public_key);
     const value = valueOfDevice(call.body, address);
     checkDevice(call, { name, ...value }, before);
+    checkInheritedRules(peer, { name, ...value }, before);
     const facts = { address, had_network: before?.network !== undefined };
     if (needsWrite(peer, `device:${name}`, before && signedPartOf(before), value)) {
       const statements = deviceStatements(name, call.body, facts);
@@ -184,10 +187,16 @@ function newAddress(peer: LocalPeer, publicKey: string): string {
   const members = [peer.identity.peerId, ...peer.otherMembers().map(({ peerId }) => peerId)].sort();
   const member = { rank: members.indexOf(peer.identity.peerId), of: members.length };
   const seed = Buffer.from(bytesFromBase64url(publicKey) ?? []).readUInt32BE();
-  const address = range && freeAddress(range, new Set(peer.policy.devices.map((one) => one.address)), member, seed);
+  const taken = [...peer.policy.devices.map((one) => one.address), ...addressesInRules(peer)];
+  // Addresses of deleted devices come last, because a rule that this peer has not received yet may name them.
+  const recent = deviceVersionsIn(peer.node.registry.live("policy")).map((one) => one.address);
+  const avoiding = (addresses: readonly string[]) => range && freeAddress(range, new Set(addresses), member, seed);
+  const address = avoiding([...taken, ...recent]) ?? avoiding(taken);
   if (address !== undefined) return address;
   const why =
-    text === undefined ? "networks overlap all usual ranges for devices" : `the range ${text} has no free address`;
+    text === undefined
+      ? "networks overlap all usual ranges for devices"
+      : `the range ${text} has no free address (one that a rule names is not free)`;
   throw new Problem("CONFLICT", `${why}: set another one with arctic devices range CIDR`);
 }
 

@@ -15,7 +15,7 @@ export interface RelayedRequest extends Conditions {
   readonly path: string;
   /** The operator's token for this request. The receiving peer verifies it. */
   readonly token: string;
-  /** The operator's signed decision, encoded as in `X-Arctic-Decision`. */
+  /** The operator's signed decisions, encoded as in `X-Arctic-Decision`. */
   readonly decision: string | undefined;
   /** JSON text. */
   readonly body: string | undefined;
@@ -43,7 +43,7 @@ const requestSchema = z
     decision: z
       .string()
       .max(16_384)
-      .regex(/^[A-Za-z0-9_-]*$/)
+      .regex(/^[A-Za-z0-9_,-]*$/)
       .optional(),
     if_match: z.string().max(16_384).optional(),
     if_none_match: z.string().max(16_384).optional(),

@@ -50,11 +50,14 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
   deleteCredential: (call) => {
     const peer = call.peer();
-    const { clientId: client_id, shownId, ended } = clientOrProblem(peer, call.params.client_id);
+    const client = clientOrProblem(peer, call.params.client_id);
+    const { clientId: client_id, shownId, ended } = client;
     if (client_id === call.caller?.clientId)
       throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a client above it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
     if (ended !== undefined && until === undefined) return reply(undefined);
+    const caller = call.caller?.isOld ? undefined : call.caller?.clientId;
+    if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client)) throw notAboveProblem(peer, client);
     const reason = `revoked by ${callerName(call.caller)}`;
     applyDecisions(
       peer,
@@ -87,6 +90,21 @@ function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
   const client = clientsOf(peer).find((one) => one.shownId === clientId || one.clientId === clientId);
   if (client === undefined) throw new Problem("NOT_FOUND", `no client ${clientId} is known here`);
   return client;
+}
+
+/** The refusal for a caller that is not above the client. It names the clients that are. */
+function notAboveProblem(peer: LocalPeer, client: ShownClient): Problem {
+  const { clients } = peer.node.cluster;
+  const above = clientsOf(peer).filter(
+    ({ clientId, ended }) => ended === undefined && clients.isAbove(clientId, client),
+  );
+  const label = ({ name, shownId }: ShownClient) => (name === undefined ? shownId : `${name} (${shownId})`);
+  const who = above.map(label).join(" or ") || "an operator that the license names";
+  return new Problem(
+    "FORBIDDEN",
+    `only ${who} can revoke ${label(client)}: that right belongs to a client's creator, and to that creator's creators`,
+    { revocable_by: above.map(({ shownId }) => shownId) },
+  );
 }
 
 /** The named scopes, or by default the caller's own. Throws Problem if the caller does not have one of them. */

@@ -229,6 +229,7 @@ export const accessOperations = {
   listNetworks: {
     ...read,
     path: "/v1/networks",
+    license: "exempt",
     summary: "All networks of the cluster",
     query: z.strictObject(pageQuery),
     reply: z.object({ networks: z.array(networkSchema), next_cursor: nextCursor }),
@@ -248,11 +249,13 @@ export const accessOperations = {
     ...withoutReply,
     method: "DELETE",
     path: "/v1/networks/{name}",
+    license: "exempt",
     summary: "Deletes a network that no rule names",
   },
   listDevices: {
     ...read,
     path: "/v1/devices",
+    license: "exempt",
     summary: "All devices of the cluster, and the range for new ones",
     query: z.strictObject(pageQuery),
     reply: z.object({
@@ -286,6 +289,7 @@ export const accessOperations = {
     ...withoutReply,
     method: "DELETE",
     path: "/v1/devices/{name}",
+    license: "exempt",
     summary: "Deletes a device, and stops its connections",
   },
   putDeviceRange: {
@@ -300,12 +304,14 @@ export const accessOperations = {
     ...read,
     path: "/v1/access",
     access: "any_token",
+    license: "exempt",
     summary: "Whether services need an approval, and which peers need an upgrade",
     reply: accessSchema,
   },
   listRules: {
     ...read,
     path: "/v1/access/rules",
+    license: "exempt",
     summary: "All access rules of the cluster",
     query: z.strictObject(pageQuery),
     reply: z.object({ rules: z.array(ruleSchema), next_cursor: nextCursor }),
@@ -325,6 +331,7 @@ export const accessOperations = {
     ...withoutReply,
     method: "DELETE",
     path: "/v1/access/rules/{name}",
+    license: "exempt",
     summary: "Deletes a rule, and ends the connections that only it allowed",
   },
   checkAccess: {
@@ -351,6 +358,7 @@ export const accessOperations = {
     ...approval,
     method: "DELETE",
     condition: "IfMatch",
+    license: "exempt",
     summary: "Ends a service for good, also while its source peer is away",
   },
 } as const satisfies Record<string, Operation>;

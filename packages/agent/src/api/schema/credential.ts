@@ -134,6 +134,7 @@ export const credentialOperations = {
     method: "GET",
     path: "/v1/credentials",
     access: "credentials.read",
+    license: "exempt",
     summary: "The clients of the cluster, without their secrets",
     query: credentialListQuery,
     reply: credentialListSchema,
@@ -190,6 +191,7 @@ export const credentialOperations = {
     method: "GET",
     path: "/v1/cluster/credentials",
     access: "admin",
+    license: "exempt",
     summary: "The shared client, and until when each of its secrets is accepted; not the secrets themselves",
     reply: clusterCredentialsSchema,
   },
@@ -199,6 +201,7 @@ export const credentialOperations = {
     path: "/v1/cluster/credentials/rotate",
     access: "credentials.write",
     effect: "write",
+    license: "exempt",
     summary:
       "Gives the shared client a new secret; only that client may request it. The previous secret works for another 24 hours, or ends now",
     body: rotateSchema,

@@ -106,6 +106,7 @@ export const peerOperations = {
     method: "GET",
     path: "/v1/peers",
     access: "peers.read",
+    license: "exempt",
     summary: "All peers, including those that left or were revoked",
     query: peerListQuery,
     reply: peerListSchema,
@@ -147,6 +148,7 @@ export const peerOperations = {
     method: "GET",
     path: "/v1/tickets",
     access: "any_token",
+    license: "exempt",
     summary: "The open tickets of the cluster: for hosts with peers.read, for clients with credentials.read",
     reply: z.object({
       tickets: z.array(listedTicketSchema),

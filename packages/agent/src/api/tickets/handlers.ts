@@ -1,4 +1,5 @@
-import { revoke } from "@arctic/core";
+import { type Decider, type PeerId, revoke } from "@arctic/core";
+import { isDown } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, relayTo, reply } from "../resources/context.ts";
@@ -19,11 +20,14 @@ export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> 
       throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or it has ended`);
     const scope = `${TOPIC[listed.type]}.write` as const;
     if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `withdrawing this ticket needs the scope ${scope}`);
-    if (listed.issued_by !== peer.identity.peerId) return relayTo(listed.issued_by);
+    const issuer = peer.node.peers.get(listed.issued_by);
+    const isOwn = listed.issued_by === peer.identity.peerId;
+    const isCutOff = !isOwn && listed.type === "peer" && issuer !== undefined && isDown(issuer);
+    if (!isOwn && !isCutOff) return relayTo(listed.issued_by);
     const ticket = tickets.ofHosts.find(({ peer_id }) => peer_id === id);
-    // A host has redeemed it and is about to connect, so it has its admission already.
-    if (ticket?.host !== undefined) {
-      const sign = (by: Parameters<typeof revoke>[0]) => revoke(by, ticket.peer_id, "its ticket was withdrawn");
+    // Revoke the invited peer if a host has its admission already, or can still get it from an issuer that is out of reach.
+    if (ticket?.host !== undefined || isCutOff) {
+      const sign = (by: Decider) => revoke(by, id as PeerId, "its ticket was withdrawn");
       applyDecisions(peer, call.decide({ kind: "revocation", id, sign }));
     }
     if (ticket === undefined) tickets.forget(id);

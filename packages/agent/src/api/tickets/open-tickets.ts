@@ -15,6 +15,12 @@ export function isInviterValid({ node }: LocalPeer, { owner }: SignedRecord, now
   return now < (node.cluster.clients.key(owner as OperatorKeyId)?.opensUntil ?? 0);
 }
 
+/** An invited peer is not among the node's peers yet, so this reads the revocations themselves. */
+function isRevoked({ node }: LocalPeer, invited: string): boolean {
+  const revocations = node.registry.live("revocation").filter(({ id }) => id === invited);
+  return revocations.some((record) => node.cluster.clients.deciderOf(record, "peers.write") !== undefined);
+}
+
 function ownTickets(peer: LocalPeer, tickets: Tickets, now: Millis): ListedTicket[] {
   return tickets.decisions(now).flatMap(({ decision, expiresAt }) => {
     const key = peer.node.cluster.clients.key(decision.owner as OperatorKeyId);
@@ -48,11 +54,11 @@ export function openTickets(
     return report === undefined ? [] : { ...report, peerId };
   });
   const others = reports.flatMap(({ tickets, peerId }) => tickets.map((one) => ({ ...one, issued_by: peerId })));
-  const { peers, cluster } = peer.node;
+  const { cluster } = peer.node;
   const isOpen = ({ id, expires_at, created_by }: ListedTicket) =>
     now < Date.parse(expires_at) &&
     peer.bodyOf(id as PeerId) === undefined &&
-    peers.get(id as PeerId)?.standing !== "revoked" &&
+    !isRevoked(peer, id) &&
     cluster.clients.get(id as ListedTicket["created_by"]) === undefined &&
     cluster.clients.get(created_by)?.ended === undefined;
   return {
@@ -69,9 +75,12 @@ export function endTicket(peer: LocalPeer, tickets: Tickets, { peer_id, endings 
   tickets.forget(peer_id);
 }
 
-/** Ends the tickets that have expired or whose operator was revoked. The next call retries what the disk has refused. */
+/** Ends the tickets that have expired, or whose operator or invited peer was revoked. The next call retries what the disk has refused. */
 export function endLapsedTickets(peer: LocalPeer, tickets: Tickets, now: Millis): void {
-  const lapsed = tickets.ofHosts.filter((one) => now >= one.expires_at || !isInviterValid(peer, one.admission, now));
+  const lapsed = tickets.ofHosts.filter(
+    ({ peer_id, expires_at, admission }) =>
+      now >= expires_at || !isInviterValid(peer, admission, now) || isRevoked(peer, peer_id),
+  );
   try {
     for (const ticket of lapsed) endTicket(peer, tickets, ticket);
   } catch (error) {

@@ -78,7 +78,7 @@ describe("an expired license", () => {
   it("is replaced by its successor at once", async () => {
     await restartIn("suspended", 60);
     const client = clientOf(lone.agent, made);
-    await expect(client.allServices()).rejects.toMatchObject({ status: 422, code: "LICENSE_EXPIRED" });
+    await expect(client.getHistory()).rejects.toMatchObject({ status: 422, code: "LICENSE_EXPIRED" });
     expect(await client.putLicense(lone.authority.issue({ license_id: made.license_id }))).toMatchObject({
       state: "valid",
     });

@@ -132,14 +132,11 @@ export function checkOwnLicense({ crypto, roots, customerId }: NodeState, docume
   return checked.ok && checked.value.customer_id !== customerId ? err("license_customer_mismatch") : checked;
 }
 
-/** Writes that every license state allows: revocations and the peer's own record. */
-const ALWAYS_ALLOWED: ReadonlySet<string> = new Set(["revocation", "peer"]);
-
-/** Refuses an operator's write if the license no longer allows it. */
+/** Refuses a write if the license no longer allows it. Every state allows the peer's own record. */
 export function checkLicensed(state: NodeState, kind: string): Result<undefined> {
   const { state: name } = state.licenseProgress;
   const isClosed = name === "read_only" || name === "suspended";
-  if (!isClosed || ALWAYS_ALLOWED.has(kind)) return ok(undefined);
+  if (!isClosed || kind === "peer") return ok(undefined);
   return err("license_expired", `it expired at ${state.license.expires_at}: install its successor`);
 }
 

@@ -3,6 +3,7 @@ import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { type ClientId, isId, isOperatorKeyId, type OperatorKeyId, type PeerId } from "../../identity/id.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
+import { isRestriction } from "../../registry/merge.ts";
 import { checkRecordProof, checkRecordShape, type SignedRecord, versionAt } from "../../registry/record.ts";
 import type { Registry } from "../../registry/registry.ts";
 import type { Authority } from "../../trust/authority.ts";
@@ -27,13 +28,15 @@ export function applyOperatorDecisions(
     const proven = shaped.ok ? checkRecordProof(state.crypto, record) : shaped;
     if (!proven.ok) return proven.rejection;
     const at = versionAt(record.version);
-    if (at < wall - LIMITS.clockToleranceMs || at > latest + LIMITS.clockToleranceMs)
+    // A deletion may be signed in advance, as it is for the network that waits for an invited host.
+    const mayBeOld = record.kind === "policy" && isRestriction(record);
+    if ((at < wall - LIMITS.clockToleranceMs && !mayBeOld) || at > latest + LIMITS.clockToleranceMs)
       return rejectionOf(
         "write_refused",
         `the operator's clock and this peer's are ${Math.round((at - wall) / 1000)} s apart`,
       );
     const licensed = checkLicensed(state, record.kind);
-    if (!licensed.ok) return licensed.rejection;
+    if (!licensed.ok && !isRestriction(record)) return licensed.rejection;
   }
   const authority = state.authorityOf(state.cluster, [...held, ...records]);
   const ineffective = records.find((record) => !hasEffect(authority, record) && !state.policy?.counts(record));

@@ -85,7 +85,8 @@ export class OwnRecords {
 
   delete(kind: string, id: string, { by, batch }: Authored = {}): Result<SignedRecord> {
     const { kinds, registry, self } = this.#state;
-    const open = this.#checkOpen(kind);
+    // Deleting a service removes access, which every license state allows.
+    const open = kind === "service" ? this.#checkRecovered(kind) : this.#checkOpen(kind);
     if (!open.ok) return open;
     const held = registry.get(kind, self, id);
     if (held === undefined || isTombstone(held))
@@ -195,9 +196,14 @@ export class OwnRecords {
 
   /** Refuses a write that the license forbids, or that comes before this peer has recovered its own records. */
   #checkOpen(kind: string): Result<undefined> {
+    const recovered = this.#checkRecovered(kind);
+    return recovered.ok ? checkLicensed(this.#state, kind) : recovered;
+  }
+
+  #checkRecovered(kind: string): Result<undefined> {
     if (this.#state.now.monotonic >= this.#writesFrom) this.#writesFrom = 0;
     else if (kind !== "peer") return err("not_merged_yet", `try again after ${rfc3339FromMs(this.writesFrom)}`);
-    return checkLicensed(this.#state, kind);
+    return ok(undefined);
   }
 
   /** Signs a record and makes it current. `above`: the version that it must exceed, if not the held one's. */

@@ -13,7 +13,10 @@ export interface Operation {
   readonly before: "always" | "bootstrapped";
   /** `write`: may change stored state. Writes are logged, and a repeated one is answered but not carried out again. */
   readonly effect: "read" | "write";
-  /** `exempt`: answered in every license state. `needed`: reads end when suspended, writes when read-only. */
+  /**
+   * `needed`: reads end when suspended, writes when read-only. `exempt`: answered in every license state. Operations that remove
+   * access are exempt, and so are the lists that the CLI reads before them.
+   */
   readonly license: "needed" | "exempt";
   /** `primary`: a central operation. The primary carries it out, if the cluster has one. */
   readonly place: "here" | "primary";
