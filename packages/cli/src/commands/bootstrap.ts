@@ -3,6 +3,7 @@ import * as Flags from "@oclif/core/flags";
 import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
+import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
@@ -115,7 +116,7 @@ function save(path: string, { cluster }: BootstrapResult, flags: BootstrapFlags)
       "SECRET_NOT_SAVED",
       `the host is bootstrapped, but the secret could not be saved in ${path}.`,
       {
-        next: `${messageOf(error)} Correct that. Then create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
+        next: `${messageOf(error)} ${rescueSecret(clientSecretText(cluster))} Use it, or correct the problem and create the cluster again: arctic cluster init --force, with --url and --recovery-token-file.`,
       },
     );
   }

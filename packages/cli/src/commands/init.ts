@@ -10,6 +10,7 @@ import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
+import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -157,7 +158,7 @@ function save(path: string, cluster: KnownCluster): void {
       "SECRET_NOT_SAVED",
       `the cluster is created, but its secret was not saved: ${messageOf(error)}`,
       {
-        next: "Correct that, then run arctic init --force.",
+        next: `${rescueSecret(clientSecretText(cluster))} To start again, correct the problem and run arctic init --force.`,
       },
     );
   }

@@ -1,44 +1,8 @@
-import { existsSync } from "node:fs";
-import type { Client, Device, DeviceWithTunnel, Peer } from "@arctic/agent/client";
-import { deviceFile, reachText } from "@arctic/agent/client/portable";
-import { renderUnicodeCompact } from "uqr";
+import type { Client, Device, Peer } from "@arctic/agent/client";
 import { askMembers } from "../diagnosis/ask-members.ts";
-import { usageFailure } from "../host/failure.ts";
-import { writeNew } from "../host/files.ts";
 import { agoText, bytesText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
-
-/** A camera does not read a larger code from a terminal. */
-const MAX_QR_BYTES = 1_200;
-
-/** Throws a failure before a key is made that could not be saved. */
-export function requireNewFile(path: string | undefined): void {
-  if (path !== undefined && existsSync(path))
-    throw usageFailure(`${path} exists already.`, "Name a new file. Nothing was changed.");
-}
-
-/** Writes the file to `out`, or else shows its QR code on stderr. Returns what belongs on stdout. */
-export function handOver(
-  device: DeviceWithTunnel,
-  privateKey: string | undefined,
-  out: string | undefined,
-  isText: boolean,
-) {
-  const file = deviceFile(device, privateKey);
-  if (file !== undefined && out !== undefined) writeNew(out, file, 0o600, "the device's file");
-  else if (file !== undefined && privateKey !== undefined && isText)
-    say(
-      file.length <= MAX_QR_BYTES ? renderUnicodeCompact(file, { border: 2 }) : "The file is too long for a QR code.",
-    );
-  if (privateKey !== undefined) say("The private key is stored nowhere else, and is not shown again.");
-  say(oneLine(device.problem === undefined ? reachText(device) : `Warning: ${device.problem}`));
-  const text =
-    out === undefined
-      ? file?.trimEnd()
-      : oneLine(`Wrote ${out}. On the device: wg-quick up ${out.includes("/") ? "" : "./"}${out}`);
-  return { value: { ...device, file: out === undefined ? file : undefined }, text: text ?? "" };
-}
 
 /** Asks each gateway for the handshakes and the traffic of its devices. Says on stderr which one did not answer. */
 export async function withStatus(

@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 /** The environment variables that the command uses. */
 export interface Environment {
+  readonly home: string;
   readonly configPath: string;
   /** The folder for the names that completion offers. */
   readonly cacheDirectory: string;
@@ -21,6 +22,7 @@ export function environmentOf(): Environment {
   const home = nonEmpty(variables.HOME) ?? homedir();
   const configHome = nonEmpty(variables.XDG_CONFIG_HOME) ?? join(home, ".config");
   return {
+    home,
     configPath: nonEmpty(variables.ARCTIC_CONFIG) ?? join(configHome, "arctic", "config.yaml"),
     cacheDirectory: join(nonEmpty(variables.XDG_CACHE_HOME) ?? join(home, ".cache"), "arctic"),
     variables,

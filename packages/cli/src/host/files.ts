@@ -72,6 +72,8 @@ export function writeNew(path: string, text: string, mode: number, what: string)
         "Choose another name, or move the file.",
       );
     }
+    // A partial file would make the next attempt fail.
+    if (codeOf(error) === "ENOSPC" || codeOf(error) === "EDQUOT") rmSync(path, { force: true });
     throw new Failure(EXIT.general, "IO", `cannot write ${what} ${path}: ${reasonOf(error)}.`);
   }
 }

@@ -20,15 +20,27 @@ export function failureFromClient(error: unknown, isFirstStep = true): unknown {
   }
   if (error instanceof ApiError) {
     return new Failure(exitCodeOf(error), error.code, `${sentence(error.message)} (${error.code}, ${error.endpoint})`, {
-      next: isUnknownField(error.details) ? UPGRADE : nextStep(error.code, isFirstStep),
+      next: isUnknownField(error.details) ? UPGRADE : nextStep(error, isFirstStep),
       details: error.details,
     });
   }
   return error;
 }
 
-function nextStep(code: string, isFirstStep: boolean): string | undefined {
-  const isUnchanged = isFirstStep && (code === "STORAGE_FULL" || code === "PEER_UNREACHABLE");
+/** True for the error of a removal that has taken effect, although the agent's disk could not store it. */
+export function isInEffect(error: unknown): boolean {
+  return error instanceof ApiError && hasDetail(error, "is_in_effect");
+}
+
+function hasDetail({ details }: ApiError, name: string): boolean {
+  return typeof details === "object" && details !== null && name in details;
+}
+
+function nextStep(error: ApiError, isFirstStep: boolean): string | undefined {
+  const { code } = error;
+  if (hasDetail(error, "revocable_by"))
+    return "Run the command as that client. If its secret is out of reach: arctic license operator-key --help";
+  const isUnchanged = isFirstStep && !isInEffect(error) && (code === "STORAGE_FULL" || code === "PEER_UNREACHABLE");
   return isUnchanged ? `Nothing was changed. ${nextSteps[code]}` : nextSteps[code];
 }
 
@@ -50,7 +62,8 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
     "The host must allow this cluster to add it. Run arctic bootstrap --reopen --url URL --accept-key KEY for it, with the " +
     "public key of the peer that adds it (arctic cluster identity).",
   LICENSE_MISMATCH: "Both hosts need a license of the same customer.",
-  LICENSE_EXPIRED: "Renew the license: arctic license renew, then arctic license update.",
+  LICENSE_EXPIRED:
+    "Renew the license: arctic license renew, then arctic license update. Until then, you can still delete devices, rules, networks, services, clients and peers.",
   CANNOT_REVOKE_CURRENT:
     "Use the client that created it. To replace the secret of the shared client: arctic credentials rotate",
   SIGNATURE_NEEDED:

@@ -10,6 +10,7 @@ import {
 } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
+import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { say } from "../view/output.ts";
 import { isEnded } from "./pick.ts";
 import type { Session } from "./session.ts";
@@ -87,7 +88,7 @@ export function saveClient(
   client: KnownClient,
 ): void {
   const { client_id, client_secret } = client;
-  saveSecret(() => {
+  saveSecret(client, () => {
     // Another command may have changed the file meanwhile.
     const { license_operator: prepared, ...config } = readConfig(configPath);
     const cluster = { ...(config.clusters[entry.cluster_id] ?? entry), client_id, client_secret };
@@ -100,7 +101,7 @@ export function saveClient(
 export function replaceCluster(session: Session, change: (cluster: KnownCluster) => KnownCluster): void {
   const { cluster, configPath } = session;
   if (cluster === undefined) throw new Error("a session without a cluster has nothing to save");
-  saveSecret(() => {
+  saveSecret(change(cluster), () => {
     // Another command may have changed the file meanwhile.
     const config = readConfig(configPath);
     const next = change(config.clusters[cluster.cluster_id] ?? cluster);
@@ -110,7 +111,7 @@ export function replaceCluster(session: Session, change: (cluster: KnownCluster)
   });
 }
 
-function saveSecret(write: () => void): void {
+function saveSecret(client: KnownClient, write: () => void): void {
   try {
     write();
   } catch (error) {
@@ -119,7 +120,7 @@ function saveSecret(write: () => void): void {
       "SECRET_NOT_SAVED",
       `the cluster has a new secret, but it could not be saved: ${messageOf(error)}`,
       {
-        next: "Correct the file and run the command again. If the old secret no longer works, recover the cluster: arctic license operator-key --help",
+        next: `${rescueSecret(clientSecretText(client))} Correct the configuration, and copy the secret into it.`,
       },
     );
   }

@@ -3,6 +3,7 @@ import { pickNamed } from "../../access/changes.ts";
 import { ruleText } from "../../access/view.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class AccessDelete extends ClusterCommand {
   static override summary = "Delete a rule.";
@@ -15,7 +16,7 @@ export default class AccessDelete extends ClusterCommand {
     const { client } = await this.connect(flags);
     const rule = pickNamed("rule", await client.allRules(), args.rule);
     await confirm(`Delete the rule ${rule.name} (${ruleText(rule)})?`, flags);
-    await client.ifMatch(rule.etag).deleteRule(rule.name);
+    await awaitRemoval(client.ifMatch(rule.etag).deleteRule(rule.name));
     this.print(flags, { deleted: rule.name }, () => `Deleted the rule ${rule.name}.`);
   }
 }

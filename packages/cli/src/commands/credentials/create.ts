@@ -1,7 +1,9 @@
 import * as Flags from "@oclif/core/flags";
 import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
+import { clientSecretText, printOrRescue } from "../../host/rescue-secret.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
+import { keepingSecret } from "../../session/write-outcome.ts";
 import { scopesText } from "../../view/credentials.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
@@ -24,14 +26,13 @@ export default class CredentialsCreate extends ClusterCommand {
     const scopes = scopesFrom(flags);
     const { client } = await this.connect(flags);
     if (flags.name !== undefined) await warnOfClientNamed(client, flags.name);
-    const made = await client.createCredential({ name: flags.name, scopes });
-    this.print(flags, made, () =>
-      fields([
-        ["client", made.client_id],
-        ["secret", made.client_secret],
-        ["scopes", scopesText(made.scopes)],
-      ]),
-    );
+    const made = await keepingSecret((onSecret) => client.createCredential({ name: flags.name, scopes }, onSecret));
+    const text = fields([
+      ["client", made.client_id],
+      ["secret", made.client_secret],
+      ["scopes", scopesText(made.scopes)],
+    ]);
+    printOrRescue(clientSecretText(made), () => this.print(flags, made, () => text));
     say("Save the secret now: it is not shown again.");
   }
 }

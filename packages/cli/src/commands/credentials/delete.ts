@@ -1,11 +1,22 @@
-import type { Credential } from "@arctic/agent/client";
+import type { Client, Credential } from "@arctic/agent/client";
+import { includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import {
+  type DeviceState,
+  deleteDevices,
+  devicesOf,
+  keepLockedOut,
+  readDeviceState,
+} from "../../devices/offboarding.ts";
+import { warn } from "../../devices/warnings.ts";
 import { OLD_NAMES } from "../../flags/deprecated.ts";
 import { timeFrom } from "../../flags/time-flag.ts";
+import { EXIT, Failure } from "../../host/failure.ts";
 import { ask, confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickCredential } from "../../session/pick.ts";
+import { awaitRemoval } from "../../session/write-outcome.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
 import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
@@ -13,13 +24,14 @@ import { oneLine } from "../../view/table.ts";
 export default class CredentialsDelete extends ClusterCommand {
   static override summary = "Revoke a client permanently, or withdraw its ticket.";
   static override description =
-    "Its open tickets end. The peers, networks and rules that it added stay. It lists the clients that this one created, and asks " +
-    "whether to revoke them too; with --yes they stay, unless you add --with-created. If its secret was stolen, add --decisions-until with the last time when the " +
-    "secret was safe: everything that the client added later is revoked too. A client can be revoked by the client that created " +
+    "Its open tickets end. The peers, networks and rules that it added stay. The command lists the clients that it created and the " +
+    "devices that it added or re-keyed, and asks whether to remove them too; with --yes they stay, unless you add --with-created or " +
+    "--with-devices. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
+    "later changes, but devices whose keys it revoked stay locked out. A client can be revoked by the client that created " +
     "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
   static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
-    "arctic credentials delete bob --yes",
+    "arctic credentials delete bob --with-devices --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
@@ -27,6 +39,7 @@ export default class CredentialsDelete extends ClusterCommand {
   };
   static override flags = {
     "with-created": Flags.boolean({ summary: "Also revoke the clients that it created, and theirs." }),
+    "with-devices": Flags.boolean({ summary: "Also delete the devices that the revoked clients added or re-keyed." }),
     "decisions-until": Flags.string({
       helpValue: "TIME",
       summary: "Also undo what the client decided after this time (RFC 3339, UTC). Default: undo nothing.",
@@ -50,22 +63,88 @@ export default class CredentialsDelete extends ClusterCommand {
     const { client_id } = pickCredential(live, args.client);
     const created = createdBy(client_id, all).filter((one) => live.includes(one));
     if (created.length > 0) say(oneLine(`${args.client} has created these clients: ${namesOf(created)}`));
+    const caller = live.find(({ is_current }) => is_current);
+    const mayDeleteDevices = includesScope(parseScopes(caller?.scopes ?? []), "access.write");
+    // An unreadable list of devices must not prevent the revocation.
+    const before = await readDeviceState(client).catch(() => undefined);
+    if (flags["with-devices"] && (before === undefined || !mayDeleteDevices))
+      throw new Failure(
+        EXIT.authentication,
+        "FORBIDDEN",
+        "this client cannot list and delete devices. Nothing was changed.",
+        {
+          next: "Leave out --with-devices, or use a client with the scopes access.read and access.write.",
+        },
+      );
+
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
-    const isAll =
-      flags["with-created"] || (created.length > 0 && !flags.yes && (await ask("Revoke those clients too?")));
+    // If the agent is going to refuse the named client, none of the others may be revoked before that.
+    const isAbove = createdBy(caller?.client_id ?? "", all).some((one) => one.client_id === client_id);
+    const offer = async (question: string) => isAbove && !flags.yes && (await ask(question));
+    const withCreated = flags["with-created"] || (created.length > 0 && (await offer("Revoke those clients too?")));
     // The lowest go first, so that a run which is interrupted can be repeated.
-    const also = isAll ? created.map((one) => one.client_id).reverse() : [];
-    for (const id of [...also, client_id]) await client.deleteCredential(id, { decisions_until: until });
+    const also = isAbove && withCreated ? created.map((one) => one.client_id).reverse() : [];
+    const revoked = [...also, client_id];
+    const added = devicesOf(revoked, before?.devices ?? []).map(({ name }) => name);
+    if (added.length > 0)
+      say(
+        oneLine(
+          `${args.client}${also.length > 0 ? " or those clients" : ""} added or re-keyed these devices: ${added.join(", ")}`,
+        ),
+      );
+    const withDevices =
+      flags["with-devices"] || (added.length > 0 && mayDeleteDevices && (await offer("Delete those devices too?")));
+
+    for (const id of revoked) await awaitRemoval(client.deleteCredential(id, { decisions_until: until }));
+    const devices = await settleDevices(client, before, { revoked, withDevices, isBackdated: until !== undefined });
     const left = new Set((await client.allCredentials()).map((one) => one.client_id));
     const kept = created.filter((one) => left.has(one.client_id));
-    const value = { revoked: client_id, also_revoked: also, still_valid: kept.map((one) => one.client_id) };
-    this.print(flags, value, () => {
-      const rest =
-        kept.length === 0 ? "" : ` Still valid: ${namesOf(kept)}. To revoke one: arctic credentials delete NAME`;
-      return oneLine(`Revoked ${[client_id, ...also].join(", ")}.${rest}`);
-    });
+    const value = {
+      revoked: client_id,
+      also_revoked: also,
+      still_valid: kept.map((one) => one.client_id),
+      deleted_devices: devices?.deleted,
+      devices_still_valid: devices?.kept,
+    };
+    const sentences = [`Revoked ${[client_id, ...also].join(", ")}.`];
+    if (kept.length > 0) sentences.push(`Still valid: ${namesOf(kept)}. To revoke one: arctic credentials delete NAME`);
+    if (devices?.deleted.length) sentences.push(`Deleted these devices: ${devices.deleted.join(", ")}.`);
+    if (devices?.kept.length)
+      sentences.push(`These devices stay: ${devices.kept.join(", ")}. To lock one out: arctic devices delete NAME`);
+    this.print(flags, value, () => sentences.map((sentence) => oneLine(sentence)).join("\n"));
+    if (devices === undefined ? withDevices : devices.hasFailed) process.exitCode = EXIT.partial;
   }
+}
+
+interface Revocation {
+  readonly revoked: readonly string[];
+  readonly withDevices: boolean;
+  readonly isBackdated: boolean;
+}
+
+/** Deletes devices after a revocation, and returns the names of the deleted and the kept ones. `undefined` if it cannot read them. */
+async function settleDevices(
+  client: Client,
+  before: DeviceState | undefined,
+  { revoked, withDevices, isBackdated }: Revocation,
+): Promise<{ deleted: string[]; kept: string[]; hasFailed: boolean } | undefined> {
+  // The client could add devices until it was revoked, so the list is read again.
+  const after = await readDeviceState(client).catch(() => undefined);
+  if (before === undefined || after === undefined) {
+    const undone = isBackdated ? ", and those that it locked out after that time work again" : "";
+    warn([`cannot list the devices. Those that the client added stay${undone}: check arctic devices list.`]);
+    return undefined;
+  }
+  const revived = isBackdated ? await keepLockedOut(client, before, after) : { deleted: [], failed: [] };
+  const handled = [...revived.deleted, ...revived.failed];
+  const own = devicesOf(revoked, after.devices).filter((device) => !handled.includes(device));
+  const kept = withDevices ? await deleteDevices(client, own) : own;
+  return {
+    deleted: [...revived.deleted, ...own.filter((device) => !kept.includes(device))].map(({ name }) => name),
+    kept: [...revived.failed, ...kept].map(({ name }) => name),
+    hasFailed: revived.failed.length > 0 || (withDevices && kept.length > 0),
+  };
 }
 
 /** The clients below one, each before those that it created. */

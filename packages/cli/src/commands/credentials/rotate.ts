@@ -2,9 +2,11 @@ import * as Flags from "@oclif/core/flags";
 import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
+import { clientSecretText, printOrRescue } from "../../host/rescue-secret.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import type { Session } from "../../session/session.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
+import { keepingSecret } from "../../session/write-outcome.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
 
@@ -34,18 +36,20 @@ export default class CredentialsRotate extends ClusterCommand {
     const end = flags.now ? "at once" : "in 24 hours";
     await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
     const entry = isSaved ? await configEntryOf(session) : undefined;
-    const rotated = await session.client.rotateClusterCredentials(flags.now ? { now: true } : {});
+    const rotated = await keepingSecret((onSecret) =>
+      session.client.rotateClusterCredentials(flags.now ? { now: true } : {}, onSecret),
+    );
     if (entry !== undefined) saveClient(session, entry, rotated);
     const { client_secret, ...rest } = rotated;
-    this.print(flags, isSaved ? { ...rest, config: session.configPath } : rotated, () =>
-      fields([
-        ["client", rotated.client_id],
-        ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
-        ["rotated at", rotated.rotated_at],
-        ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
-      ]),
-    );
-    if (!isSaved) say("Save the secret now: it is not shown again.");
+    const text = fields([
+      ["client", rotated.client_id],
+      ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+      ["rotated at", rotated.rotated_at],
+      ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
+    ]);
+    if (isSaved) return this.print(flags, { ...rest, config: session.configPath }, () => text);
+    printOrRescue(clientSecretText(rotated), () => this.print(flags, rotated, () => text));
+    say("Save the secret now: it is not shown again.");
   }
 }
 

@@ -3,7 +3,8 @@ import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { readName } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
-import { handOver, requireNewFile } from "../../devices/view.ts";
+import { type Delivery, handOver } from "../../devices/hand-over.ts";
+import { warnIfReinstated } from "../../devices/warnings.ts";
 import { EXIT, Failure, valueFrom } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -26,7 +27,6 @@ export default class DevicesAdd extends ClusterCommand {
     const { args, flags: given } = await this.parse(DevicesAdd);
     const flags = { ...given, peer: undefined };
     const name = valueFrom("the device", args.name, readName);
-    requireNewFile(flags.out);
     const { client } = await this.connect(flags);
     const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
     if (devices.some((one) => one.name === name))
@@ -35,14 +35,14 @@ export default class DevicesAdd extends ClusterCommand {
       });
     const keys = flags["public-key"] === undefined ? createDeviceKeys() : undefined;
     const input = { public_key: keys?.public_key, ...deviceFieldsFrom(given, peers) } as DeviceInput;
-    const device = await client.ifNew().putDevice(name, input);
-    try {
-      const { value, text } = handOver(device, keys?.privateKey, flags.out, outputFormat(flags) === "table");
-      this.print(flags, value, () => text);
-    } catch (error) {
-      // Nobody has its key.
-      await client.deleteDevice(name);
-      throw error;
-    }
+    const delivery: Delivery = {
+      name,
+      privateKey: keys?.privateKey,
+      out: flags.out,
+      showsQrCode: outputFormat(flags) === "table",
+      print: (value, text) => this.print(flags, value, () => text),
+    };
+    const device = await handOver(delivery, () => client.ifNew().putDevice(name, input));
+    warnIfReinstated(name, device.reinstated);
   }
 }

@@ -3,7 +3,8 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
-import { handOver, requireNewFile } from "../../devices/view.ts";
+import { type Delivery, handOver } from "../../devices/hand-over.ts";
+import { gatewayWarnings, warn, warnIfReinstated } from "../../devices/warnings.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -31,22 +32,28 @@ export default class DevicesUpdate extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags: given } = await this.parse(DevicesUpdate);
     const flags = { ...given, peer: undefined };
-    requireNewFile(flags.out);
     const { client } = await this.connect(flags);
     const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
-    const { name, etag, peer_id, public_key, address, network, groups, dns, endpoint, expires_at } = pickNamed(
-      "device",
-      devices,
-      args.device,
-    );
+    const before = pickNamed("device", devices, args.device);
+    const { name, etag, peer_id, public_key, address, network, groups, dns, endpoint, expires_at } = before;
     const keys = flags["new-key"] ? createDeviceKeys() : undefined;
     const fields = { ...deviceFieldsFrom(given, peers), ...(keys && { public_key: keys.public_key }) };
     if (Object.keys(fields).length === 0)
       throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
     const kept = { peer_id, public_key, address, network, groups, dns, endpoint, expires_at };
-    const device = await client.ifMatch(etag).putDevice(name, { ...kept, ...fields });
-    const { value, text } = handOver(device, keys?.privateKey, flags.out, outputFormat(flags) === "table");
-    this.print(flags, value, () => text);
+    const delivery: Delivery = {
+      name,
+      privateKey: keys?.privateKey,
+      out: flags.out,
+      showsQrCode: outputFormat(flags) === "table",
+      print: (value, text) => this.print(flags, value, () => text),
+    };
+    const options = { reinstate: flags["public-key"] !== undefined };
+    const device = await handOver(delivery, () =>
+      client.ifMatch(etag).putDevice(name, { ...kept, ...fields }, options),
+    );
+    warnIfReinstated(name, device.reinstated);
+    if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
     if (keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
       say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");
   }

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { createId, nobleCrypto } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
@@ -43,8 +43,13 @@ export default class LicenseKeygen extends BaseCommand {
     }
 
     const key = createRootKey(flags["any-customer"] ? undefined : customer, keyId);
-    writeNew(flags.out, rootKeyText(key), 0o600, "the key file");
     writeNew(flags.roots, rootsText([key.root]), 0o644, "the roots file");
+    try {
+      writeNew(flags.out, rootKeyText(key), 0o600, "the key file");
+    } catch (error) {
+      rmSync(flags.roots);
+      throw error;
+    }
     const { customer_id } = key.root;
     this.print(flags, { ...key.root, key_file: flags.out, roots_file: flags.roots }, () =>
       fields([

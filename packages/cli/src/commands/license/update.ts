@@ -1,10 +1,11 @@
-import type { License } from "@arctic/core";
+import { isId, type License } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import { requireWritable } from "../../config/config-file.ts";
+import { keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
+import { warn } from "../../devices/warnings.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import type { Session } from "../../session/session.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 
@@ -25,7 +26,12 @@ export default class LicenseUpdate extends ClusterCommand {
     const { args, flags } = await this.parse(LicenseUpdate);
     const document = readLicense(args.license);
     const session = await this.connect(flags);
-    await requireAllRevocations(session, document);
+    const { license: present } = await session.client.getLicense();
+    requireAllRevocations(present, document);
+    // A license that revokes a client can undo that client's deletions of devices.
+    const revokesClients = clientEndsOf(document).some((end) => !clientEndsOf(present).includes(end));
+    const readDevices = () => readDeviceState(session.client).catch(() => undefined);
+    const before = revokesClients ? await readDevices() : undefined;
     const { license_operator: prepared } = session.config;
     const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
     if (operator !== undefined) requireWritable(session.configPath);
@@ -34,12 +40,19 @@ export default class LicenseUpdate extends ClusterCommand {
     if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
     this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
     if (operator !== undefined) say(`${session.configPath} now uses the license's operator ${operator.client_id}.`);
+    if (!revokesClients) return;
+    const after = await readDevices();
+    if (before !== undefined && after !== undefined) await keepLockedOut(session.client, before, after);
+    else warn(["devices that a revoked client had locked out may work again: check arctic devices list."]);
   }
 }
 
+function clientEndsOf({ ends = [] }: License): string[] {
+  return ends.filter(({ id }) => isId("cli", id)).map(({ id, decisions_until }) => `${id} ${decisions_until}`);
+}
+
 /** Refuses a license that lacks a revocation or the operator of the present one: it was renewed from an older license. */
-async function requireAllRevocations(session: Session, next: License): Promise<void> {
-  const { license } = await session.client.getLicense();
+function requireAllRevocations(license: License, next: License): void {
   const lost = lostRevocations(license, next);
   if (lost.length === 0) return;
   throw usageFailure(

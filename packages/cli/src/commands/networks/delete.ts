@@ -4,6 +4,7 @@ import { warnOfEffects } from "../../access/preview.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class NetworksDelete extends ClusterCommand {
   static override summary = "Delete a network.";
@@ -25,7 +26,7 @@ export default class NetworksDelete extends ClusterCommand {
     const { name, cidr, etag } = pickNamed("network", networks, args.network);
     warnOfEffects({ networks, rules, devices }, name, undefined);
     await confirm(`Delete the network ${name} (${cidr})?`, flags);
-    await client.ifMatch(etag).deleteNetwork(name);
+    await awaitRemoval(client.ifMatch(etag).deleteNetwork(name));
     this.print(flags, { deleted: name }, () => `Deleted the network ${name}.`);
   }
 }

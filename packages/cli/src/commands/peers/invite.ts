@@ -18,7 +18,11 @@ export default class PeersInvite extends ClusterCommand {
     const { flags } = await this.parse(PeersInvite);
     const session = await this.connect(flags);
     const invited = await invite(session.client, session.cluster);
-    const network = await addSite(session.client, flags, invited.peer_id as PeerId);
+    const network = await addSite(session.client, flags, invited.peer_id as PeerId).catch(async (error: unknown) => {
+      // If this fails too, the ticket expires unused, because its secret was not shown.
+      await session.client.deleteTicket(invited.peer_id).catch(() => undefined);
+      throw error;
+    });
     this.print(flags, { ...invited, network }, () => joinInstructions(invited));
     if (network !== undefined)
       say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);

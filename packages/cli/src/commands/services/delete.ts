@@ -2,6 +2,7 @@ import * as Args from "@oclif/core/args";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickService } from "../../session/pick.ts";
+import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class ServicesDelete extends ClusterCommand {
   static override summary = "Delete a service.";
@@ -17,7 +18,7 @@ export default class ServicesDelete extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), args.service);
     await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
-    await client.ifMatch(service.etag).deleteService(service.id);
+    await awaitRemoval(client.ifMatch(service.etag).deleteService(service.id));
     this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);
   }
 }

@@ -1,0 +1,103 @@
+/** What the revocation of a client means for devices. */
+import type { Client, Device, RevokedKey } from "@arctic/agent/client";
+import { wireguardKeyText } from "@arctic/agent/client/portable";
+import { unlessUnavailable } from "../history/configuration.ts";
+import { messageOf } from "../host/failure.ts";
+import { awaitRemoval } from "../session/write-outcome.ts";
+import { gatewayWarnings, ruleWarnings, warn } from "./warnings.ts";
+
+export interface DeviceState {
+  readonly devices: readonly Device[];
+  readonly revokedKeys: readonly RevokedKey[];
+}
+
+/** Returns `undefined` if the caller may not read devices. */
+export async function readDeviceState(client: Client): Promise<DeviceState | undefined> {
+  const devices = await unlessUnavailable(client.allDevices());
+  return devices && { devices, revokedKeys: await client.allRevokedKeys() };
+}
+
+/** The devices that one of the clients added, or gave their present key. A 0.4 agent knows only who changed a device last. */
+export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
+  return devices.filter(
+    ({ changed_by, added_by = changed_by, key_set_by = changed_by }) =>
+      clientIds.includes(added_by) || clientIds.includes(key_set_by),
+  );
+}
+
+/** Deletes the devices, and returns those that it could not delete. One failure does not stop the other deletions. */
+export async function deleteDevices(client: Client, devices: readonly Device[]): Promise<Device[]> {
+  if (devices.length === 0) return [];
+  const rules = await client.allRules().catch(() => []);
+  const failed: Device[] = [];
+  for (const device of devices) {
+    try {
+      await awaitRemoval(client.deleteDevice(device.name));
+      warn(ruleWarnings(device, rules));
+    } catch (error) {
+      failed.push(device);
+      warn([
+        `${device.name} still has access (${messageOf(error)}). To lock it out: arctic devices delete ${device.name}`,
+      ]);
+    }
+  }
+  warn(await gatewayWarnings(client, devices));
+  return failed;
+}
+
+/**
+ * Undoing a client's decisions also undoes its deletions and key revocations. This deletes each device that came back with a revoked
+ * key, and names everything else that is no longer locked out.
+ */
+export async function keepLockedOut(
+  client: Client,
+  before: DeviceState,
+  after: DeviceState,
+): Promise<{ deleted: Device[]; failed: Device[] }> {
+  const workedBefore = keysOf(before.devices.filter(({ is_expired }) => !is_expired));
+  const revokedBefore = keysOf(before.revokedKeys);
+  const revived = after.devices.filter(({ public_key }) => revokedBefore.has(public_key));
+  const failed = await deleteDevices(client, revived);
+  const deleted = revived.filter((device) => !failed.includes(device));
+
+  const returned = after.devices.filter(
+    (device) => !device.is_expired && !workedBefore.has(device.public_key) && !revived.includes(device),
+  );
+  const known = keysOf([...after.devices, ...after.revokedKeys]);
+  const forgotten = before.revokedKeys.filter(({ public_key }) => !known.has(public_key));
+  warn([
+    ...deleted.map(
+      (device) =>
+        `${device.name} came back with a revoked key, and was deleted again. If that key is safe: ${addCommand(device)}`,
+    ),
+    ...returned.map(
+      ({ name }) => `${name} was locked out, and has access again. To lock it out: arctic devices delete ${name}`,
+    ),
+    ...forgotten.map(
+      ({ device, public_key }) =>
+        `the former key ${wireguardKeyText(public_key)} of ${device} is not in use, but no longer revoked. Remove it from your compose files.`,
+    ),
+  ]);
+  return { deleted, failed };
+}
+
+function keysOf(items: readonly { readonly public_key: string }[]): Set<string> {
+  return new Set(items.map(({ public_key }) => public_key));
+}
+
+/** The command that adds the device again as it is. */
+function addCommand(device: Device): string {
+  const values = {
+    peer: device.peer_id,
+    "public-key": wireguardKeyText(device.public_key),
+    address: device.address,
+    group: device.groups.join(","),
+    network: device.network,
+    dns: device.dns?.join(","),
+    endpoint: device.endpoint,
+    expires: device.expires_at,
+  };
+  // A thief may have signed these values, and the operator pastes the command into a shell.
+  const flags = Object.entries(values).filter(([, value = ""]) => /^[\w.,:/+=[\]-]+$/.test(value));
+  return ["arctic devices add", device.name, ...flags.map(([flag, value]) => `--${flag} ${value}`)].join(" ");
+}

@@ -1,0 +1,65 @@
+/** Warnings for commands that revoke or reinstate a device's key. */
+import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/agent/client";
+import { networksOfDevice, selectorsInside } from "@arctic/core/access";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
+
+export function warn(lines: readonly string[]): void {
+  for (const line of lines) say(oneLine(`Warning: ${line}`));
+}
+
+/** One sentence for each rule that refers to the device by a name or by an address. Rules for its groups are not about this device. */
+export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
+  const names = networksOfDevice(device).map(({ name }) => name);
+  return rules.flatMap((rule) => {
+    const remedy = `Change the rule, or run: arctic access delete ${rule.name}`;
+    const name = [...rule.from, ...rule.to].find((selector) => names.includes(selector));
+    if (name !== undefined)
+      return `the rule ${rule.name} names ${name}, and would apply to a new device of this name. ${remedy}`;
+    const [address] = selectorsInside(device, rule);
+    if (address === undefined) return [];
+    return `the rule ${rule.name} names ${address} of ${device.name}, so no other device can get that address. ${remedy}`;
+  });
+}
+
+/** Names the gateways that may still accept the present keys of these devices after a revocation. A failed read does not throw. */
+export async function gatewayWarnings(client: Client, devices: readonly Device[]): Promise<string[]> {
+  if (devices.length === 0) return [];
+  const [peers, access] = await Promise.all([
+    client.allPeers().catch(() => []),
+    client.getAccess().catch(() => undefined),
+  ]);
+  return enforcementWarnings(devices, peers, access);
+}
+
+/** The sentences of {@link gatewayWarnings}. If `access` lacks the list of old peers, the answering peer itself is old. */
+export function enforcementWarnings(
+  devices: readonly Pick<Device, "peer_id">[],
+  peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_local">[],
+  access: Pick<AccessStatus, "peers_without_revocations"> | undefined,
+): string[] {
+  const warnings = peers
+    .filter(({ id, is_down }) => is_down && devices.some(({ peer_id }) => peer_id === id))
+    .map(({ name }) => `the gateway ${name} is down, and locks the key out only when it hears of this.`);
+  if (access === undefined)
+    return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
+  // An edit can also move the device to another gateway, so every old peer matters.
+  const old = access.peers_without_revocations ?? [
+    peers.find(({ is_local }) => is_local) ?? { name: "the answering peer" },
+  ];
+  if (old.length === 0) return warnings;
+  const names = old.map(({ name }) => name).join(", ");
+  return [
+    ...warnings,
+    `Arctic on ${names} is too old to enforce this in every case: a concurrent edit or an old compose file can bring the key back there. Upgrade it.`,
+  ];
+}
+
+/** Says when a reinstated key had been revoked, and by whom. */
+export function warnIfReinstated(name: string, reinstated: RevokedKey | undefined): void {
+  if (reinstated === undefined) return;
+  const { device, revoked_at, revoked_by, revoked_by_name: author = revoked_by } = reinstated;
+  warn([
+    `this key of ${device} was revoked at ${revoked_at} by ${author}, and now works again. To lock it out: arctic devices delete ${name}`,
+  ]);
+}

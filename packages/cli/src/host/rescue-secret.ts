@@ -1,0 +1,40 @@
+/** Keeps a new secret that the cluster may already rely on, if a command cannot deliver the secret in the usual way. */
+import { randomBytes } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { say } from "../view/output.ts";
+import { environmentOf } from "./environment.ts";
+import { writeNew } from "./files.ts";
+
+/**
+ * Writes the text to a new private file, and returns a sentence that names the file. If no folder accepts a file, it prints the
+ * text on stdout.
+ */
+export function rescueSecret(text: string): string {
+  for (const folder of [environmentOf().home, tmpdir()]) {
+    const path = join(folder, `arctic-secret-${randomBytes(4).toString("hex")}.txt`);
+    try {
+      writeNew(path, text, 0o600, "the secret");
+      return `The new secret is saved in ${path}.`;
+    } catch {
+      // The next folder may be on another disk.
+    }
+  }
+  process.stdout.write(text);
+  return "No file could be written, so the new secret was sent to stdout.";
+}
+
+/** Calls `print`, and rescues the secret if stdout fails, as a closed pipe or a full disk does. */
+export function printOrRescue(secret: string, print: () => void): void {
+  const rescue = () => say(`Cannot write to stdout. ${rescueSecret(secret)}`);
+  process.stdout.prependOnceListener("error", rescue);
+  print();
+  process.stdout.write("", (error) => {
+    if (!error) process.stdout.off("error", rescue);
+  });
+}
+
+/** A client's id and secret, in the form that the configuration uses. */
+export function clientSecretText(client: { readonly client_id: string; readonly client_secret: string }): string {
+  return `client_id: ${client.client_id}\nclient_secret: ${client.client_secret}\n`;
+}

@@ -1,0 +1,130 @@
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { type Office, startOffice } from "../../support/office.ts";
+
+let office: Office;
+let founder: Office["founder"];
+const add = (name: string, person = founder) => person.json(`devices add ${name} --peer peer-0`);
+const deviceNames = async () => (await founder.json("devices list")).devices.map(({ name }: { name: string }) => name);
+
+beforeAll(async () => {
+  office = await startOffice(1);
+  founder = office.founder;
+});
+afterAll(() => office.remove());
+
+describe("devices", () => {
+  afterEach(async () => {
+    for (const { name } of await office.client.allDevices()) await office.client.deleteDevice(name);
+    for (const { name } of await office.client.allRules()) await office.client.deleteRule(name);
+  });
+
+  test("a leaver's devices are named, even after a colleague's edit", async () => {
+    await add("home-pc", await office.colleague("lea"));
+    await founder.ok("devices update home-pc --group staff");
+    expect(await founder.ok("credentials delete lea --yes")).toContain("These devices stay: home-pc.");
+    expect(await deviceNames()).toEqual(["home-pc"]);
+  });
+
+  test("--with-devices deletes what the revoked clients added or re-keyed, and a refusal deletes nothing", async () => {
+    const max = await office.colleague("max");
+    const script = await office.colleague("script", "--role admin", max);
+    await add("nested", await office.colleague("job", "--role operator", script));
+    await add("rekeyed");
+    await add("edited");
+    await max.ok("devices update rekeyed --new-key");
+    await max.ok("devices update edited --group staff");
+    const line = "credentials delete max --with-created --with-devices --yes";
+    expect((await script.run(line)).code).toBe(5);
+    const done = await founder.json(line);
+    expect(done.also_revoked).toHaveLength(2);
+    expect(done.deleted_devices).toEqual(["nested", "rekeyed"]);
+    expect(await deviceNames()).toEqual(["edited"]);
+  });
+
+  test("undoing a client's decisions keeps the keys that it revoked locked out", async () => {
+    const ida = await office.colleague("ida");
+    const stolen = await add("stolen");
+    const replaced = await add("replaced");
+    await ida.ok("devices delete stolen --yes");
+    await ida.ok("devices update replaced --new-key");
+    const { code, stderr } = await founder.run(`credentials delete ida --decisions-until ${replaced.changed_at} --yes`);
+    expect(code).toBe(0);
+    expect(await deviceNames()).toEqual([]);
+    await founder.ok(/arctic (devices add stolen .*)/.exec(stderr)?.[1] ?? "");
+    expect(await office.client.allDevices()).toMatchObject([
+      { public_key: stolen.public_key, address: stolen.address },
+    ]);
+  });
+
+  test("a caller that may not delete a revived device is told its name", async () => {
+    const manager = await office.colleague("manager");
+    const { changed_at } = await add("found");
+    await manager.ok("devices delete found --yes");
+    const { client_id } = (await office.client.allCredentials()).find(({ name }) => name === "manager") ?? {};
+    const { license, authority } = office.cluster;
+    const successor = authority.issue({
+      license_id: license.license_id,
+      issued_at: new Date().toISOString(),
+      ends: [{ id: client_id ?? "cli_", decisions_until: changed_at }],
+    });
+    writeFileSync(office.at("license.json"), JSON.stringify(successor));
+    const token = `--url https://${office.agent.address()} --recovery-token-file ${office.agent.config.stateDir}/recovery.token`;
+    const { stderr } = await founder.run(`license update ${office.at("license.json")} ${token}`);
+    expect(stderr).toMatch(/found still has access .* arctic devices delete found/);
+  });
+
+  test("--public-key reinstates a key, and says when and by whom it was revoked", async () => {
+    const { public_key } = await add("phone");
+    const warning = /this key of phone was revoked at \d{4}-\S+ by founder/;
+    await founder.ok("devices update phone --new-key");
+    expect((await founder.run(`devices update phone --public-key=${public_key}`)).stderr).toMatch(warning);
+    await founder.ok("devices delete phone --yes");
+    expect((await founder.run(`devices add other --peer peer-0 --public-key=${public_key}`)).stderr).toMatch(warning);
+    expect(await office.client.allDevices()).toMatchObject([{ name: "other", public_key }]);
+  });
+
+  test("a deletion names the device's rules, and no other device inherits them through an address", async () => {
+    await founder.ok("devices range 10.99.0.0/30");
+    const { address, public_key } = await founder.json("devices add kiosk --peer peer-0 --network 10.9.0.0/24");
+    expect((await founder.run(`access check ${address} 10.1.0.5 tcp/80`)).stdout).toContain(
+      "--from kiosk --to 10.1.0.5",
+    );
+    await founder.ok(`access allow --name by-address --from ${address} --to hq`);
+    await founder.ok("access allow --name by-lan --from hq --to 10.9.0.7");
+    await founder.ok("access allow --name by-name --from kiosk --to hq");
+    expect((await founder.run("devices delete kiosk --yes")).stderr).toMatch(/by-address.*by-lan.*by-name/s);
+
+    expect((await add("guest")).address).not.toBe(address);
+    const refusals = {
+      "add second --peer peer-0": "no free address",
+      [`add kiosk --peer peer-0 --address ${address}`]: "would inherit the rule by-address",
+      [`update guest --address ${address}`]: "would inherit the rule by-address",
+      "update guest --network 10.9.0.0/16": "would inherit the rule by-lan",
+    };
+    for (const [line, text] of Object.entries(refusals))
+      expect((await founder.run(`devices ${line}`)).stderr).toContain(text);
+    await founder.ok(`devices add kiosk --peer peer-0 --address ${address} --public-key=${public_key}`);
+  });
+});
+
+test("the manual's steps give two people the right to revoke everybody", async () => {
+  const manual = readFileSync(new URL("../../../../../docs/operators.md", import.meta.url), "utf8");
+  const steps = manual.match(/(?<=arctic ).*(?= --config shared\.yaml)/g) ?? [];
+  const alice = await office.colleague("alice");
+  const bob = await office.colleague("bob");
+  const carol = await office.colleague("carol", "--role operator", alice);
+  const { stderr } = await bob.run("credentials delete carol --yes");
+  expect(stderr).toMatch(/only founder \(cli_\w+\) or alice \(cli_\w+\) can revoke carol/);
+  expect(stderr).not.toContain("Ask an admin");
+
+  const copyOf = (name: string) => office.at(`${name}-shared.yaml`);
+  for (const name of ["alice", "bob"]) copyFileSync(office.at("founder.yaml"), copyOf(name));
+  await office.colleague("dave", "--role admin", bob);
+  await alice.ok(`credentials delete dave --yes --config ${copyOf("alice")}`);
+  for (const step of steps) await bob.ok(`${step} --config ${copyOf("bob")}`);
+  expect((await carol.run("access list")).code).toBe(5);
+  expect((await alice.run("access list")).code).toBe(5);
+  expect((await alice.run(`access list --config ${copyOf("alice")}`)).code).toBe(5);
+  await bob.ok("access list");
+});

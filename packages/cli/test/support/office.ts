@@ -1,0 +1,45 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startCluster } from "../../../agent/test/helpers/cluster.ts";
+import { reportWith, startScriptedDataplane } from "../../../agent/test/helpers/doubles/scripted-dataplane.ts";
+import { withCluster } from "../../src/config/config.ts";
+import { readConfig, writeConfig } from "../../src/config/config-file.ts";
+import { clusterFrom } from "../../src/session/bootstrap.ts";
+import { personWith } from "./arctic.ts";
+
+/** Agents in this process, and people who type command lines. `peer-0` serves devices, and is the gateway of the network `hq`. */
+export async function startOffice(size: number) {
+  const home = mkdtempSync(join(tmpdir(), "arctic-office-"));
+  const at = (name: string) => join(home, name);
+  const dataplane = startScriptedDataplane(at("0.sock"), reportWith(["10.1.0.1/24"]));
+  dataplane.devicePort = 51_830;
+  const cluster = await startCluster(size, undefined, (index) => ({ dataplaneSocket: at(`${index}.sock`) }));
+  const { agent, made, client } = cluster.at(0);
+  const known = clusterFrom(made, "peer-0", agent.address());
+  writeConfig(at("founder.yaml"), withCluster(readConfig(at("founder.yaml")), known, "make_current"));
+  await client.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });
+
+  const person = (name: string) => {
+    const { arctic, ok, json } = personWith(() => ({ HOME: home, ARCTIC_CONFIG: at(`${name}.yaml`) }));
+    return {
+      run: (line: string) => arctic(...line.split(" ")),
+      ok: (line: string) => ok(...line.split(" ")),
+      json: (line: string) => json(...line.split(" ")),
+    };
+  };
+  const founder = person("founder");
+  const colleague = async (name: string, rights = "--role admin", inviter = founder) => {
+    const { ticket } = await inviter.json(`credentials invite --name ${name} ${rights}`);
+    await person(name).ok(`login ${ticket}`);
+    return person(name);
+  };
+  const remove = async () => {
+    await cluster.remove();
+    dataplane.close();
+    rmSync(home, { recursive: true, force: true });
+  };
+  return { cluster, agent, client, founder, colleague, at, remove };
+}
+
+export type Office = Awaited<ReturnType<typeof startOffice>>;
