@@ -2,19 +2,19 @@ import { Config } from "@oclif/core/config";
 import type { Options } from "@oclif/core/interfaces";
 import { run as runOclif } from "@oclif/core/run";
 import manifest from "../package.json" with { type: "json" };
+import { assumeShell } from "./host/environment.ts";
 
 /** oclif finds the commands in `commands/`: beside this file in the sources, and beside the built program. */
 const options = { root: import.meta.dirname, pjson: { ...manifest, name: "arctic" } } as unknown as Options;
 
-// Without SHELL, oclif looks the user up, and throws if a container runs under an id that has no account.
-process.env.SHELL ??= "/bin/sh";
-
 /** Runs the command that the words name. Throws what the command throws. */
 export async function run(argv: string[]): Promise<void> {
+  assumeShell();
   await runOclif(argv, options);
 }
 
 /** oclif's metadata for all commands. */
 export function loadConfig(): Promise<Config> {
+  assumeShell();
   return Config.load(options);
 }

@@ -37,3 +37,8 @@ export function environmentOf(): Environment {
 function nonEmpty(text: string | undefined): string | undefined {
   return text === undefined || text === "" ? undefined : text;
 }
+
+/** Without SHELL, oclif looks the user up, and throws if a container runs under an id that has no account. */
+export function assumeShell(): void {
+  process.env.SHELL ??= "/bin/sh";
+}
