@@ -48,6 +48,7 @@ export const benchPackages = {
   devices: trafficPackages,
   hub: trafficPackages,
   memory: trafficPackages,
+  continuity: trafficPackages,
   limits: trafficPackages,
   steady: [...trafficPackages, "iperf3"],
 };
