@@ -22,7 +22,11 @@ export const PROJECTS: readonly Project[] = [
   { name: "unit", workload: "computing", include: ["packages/*/test/unit/**/*.test.ts"], exclude: [SIMULATED_LINES] },
   { name: "property", workload: "computing", include: ["packages/*/test/property/**/*.test.ts"] },
   { name: "conformance", workload: "computing", include: ["test/conformance/**/*.test.ts"] },
-  { name: "simulation", workload: "computing", include: ["test/simulation/**/*.test.ts", SIMULATED_LINES] },
+  {
+    name: "simulation",
+    workload: "computing",
+    include: ["test/simulation/**/*.test.ts", "test/revocation/*.test.ts", SIMULATED_LINES],
+  },
   { name: "attacks", workload: "computing", include: ["test/attacks/**/*.test.ts", "test/fuzz/**/*.test.ts"] },
   { name: "architecture", workload: "computing", include: ["test/architecture/**/*.test.ts"] },
   {

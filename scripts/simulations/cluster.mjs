@@ -1,6 +1,6 @@
-import { main } from "./support/progress.mjs";
-import { runPinnedNode } from "./support/run.mjs";
-import { setup } from "./support/setup.mjs";
+import { main } from "../support/progress.mjs";
+import { runPinnedNode } from "../support/run.mjs";
+import { setup } from "../support/setup.mjs";
 
 /** `npm run simulate [-- FLAGS]`: runs the simulator of core. */
 await main(async () => {

@@ -1,0 +1,150 @@
+/**
+ * Three sites and three operators on virtual time. The CLI forms the cluster once, and each history starts from a copy of that state.
+ * The sides of a partition take turns: while operators work on one side, the agents of the other side are stopped.
+ */
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { createMovedClock } from "../../packages/agent/test/helpers/moved-clock.ts";
+import { type Result, runCli } from "./cli.ts";
+import { Site } from "./site.ts";
+
+export const OPERATORS = ["ana", "ben", "eva"] as const;
+
+const TICK_MS = 200;
+/** Loopback delivers a message within a turn of the event loop, however busy the machine is. */
+const TURNS_PER_TICK = 8;
+const WAIT_LIMIT_MS = 120_000;
+
+export class Cluster {
+  readonly clock = createMovedClock();
+  /** The time at which each history begins, well after the cluster was formed. */
+  readonly beginsAt = Math.ceil(this.clock.now() / 1000) * 1000 + 3_600_000;
+  readonly #folder = mkdtempSync(join(tmpdir(), "arctic-revocation-"));
+  readonly hq = new Site("hq", this.#folder, this.clock);
+  readonly sites = [this.hq, ...["north", "south"].map((name) => new Site(name, this.#folder, this.clock))];
+
+  get running(): Site[] {
+    return this.sites.filter(({ isRunning }) => isRunning);
+  }
+
+  /** Forms the cluster. From then on, the process works in a folder that `reset` empties. */
+  async form(): Promise<void> {
+    process.env.XDG_CACHE_HOME = join(this.#folder, "cache");
+    this.#enterEmptyFolder();
+    for (const site of this.sites) await site.start();
+    const must = async (line: string, site = this.hq, operator = "founder"): Promise<{ ticket?: string }> => {
+      const { error, stdout, stderr } = await this.run(operator, site, line, `https://${site.address}`);
+      if (error !== undefined) throw new Error(`the cluster could not be formed: ${stderr}`);
+      return JSON.parse(stdout);
+    };
+    const hostFlags = ({ name }: Site): string => `--name ${name} --recovery-token-file ${name}/recovery.token`;
+    await must(`init ${hostFlags(this.hq)} --license-key license.key`);
+    for (const site of this.sites.slice(1))
+      await must(`join ${(await must("peers invite")).ticket} ${hostFlags(site)}`, site);
+    const areAnnounced = async () => (await this.hq.client.allPeers()).every((peer) => peer.has_dataplane);
+    if (!(await this.waitUntil(areAnnounced))) throw new Error("the agents do not announce their data planes");
+    await must("networks add 10.1.0.0/24 --name office --peer hq");
+    await must("networks add 10.2.0.0/24 --name plant --peer north");
+    await must("devices range 10.99.0.0/24");
+    for (const name of OPERATORS)
+      await must(`login ${(await must(`credentials invite --name ${name} --role operator`)).ticket}`, this.hq, name);
+    await this.converge();
+    await this.stop(this.sites);
+    for (const { name, stateDir } of this.sites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
+  }
+
+  /** Returns to the state after `form`, and starts all agents. */
+  async reset(): Promise<void> {
+    await this.stop(this.sites);
+    this.#enterEmptyFolder();
+    this.setTime(this.beginsAt);
+    for (const site of this.sites) {
+      mkdirSync(site.stateDir, { mode: 0o700 });
+      cpSync(join(this.#folder, site.name), site.stateDir, { recursive: true });
+      site.skewMs = 0;
+      await site.start();
+    }
+    await this.converge();
+  }
+
+  setTime(at: number): void {
+    this.clock.set(at - this.clock.now());
+  }
+
+  /** Runs a command line at a site. The operator's computer has that site's clock. */
+  async run(operator: string, site: Site, line: string, url = site.url): Promise<Result> {
+    const flags = ["--config", join(this.#folder, `${operator}.yaml`), "--url", url];
+    const { now } = Date;
+    Date.now = site.clock.now;
+    try {
+      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--timeout", "90", "--yes", "--json"]));
+    } finally {
+      Date.now = now;
+    }
+  }
+
+  async stop(sites: readonly Site[]): Promise<void> {
+    await this.#whileTimePasses(Promise.all(sites.map((site) => site.stop())));
+  }
+
+  /** Starts agents. An agent without neighbours waits ten seconds before it writes. */
+  async start(sites: readonly Site[]): Promise<void> {
+    for (const site of sites) await site.start();
+    if (this.running.length === 1) this.clock.pass(10_000);
+  }
+
+  /** Waits until the running agents have the same records. */
+  async converge(): Promise<void> {
+    const hasConverged = await this.waitUntil(async () => {
+      const statuses = await Promise.all(this.running.map(({ client }) => client.getStatus()));
+      const isLinked = statuses.every(({ totals }) => totals.connected === statuses.length - 1);
+      return isLinked && new Set(statuses.map(({ hashes }) => JSON.stringify(hashes))).size === 1;
+    });
+    if (!hasConverged) throw new Error("the running agents do not converge");
+  }
+
+  /** Waits until a site reports the stopped agents as unreachable. */
+  async waitUntilNoticed({ name, client }: Site): Promise<void> {
+    const hasNoticed = async () => (await client.allPeers()).every(({ state }) => state !== "idle");
+    if (!(await this.waitUntil(hasNoticed))) throw new Error(`${name} does not notice the partition`);
+  }
+
+  /** Advances virtual time until the condition holds. Returns false if the condition still fails after two virtual minutes. */
+  async waitUntil(condition: () => boolean | Promise<boolean>): Promise<boolean> {
+    const endsAt = this.clock.elapsedMs() + WAIT_LIMIT_MS;
+    for (let ticks = 1; this.clock.elapsedMs() < endsAt; ticks += 1) {
+      for (let tick = 0; tick < ticks; tick += 1) await this.#tick();
+      if (await condition()) return true;
+    }
+    return false;
+  }
+
+  /** Advances virtual time during work that waits for the agents' timers. */
+  async #whileTimePasses<T>(work: Promise<T>): Promise<T> {
+    const timer = setInterval(() => this.clock.pass(TICK_MS / TURNS_PER_TICK), 5);
+    return work.finally(() => clearInterval(timer));
+  }
+
+  async remove(): Promise<void> {
+    await this.stop(this.sites);
+    for (const site of this.sites) site.close();
+    process.chdir(tmpdir());
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  async #tick(): Promise<void> {
+    for (let turn = 0; turn < TURNS_PER_TICK; turn += 1) {
+      this.clock.pass(TICK_MS / TURNS_PER_TICK);
+      await nextTurn();
+    }
+  }
+
+  #enterEmptyFolder(): void {
+    const current = join(this.#folder, "current");
+    rmSync(current, { recursive: true, force: true });
+    mkdirSync(current, { mode: 0o700 });
+    process.chdir(current);
+  }
+}

@@ -1,0 +1,96 @@
+/** Chooses the steps of a history from its seed, and plays them until the first violation. */
+import { createRandom, type Random } from "../simulation/random.ts";
+import type { Cluster } from "./cluster.ts";
+import { Violation } from "./judge.ts";
+import { isExpired } from "./model.ts";
+import { Steps } from "./steps.ts";
+import { DEVICES, ITEMS, type Item } from "./subjects.ts";
+
+export interface Played {
+  readonly log: readonly string[];
+  /** The kind of each step that was played. */
+  readonly kinds: readonly string[];
+  readonly violation?: Violation;
+}
+
+type Choice = readonly [kind: string, weight: number, play: () => void | Promise<void>];
+
+const STEPS = 14;
+
+export async function playHistory(cluster: Cluster, seed: number): Promise<Played> {
+  const random = createRandom(seed);
+  const steps = new Steps(cluster, random.fork());
+  const kinds: string[] = [];
+  try {
+    await cluster.reset();
+    for (const [kind, , play] of chooseSteps(cluster, steps, random)) {
+      kinds.push(kind);
+      steps.advance();
+      await play();
+    }
+    return { log: steps.log, kinds };
+  } catch (error) {
+    const violation = error instanceof Violation ? error : new Violation("an error", String((error as Error).stack));
+    return { log: steps.log, kinds, violation };
+  }
+}
+
+/** Each choice depends on the state after the previous step. A history concerns one device and one other subject. */
+function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator<Choice> {
+  const device = random.pick(DEVICES) as Item;
+  const items = [device, random.pick(ITEMS.filter((item) => item !== device)) as Item];
+  for (const item of items) yield ["add", 1, () => steps.add(item)];
+  yield ["export", 1, () => steps.exportFile()];
+  yield ["backup", 1, () => steps.backUp()];
+  let stepsOnThisSide = 1;
+  for (let count = 0; count < STEPS; count += 1) {
+    const isMoving =
+      stepsOnThisSide > 0 && random.next() < (cluster.running.length < cluster.sites.length ? 0.4 : 0.25);
+    stepsOnThisSide = isMoving ? 0 : stepsOnThisSide + 1;
+    const choices = isMoving
+      ? partitionChoices(cluster, steps, random)
+      : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps)];
+    yield random.pick(choices.flatMap((choice) => Array<Choice>(choice[1]).fill(choice))) as Choice;
+  }
+  yield ["heal", 1, () => steps.connect(cluster.sites)];
+}
+
+function itemChoices(steps: Steps, item: Item): Choice[] {
+  const present = steps.judge.state.get(item.subject);
+  const ifDevice = (weight: number): number => (DEVICES.includes(item) ? weight : 0);
+  if (present === undefined)
+    return [
+      ["add", 5, () => steps.add(item)],
+      ["reinstate", ifDevice(4), () => steps.reinstate(item)],
+    ];
+  return [
+    ["edit", 7, () => steps.edit(item, present)],
+    ["delete", 6, () => steps.delete(item)],
+    ["re-key", ifDevice(6), () => steps.rekey(item, present)],
+    ["failing re-key", ifDevice(1), () => steps.rekeyIntoMissingFolder(item)],
+    ["set expiry", ifDevice(2), () => steps.setExpiry(item, present)],
+  ];
+}
+
+function clusterChoices({ clock }: Cluster, steps: Steps): Choice[] {
+  const expiring = [...steps.judge.state.values()].filter(({ expiresAt }) => expiresAt !== undefined);
+  return [
+    ["export", 2, () => steps.exportFile()],
+    ["apply", 5, () => steps.applyOldFile()],
+    ["rollback", 8, () => steps.rollBack()],
+    ["backup", 1, () => steps.backUp()],
+    ["restore", 2, () => steps.restore()],
+    ["skew", 4, () => steps.skewClock()],
+    ["expire", expiring.some((value) => !isExpired(value, clock.now())) ? 15 : 0, () => steps.waitAnHour()],
+  ];
+}
+
+function partitionChoices({ sites, running }: Cluster, steps: Steps, random: Random): Choice[] {
+  const lone = random.pick(sites);
+  const isOnLoneSide = random.next() < 0.5;
+  const side = sites.filter((site) => (site === lone) === isOnLoneSide);
+  const otherSide = sites.filter((site) => !running.includes(site));
+  const partition: Choice = ["partition", 1, () => steps.connect(side)];
+  if (otherSide.length === 0) return [partition];
+  return [partition, ["other side", 4, () => steps.connect(otherSide)], ["heal", 2, () => steps.connect(sites)]];
+}

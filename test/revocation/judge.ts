@@ -1,0 +1,121 @@
+/** Tracks what each site knows according to the model, and compares the agents with it. */
+import type { Cluster } from "./cluster.ts";
+import {
+  deletionsOf,
+  isExpired,
+  isSame,
+  type Knowledge,
+  type Outcomes,
+  outcomesOf,
+  revocationsOf,
+  type State,
+  type Subject,
+  type Value,
+  withWrite,
+} from "./model.ts";
+import type { Site } from "./site.ts";
+import { DEVICES, ITEMS, readState } from "./subjects.ts";
+
+/** A difference between the product and the model. A search counts its failures by `kind`. */
+export class Violation extends Error {
+  readonly kind: string;
+
+  constructor(kind: string, detail: string) {
+    super(`${kind}: ${detail}`);
+    this.kind = kind;
+  }
+}
+
+export class Judge {
+  readonly #cluster: Cluster;
+  readonly #knownBySite = new Map<Site, Knowledge>();
+  #state: State = new Map();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** The state of the running sites, as of the last check. */
+  get state(): State {
+    return this.#state;
+  }
+
+  /** The writes that the running sites know. */
+  get known(): Knowledge {
+    return new Set(this.#cluster.running.flatMap((site) => [...(this.#knownBySite.get(site) ?? [])]));
+  }
+
+  /** A restored site knows only what its backup holds. */
+  restored(site: Site, known: Knowledge): void {
+    this.#knownBySite.set(site, known);
+  }
+
+  /** Checks the effect of a command, and records its writes. Subjects without an entry in `expected` must be unchanged. */
+  async checkCommand(site: Site, expected: ReadonlyMap<Subject, Outcomes>): Promise<void> {
+    const found = await readState(site.client);
+    for (const { subject } of ITEMS) {
+      const before = this.#state.get(subject);
+      const after = found.get(subject);
+      this.#compare(site, subject, after, expected.get(subject) ?? [before]);
+      if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after));
+    }
+    this.#state = found;
+    await this.#cluster.converge();
+    await this.#checkDataplanes();
+  }
+
+  /** A command that has failed must have changed nothing. */
+  async checkUnchanged(site: Site): Promise<void> {
+    const found = await readState(site.client);
+    const changed = ITEMS.find(({ subject }) => !isSame(this.#state.get(subject), found.get(subject)));
+    if (changed !== undefined) throw new Violation("a failed command has made a change", changed.subject);
+  }
+
+  /** Lets the running sites exchange their records. All must then show the same state, and the model must accept that state. */
+  async checkSites(): Promise<void> {
+    await this.#cluster.converge();
+    this.#share(this.known);
+    for (const [index, site] of this.#cluster.running.entries()) {
+      const found = await readState(site.client);
+      for (const { subject } of ITEMS) {
+        const expected = index === 0 ? outcomesOf(this.known, subject) : [this.#state.get(subject)];
+        this.#compare(site, subject, found.get(subject), expected);
+      }
+      this.#state = found;
+    }
+    await this.#checkDataplanes();
+  }
+
+  /** Each gateway must admit exactly the keys of its devices that are in force and have not expired. */
+  async #checkDataplanes(): Promise<void> {
+    for (const site of this.#cluster.running) {
+      const devices = DEVICES.filter(({ gateway }) => gateway === site.name);
+      const keys = devices
+        .map(({ subject }) => this.#state.get(subject))
+        .flatMap((value) => (isExpired(value, site.clock.now()) ? [] : (value?.key ?? [])));
+      const isRight = (): boolean => site.admittedKeys?.toSorted().join() === keys.toSorted().join();
+      if (!isRight() && !(await this.#cluster.waitUntil(isRight)))
+        throw new Violation("a gateway admits the wrong keys", `${site.name}: [${site.admittedKeys}], not [${keys}]`);
+    }
+  }
+
+  #share(known: Knowledge): void {
+    for (const site of this.#cluster.running) this.#knownBySite.set(site, known);
+  }
+
+  #compare(site: Site, subject: Subject, found: Value | undefined, expected: Outcomes): void {
+    if (expected.some((value) => isSame(value, found))) return;
+    const text = (value: Value | undefined): string => JSON.stringify(value) ?? "absent";
+    const detail = `at ${site.name}, the ${subject} is ${text(found)}, but must be ${expected.map(text).join(" or ")}`;
+    throw new Violation(this.#classify(subject, found, expected), detail);
+  }
+
+  #classify(subject: Subject, found: Value | undefined, expected: Outcomes): string {
+    const [kind] = subject.split(" ");
+    if (found === undefined) return `a ${kind} is lost`;
+    const hasWrongKey = expected.every((value) => value?.key !== found.key);
+    if (hasWrongKey && revocationsOf(this.known, found.key).length > 0) return "a revoked key works";
+    if (expected.includes(undefined) && deletionsOf(this.known, subject).length > 0) return `a deleted ${kind} is back`;
+    return hasWrongKey ? "a device has the wrong key" : `a ${kind} has the wrong settings`;
+  }
+}

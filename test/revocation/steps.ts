@@ -1,0 +1,246 @@
+/** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what must result. */
+import { rmSync } from "node:fs";
+import type { Change } from "../../packages/agent/src/api/client/index.ts";
+import { backUp } from "../../packages/agent/src/state/backup.ts";
+import { restore } from "../../packages/agent/src/state/restore.ts";
+import type { Random } from "../simulation/random.ts";
+import type { Result } from "./cli.ts";
+import { type Cluster, OPERATORS } from "./cluster.ts";
+import { Judge, Violation } from "./judge.ts";
+import {
+  bulkOutcomes,
+  isExpired,
+  type Knowledge,
+  type Outcomes,
+  revocationsOf,
+  type State,
+  type Subject,
+  type Value,
+} from "./model.ts";
+import type { Site } from "./site.ts";
+import { ITEMS, type Item, valueFrom } from "./subjects.ts";
+
+/** Steps begin at fixed times, so that the same edit wins in each run of a seed. */
+const STEP_MS = 30_000;
+const HOUR_MS = 3_600_000;
+/** A skewed clock reorders several steps, but stays within the five minutes that peers tolerate. */
+const SKEWS_MS = [-130_000, 130_000];
+
+export class Steps {
+  readonly log: string[] = [];
+  readonly judge: Judge;
+  readonly #cluster: Cluster;
+  readonly #random: Random;
+  readonly #files: { readonly path: string; readonly state: State }[] = [];
+  readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
+  /** The sites that were cut off or restored. Their histories may have gaps. */
+  readonly #interrupted = new Set<Site>();
+  #serial = 0;
+  #now: number;
+
+  constructor(cluster: Cluster, random: Random) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.judge = new Judge(cluster);
+    this.#now = cluster.beginsAt;
+  }
+
+  /** Moves to the time of the next step. */
+  advance(): void {
+    this.#serial += 1;
+    this.#now += STEP_MS;
+    this.#cluster.setTime(this.#now);
+  }
+
+  add(item: Item): Promise<void> {
+    const setting = item.setting(this.#serial);
+    return this.#write(item, `${item.add} ${item.settingFlag} ${setting}`, (key) => ({ setting, key }));
+  }
+
+  /** Adds a deleted device again, with a key that it once had. */
+  reinstate(item: Item): Promise<void> {
+    const writes = [...this.judge.known].filter(({ subject }) => subject === item.subject);
+    const key = this.#pick(writes.flatMap(({ value }) => value?.key ?? []));
+    const setting = item.setting(this.#serial);
+    const wireguardKey = Buffer.from(key, "base64url").toString("base64");
+    return this.#write(item, `${item.add} --dns ${setting} --public-key ${wireguardKey}`, () => ({ setting, key }));
+  }
+
+  edit(item: Item, present: Value): Promise<void> {
+    const setting = item.setting(this.#serial);
+    return this.#write(item, `${item.update} ${item.settingFlag} ${setting}`, () => ({ ...present, setting }));
+  }
+
+  rekey(item: Item, present: Value): Promise<void> {
+    return this.#write(item, `${item.update} --new-key`, (key) => ({ ...present, key }));
+  }
+
+  /** The new key cannot be saved, so the old key must stay. */
+  async rekeyIntoMissingFolder(item: Item): Promise<void> {
+    const site = this.#pick(this.#cluster.running);
+    await this.#run(site, `${item.update} --new-key --out missing/device.conf`);
+    await this.judge.checkUnchanged(site);
+  }
+
+  delete(item: Item): Promise<void> {
+    return this.#write(item, item.delete, () => undefined);
+  }
+
+  /** The device expires during the next `waitAnHour`. */
+  setExpiry(item: Item, present: Value): Promise<void> {
+    const expiresAt = this.#now + HOUR_MS / 2;
+    const line = `${item.update} --expires ${new Date(expiresAt).toISOString()}`;
+    return this.#write(item, line, () => ({ ...present, expiresAt }));
+  }
+
+  async waitAnHour(): Promise<void> {
+    this.log.push("an hour passes");
+    this.#now += HOUR_MS;
+    this.#cluster.setTime(this.#now);
+    await this.judge.checkSites();
+  }
+
+  async exportFile(): Promise<void> {
+    const path = `cluster-${this.#serial}.json`;
+    requireSuccess(await this.#run(this.#pick(this.#cluster.running), `compose export --out ${path}`));
+    const state = new Map([...this.judge.state].filter(([, value]) => !isExpired(value, this.#now)));
+    this.#files.push({ path, state });
+  }
+
+  async applyOldFile(): Promise<void> {
+    const { path, state } = this.#pick(this.#files);
+    const isPruning = this.#random.next() < 0.5;
+    const hasDevices = [...state.values()].some(({ key }) => key !== undefined);
+    const expected = new Map<Subject, Outcomes>();
+    for (const { subject, gateway } of ITEMS) {
+      const isPruned = isPruning && (hasDevices || !subject.startsWith("device "));
+      // --ignore-unreachable skips writing a subject whose gateway is on the other side, but not deleting it.
+      const isSkipped = this.#cluster.sites.some(({ name, isRunning }) => name === gateway && !isRunning);
+      if (state.has(subject) ? !isSkipped : isPruned)
+        expected.set(subject, this.#bulkOutcomes(subject, state.get(subject)));
+    }
+    // The command writes through the first peer of the file that answers.
+    const site = this.#cluster.running[0] as Site;
+    await this.#cluster.waitUntilNoticed(site);
+    const line = `compose apply ${path} --ignore-unreachable${isPruning ? " --prune" : ""}`;
+    const result = await this.#run(site, line);
+    if (this.#refusesExpiry(result, [...state.values()])) return this.judge.checkUnchanged(site);
+    requireSuccess(result);
+    await this.judge.checkCommand(site, expected);
+  }
+
+  /** Rolls back to a recent change. The peer's history supplies the earlier values, and the model decides which may return. */
+  async rollBack(): Promise<void> {
+    const site = this.#pick(this.#cluster.running);
+    const history = await site.client.getHistory({ limit: 1000 });
+    const changes = history.changes.filter((change) => ITEMS.some(({ subject }) => subject === subjectOf(change)));
+    const target = this.#random.pick(changes.slice(0, 4));
+    if (target === undefined) return;
+    const result = await this.#run(site, `rollback ${target.id}`, target.summary);
+    if (result.error === "HISTORY_GAP" && this.#interrupted.has(site)) return this.judge.checkUnchanged(site);
+    const earlierValues = changes.map(({ before }) => before && valueFrom(before));
+    if (this.#refusesExpiry(result, earlierValues)) return this.judge.checkUnchanged(site);
+    requireSuccess(result);
+    const { undoes } = JSON.parse(result.stdout) as { undoes: string[] };
+    const expected = new Map<Subject, Outcomes>();
+    // The oldest change of each subject comes last.
+    for (const change of changes.filter(({ id }) => id === target.id || undoes.includes(id))) {
+      const subject = subjectOf(change);
+      const wanted = change.before && valueFrom(change.before);
+      const outcomes = this.#bulkOutcomes(subject, wanted);
+      const isNamedDeletion = change.id === target.id && change.after === undefined;
+      const mustReturn = undoes.length === 1 && this.#wasDeletedOnce(wanted) && !this.#interrupted.has(site);
+      if (!isNamedDeletion) expected.set(subject, outcomes);
+      else expected.set(subject, mustReturn ? [wanted] : [wanted, ...outcomes]);
+    }
+    await this.judge.checkCommand(site, expected);
+  }
+
+  backUp(): void {
+    const site = this.#pick(this.#cluster.running);
+    const path = `${site.name}-${this.#serial}.backup`;
+    this.log.push(`at ${site.name}: arctic-agent backup ${path}`);
+    backUp(site.stateDir, path, site.clock.now());
+    this.#backups.push({ path, site, known: this.judge.known });
+  }
+
+  /** Restores a site, which then reaches the running sites. Writes that only this site knew are lost. */
+  async restore(): Promise<void> {
+    const { path, site, known } = this.#pick(this.#backups);
+    this.log.push(`at ${site.name}: arctic-agent restore ${path}`);
+    await this.#cluster.stop([site]);
+    rmSync(site.stateDir, { recursive: true });
+    restore(path, site.stateDir);
+    this.judge.restored(site, known);
+    this.#interrupted.add(site);
+    await this.#cluster.start([site]);
+    await this.judge.checkSites();
+  }
+
+  /** The following steps happen at these sites, which reach only each other. */
+  async connect(side: readonly Site[]): Promise<void> {
+    const others = this.#cluster.sites.filter((site) => !side.includes(site));
+    const names = side.map(({ name }) => name).join(" and ");
+    this.log.push(others.length === 0 ? "all sites are connected" : `partition: on the side of ${names}`);
+    await this.#cluster.stop(others);
+    for (const site of others) this.#interrupted.add(site);
+    await this.#cluster.start(side);
+    await this.judge.checkSites();
+  }
+
+  skewClock(): void {
+    const site = this.#pick(this.#cluster.sites);
+    site.skewMs = this.#pick(SKEWS_MS);
+    this.log.push(`the clock of ${site.name} is off by ${site.skewMs / 1000} s`);
+  }
+
+  /** Runs a command that changes one subject. `expect` gets the public key that the command has printed. */
+  async #write(item: Item, line: string, expect: (key: string | undefined) => Value | undefined): Promise<void> {
+    const site = this.#pick(this.#cluster.running);
+    const result = await this.#run(site, line);
+    requireSuccess(result);
+    const { key } = valueFrom(JSON.parse(result.stdout));
+    if (key !== undefined) this.log.push(`  key ${key.slice(0, 8)}`);
+    await this.judge.checkCommand(site, new Map([[item.subject, [expect(key)]]]));
+  }
+
+  async #run(site: Site, line: string, comment?: string): Promise<Result> {
+    const operator = this.#pick(OPERATORS);
+    this.log.push(`${operator} at ${site.name}: arctic ${line}${comment === undefined ? "" : `  # ${comment}`}`);
+    const result = await this.#cluster.run(operator, site, line);
+    if (result.error !== undefined) this.log.push(`  fails with ${result.error}`);
+    return result;
+  }
+
+  #bulkOutcomes(subject: Subject, wanted: Value | undefined): Outcomes {
+    const present = this.judge.state.get(subject);
+    const outcomes = bulkOutcomes(this.judge.known, present, wanted);
+    // A command may skip a device that would have expired already.
+    return isExpired(wanted, this.#now) ? [...outcomes, present] : outcomes;
+  }
+
+  /** A command may refuse an expiry that has passed. */
+  #refusesExpiry({ error }: Result, wanted: Outcomes): boolean {
+    return error === "INVALID_REQUEST" && wanted.some((value) => isExpired(value, this.#now));
+  }
+
+  /** Whether a single deletion is all that keeps this device out. */
+  #wasDeletedOnce(device: Value | undefined): boolean {
+    const revocations = revocationsOf(this.judge.known, device?.key);
+    return revocations.length === 1 && revocations[0]?.value === undefined && !isExpired(device, this.#now);
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    const item = this.#random.pick(items);
+    if (item === undefined) throw new Error("the step has nothing to choose from");
+    return item;
+  }
+}
+
+function subjectOf({ type, name }: Change): Subject {
+  return `${type} ${name}` as Subject;
+}
+
+function requireSuccess({ error, stderr }: Result): void {
+  if (error !== undefined) throw new Violation(`the command fails with ${error}`, stderr);
+}
