@@ -10,7 +10,7 @@ import { setup } from "../support/setup.mjs";
  */
 await main(async () => {
   if (process.getuid?.() !== 0) throw new Failure("The upgrade test needs network namespaces: run it as root.");
-  await setup({ debian: trafficPackages });
+  await setup({ debian: trafficPackages, types: false });
   const args = await withBuiltRelease(process.argv.slice(2));
   return runPinnedNode(["--conditions=arctic-source", "test/upgrade/main.ts", ...args]);
 });

@@ -4,7 +4,7 @@ import { root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { runOrFail } from "./run.mjs";
 
-const LAST_RELEASE = "d00eddc6";
+const LAST_RELEASE = "35712caf";
 
 /**
  * Takes `--from COMMIT` out of the arguments, and builds that commit, or `fallback`, below build/releases once.

@@ -1,73 +1,97 @@
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import { arcticIn, type HostSpec, within } from "../../examples/quickstart/cluster.ts";
-import { run as command, finish } from "../../examples/quickstart/host/command.ts";
+/** The checks of devices during an upgrade. */
+import { type Arctic, arcticIn, type HostSpec } from "../../examples/quickstart/cluster.ts";
 import type { World } from "../../examples/quickstart/host/world.ts";
-import { ip } from "../../examples/quickstart/lines/line.ts";
 import type { Run } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
-import { startIn } from "./held-connections.ts";
 import { LANS, type Lan, PORTS } from "./lans.ts";
+import { Laptop } from "./laptop.ts";
+import { waitUntilSettled } from "./released-cluster.ts";
 
-const LIMIT_MS = 60_000;
-const ADDRESS = "10.213.0.7";
-/** wg-quick gets a /run of its own. */
-const WG_QUICK = 'mount -t tmpfs tmpfs /run; wg-quick up "$0"; echo is up; cat; wg-quick down "$0"';
-
-/** A device joins an upgraded gateway, and reaches a LAN of a gateway that still runs the release. Throws if a rule does not hold. */
-export async function expectDeviceBesideRelease(run: Run, world: World, upgraded: HostSpec, old: HostSpec) {
-  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
-  const must = (line: string) => arctic.text(...line.split(" "), "--url", `https://${upgraded.address}`);
-  const lan = LANS.find(({ gateway }) => gateway === old.name) as Lan;
-  const [laptop, machine] = ["laptop", lan.name].map((name) => `arctic-${run.id}-${name}`) as [string, string];
-  const server = `${lan.as ?? lan.prefix}.10`;
-  const ways = async (isKnown: boolean) => {
-    const tcp = (port: number) => ["timeout", "2", "bash", "-c", `head -c 1 </dev/tcp/${server}/${port} | grep -q .`];
-    const tried = {
-      ping: within(laptop, ["ping", "-c1", "-W1", server]),
-      "open port": within(laptop, tcp(PORTS.open)),
-      "switched port": within(laptop, tcp(PORTS.switched)),
-    };
-    const open = Object.entries(tried).map(async ([name, argv]) => ((await finish(argv)).code === 0 ? name : []));
-    const found = (await Promise.all(open)).flat();
-    // An address that a gateway does not know follows its default route, which the run would count as a leak.
-    const mayPingBack = isKnown && found.includes("ping");
-    if (mayPingBack && (await finish(within(machine, ["ping", "-c1", "-W1", ADDRESS]))).code === 0)
-      found.push("ping back");
-    return found.join(", ");
-  };
-  const expectWays = (wanted: string) =>
-    poll(LIMIT_MS, async () => {
-      const open = await ways(wanted !== "");
-      return open === wanted ? undefined : `open must be "${wanted}", but is "${open}"`;
-    });
-
-  await cable(run, world, laptop);
-  const path = join(run.directory, "laptop.conf");
-  const added = await must(`devices add laptop --peer ${upgraded.name} --group staff --address ${ADDRESS}`);
-  await writeFile(path, added, { mode: 0o600 });
-  const tunnel = startIn(laptop, "unshare", "--mount", "sh", "-ec", WG_QUICK, path);
-  try {
-    await tunnel.waitFor(/is up/);
-    // The release's `all` includes the device, so the rule for all would let the ping come back.
-    await must(`access allow --name staff --from staff --to ${lan.name} --ports icmp,tcp/${PORTS.open}`);
-    await expectWays("ping, open port");
-    await must(`access update staff --from staff,${lan.name} --to ${lan.name},laptop --ports icmp`);
-    await expectWays("ping, ping back");
-    await must("devices delete laptop --yes");
-    await expectWays("");
-    await must("access delete staff --yes");
-  } finally {
-    tunnel.process.stdin?.end();
-    await tunnel.ended;
-  }
-  return undefined;
+export interface MixedCluster {
+  readonly run: Run;
+  readonly world: World;
+  /** The release's CLI. */
+  readonly arctic: Arctic;
+  readonly upgraded: HostSpec;
+  /** A gateway that still runs the release. */
+  readonly old: HostSpec;
 }
 
-async function cable(run: Run, world: World, namespace: string): Promise<void> {
-  run.inventory.addNamespace(namespace);
-  await command(["ip", "netns", "add", namespace]);
-  await ip(world, "backbone", `link add laptop up master br0 type veth peer name eth0 netns ${namespace}`);
-  const stdin = "link set eth0 up\naddr add 10.70.0.77/24 dev eth0\n";
-  await command(["ip", "-n", namespace, "-batch", "-"], { stdin });
+const ALLOWED_PORTS = `icmp,tcp/${PORTS.open}`;
+const ALLOWED = ["ping", "open port"] as const;
+
+/** Adds the device that stays connected with the same file throughout the upgrade. */
+export async function connectPhone(phone: Laptop, arctic: Arctic, gateway: HostSpec): Promise<undefined> {
+  const must = commandsAt(arctic, gateway);
+  await phone.connect(await must(`devices add phone --peer ${gateway.name} --address ${phone.address}`));
+  await must(`access allow --name phone --from phone --to all --ports ${ALLOWED_PORTS}`);
+  await expectPhoneWorking(phone);
+}
+
+export async function expectPhoneWorking(phone: Laptop): Promise<void> {
+  await phone.expectPassingEverywhere(ALLOWED);
+}
+
+/** A device joins an upgraded gateway, and reaches a LAN of an old gateway. Throws if a rule does not hold. */
+export async function expectDeviceBesideRelease({ run, world, upgraded, old }: MixedCluster): Promise<undefined> {
+  const must = commandsAt(arcticIn(run, world.namespaceByPlace.backbone), upgraded);
+  const lan = lanOf(old);
+  const laptop = await Laptop.plugIn(run, world, "laptop", upgraded.name, 77);
+  try {
+    await laptop.connect(
+      await must(`devices add laptop --peer ${upgraded.name} --group staff --address ${laptop.address}`),
+    );
+    // In 0.3, `all` includes the device, so the rule for all would let the ping come back.
+    await must(`access allow --name staff --from staff --to ${lan.name} --ports ${ALLOWED_PORTS}`);
+    await laptop.expectPassing(lan, ALLOWED);
+    await must(`access update staff --from staff,${lan.name} --to ${lan.name},laptop --ports icmp`);
+    await laptop.expectPassing(lan, ["ping", "ping back"]);
+    await must("devices delete laptop --yes");
+    await laptop.expectPassing(lan, []);
+    await must("access delete staff --yes");
+  } finally {
+    await laptop.disconnect();
+  }
+}
+
+/**
+ * The new CLI, and then the release's CLI, delete a device and its rule through an upgraded agent. The release's CLI creates both
+ * again each time. The device's gateway is old, and only that gateway stands between the device and the gateway's LAN.
+ */
+export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promise<undefined> {
+  const { run, world, arctic, upgraded, old } = cluster;
+  const newCli = commandsAt(arcticIn(run, world.namespaceByPlace.backbone), upgraded);
+  const oldCli = commandsAt(arctic, upgraded);
+  const tablet = await Laptop.plugIn(run, world, "tablet", old.name, 78);
+  const expectAllowed = () => tablet.expectPassingEverywhere(ALLOWED);
+  const expectLockedOut = () => tablet.expectPassingEverywhere([]);
+  const addDevice = `devices add tablet --peer ${old.name} --group guests --address ${tablet.address}`;
+  const addRule = `access allow --name guests --from guests --to all --ports ${ALLOWED_PORTS}`;
+  try {
+    await tablet.connect(await commandsAt(arctic, old)(addDevice));
+    await commandsAt(arctic, old)(addRule);
+    await expectAllowed();
+    for (const deletingCli of [newCli, oldCli]) {
+      await deletingCli("devices delete tablet --yes");
+      await waitUntilSettled(arctic);
+      await expectLockedOut();
+      await tablet.connect(await oldCli(addDevice));
+      await expectAllowed();
+      await deletingCli("access delete guests --yes");
+      await expectLockedOut();
+      await oldCli(addRule);
+      await expectAllowed();
+    }
+    await waitUntilSettled(arctic);
+  } finally {
+    await tablet.disconnect();
+  }
+}
+
+/** Returns a function that runs a command line through a host's agent. */
+function commandsAt(arctic: Arctic, { address }: HostSpec): (line: string) => Promise<string> {
+  return (line) => arctic.text(...line.split(" "), "--url", `https://${address}`);
+}
+
+function lanOf({ name }: HostSpec): Lan {
+  return LANS.find(({ gateway }) => gateway === name) as Lan;
 }

@@ -56,8 +56,12 @@ export interface LanReport {
   readonly intruders: readonly string[];
 }
 
+/** The address at which other sites reach the LAN's machine. */
+export function machineOf({ as, prefix }: Lan): string {
+  return `${as ?? prefix}.10`;
+}
+
 function path(from: Lan, to: Lan): Path {
-  const machineOf = ({ as, prefix }: Lan) => `${as ?? prefix}.10`;
   const seenAs = to.masquerade ? `${to.prefix}.1` : machineOf(from);
   return { name: `${from.name} to ${to.name}`, from, server: machineOf(to), seenAs };
 }

@@ -17,8 +17,9 @@ import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { specsIn } from "../../examples/quickstart/steps.ts";
 import { download, downloadTransparently, echo, startServer } from "../../examples/quickstart/traffic.ts";
 import type { Checks } from "../../examples/quickstart/view/result.ts";
-import { expectDeviceBesideRelease } from "./device.ts";
+import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
 import { HeldConnections } from "./held-connections.ts";
+import { Laptop } from "./laptop.ts";
 import { Networks } from "./networks.ts";
 import { formCluster, licenseRootsOf, waitUntilSettled } from "./released-cluster.ts";
 
@@ -44,6 +45,8 @@ interface Cluster {
   readonly held: HeldConnections;
   /** Absent if the release has no networks. */
   readonly networks: Networks | undefined;
+  /** A device that stays connected throughout. Absent if the release has no devices. */
+  readonly phone: Laptop | undefined;
 }
 
 /** One step of the upgrade replaces these programs of a host. */
@@ -64,13 +67,18 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     .sort((a, b) => Number(b.name === first) - Number(a.name === first));
   const arctic = arcticIn(run, world.namespaceByPlace.backbone, release);
   const held = new HeldConnections();
-  const networks = hasNetworks(release) ? new Networks(run, world) : undefined;
-  const cluster = { run, world, arctic, held, networks };
+  const networks = isAtLeast(release, "0.3") ? new Networks(run, world) : undefined;
+  const phone = isAtLeast(release, "0.4") ? await Laptop.plugIn(run, world, "phone", first, 76) : undefined;
+  const cluster = { run, world, arctic, held, networks, phone };
   await networks?.build();
   const released = specs.map((spec) => ({ ...spec, programs: release }));
   await formCluster(run, checks, released, arctic);
   await held.serve(world.namespaceByPlace.server);
   if (networks !== undefined) await checks.need("its networks carry traffic", [], () => networks.start(arctic, held));
+  if (phone !== undefined)
+    await checks.need(`a device at ${first} reaches the networks`, [], () =>
+      connectPhone(phone, arctic, specs[0] as HostSpec),
+    );
 
   const withOldAgent = new Set<HostSpec>(specs);
   for (const step of networks === undefined ? specs.map(wholeHost) : specs.flatMap(programByProgram)) {
@@ -83,10 +91,9 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
     const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("agent");
     if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded)
-      await checks.need(`a device at ${step.spec.name} reaches old ${old.name} as its rule allows`, logs, () =>
-        expectDeviceBesideRelease(run, world, step.spec, old),
-      );
+      await changeDevices(cluster, checks, old, step.spec);
   }
+  await phone?.disconnect();
 
   await checks.need("the connections that were open during the upgrades lost no byte", [], () => held.expectWhole());
   if (networks !== undefined)
@@ -97,10 +104,9 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     await checks.need(`the kernel of ${spec.name} is as after a first start`, [], () => expectFresh(cluster, spec));
 }
 
-/** Networks came with 0.3. */
-function hasNetworks(release: string): boolean {
+function isAtLeast(release: string, wanted: string): boolean {
   const { version } = JSON.parse(readFileSync(join(release, "packages/agent/package.json"), "utf8"));
-  return !/^0\.[0-2]\./.test(version);
+  return version.localeCompare(wanted, "en", { numeric: true }) >= 0;
 }
 
 function wholeHost(spec: HostSpec): Step {
@@ -119,7 +125,7 @@ function programByProgram(spec: HostSpec, at: number): Step[] {
 
 /** Opens further long connections, replaces the programs, and checks all traffic. */
 async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promise<undefined> {
-  const { run, world, held, networks } = cluster;
+  const { run, world, held, networks, phone } = cluster;
   const when = `opened before "${name}"`;
   for (const server of [addresses.server, addresses.serverSecond])
     await held.open(`client to ${server}, ${when}`, world.namespaceByPlace.client, server, HELD_EACH);
@@ -127,6 +133,7 @@ async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promis
   await stop(run, spec, programs);
   await start(cluster, spec, programs);
   await networks?.expectWorking();
+  if (phone !== undefined) await expectPhoneWorking(phone);
   await expectWorking(cluster, spec);
   held.expectOpen();
 }
@@ -142,6 +149,17 @@ function changeRule(cluster: Cluster, checks: Checks, networks: Networks, old: H
     held.expectOpen();
     return undefined;
   });
+}
+
+async function changeDevices(cluster: Cluster, checks: Checks, old: HostSpec, upgraded: HostSpec): Promise<void> {
+  const mixed = { ...cluster, old, upgraded };
+  const logs = [old, upgraded].flatMap(({ name }) => BOTH.map((program) => `${name}-${program}`));
+  await checks.need(`a device at ${upgraded.name} reaches old ${old.name} as its rule allows`, logs, () =>
+    expectDeviceBesideRelease(mixed),
+  );
+  if (cluster.phone === undefined) return;
+  const title = `old ${old.name} enforces deletions at ${upgraded.name}, and the old CLI creates a device and a rule again`;
+  await checks.need(title, logs, () => expectDeletionsBesideRelease(mixed));
 }
 
 async function stop(run: Run, { name }: HostSpec, programs = BOTH): Promise<void> {
