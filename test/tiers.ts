@@ -48,9 +48,11 @@ export const SYSTEM_TIER: readonly string[] = [
   ...SYSTEM_TESTS,
   "examples/custom-records/*.test.ts",
   "examples/monitoring/*.test.ts",
-  "packages/agent/test/integration/kills.test.ts",
-  "packages/cli/test/integration/credentials.test.ts",
-  "packages/cli/test/integration/interrupted.test.ts",
+  "packages/agent/test/integration/{kills,restore}.test.ts",
+  "packages/agent/test/integration/trust/{authority,stolen-key}.test.ts",
+  "packages/cli/test/integration/{credentials,interrupted,join,second-day}.test.ts",
+  "packages/cli/test/integration/operator/{export,plans,rights}.test.ts",
+  "packages/team/test/integration/quick-start.test.ts",
 ];
 
 /** The system test that `npm test` runs: a cluster that carries real traffic. */
