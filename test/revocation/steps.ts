@@ -124,7 +124,6 @@ export class Steps {
     await this.#cluster.waitUntilNoticed(site);
     const line = `compose apply ${path} --ignore-unreachable${isPruning ? " --prune" : ""}`;
     const result = await this.#run(site, line);
-    if (this.#refusesExpiry(result, [...state.values()])) return this.judge.checkUnchanged(site);
     requireSuccess(result);
     await this.judge.checkCommand(site, expected);
   }
@@ -138,8 +137,6 @@ export class Steps {
     if (target === undefined) return;
     const result = await this.#run(site, `rollback ${target.id}`, target.summary);
     if (result.error === "HISTORY_GAP" && this.#interrupted.has(site)) return this.judge.checkUnchanged(site);
-    const earlierValues = changes.map(({ before }) => before && valueFrom(before));
-    if (this.#refusesExpiry(result, earlierValues)) return this.judge.checkUnchanged(site);
     requireSuccess(result);
     const { undoes } = JSON.parse(result.stdout) as { undoes: string[] };
     const expected = new Map<Subject, Outcomes>();
@@ -214,14 +211,7 @@ export class Steps {
 
   #bulkOutcomes(subject: Subject, wanted: Value | undefined): Outcomes {
     const present = this.judge.state.get(subject);
-    const outcomes = bulkOutcomes(this.judge.known, present, wanted);
-    // A command may skip a device that would have expired already.
-    return isExpired(wanted, this.#now) ? [...outcomes, present] : outcomes;
-  }
-
-  /** A command may refuse an expiry that has passed. */
-  #refusesExpiry({ error }: Result, wanted: Outcomes): boolean {
-    return error === "INVALID_REQUEST" && wanted.some((value) => isExpired(value, this.#now));
+    return bulkOutcomes(this.judge.known, present, wanted);
   }
 
   /** Whether a single deletion is all that keeps this device out. */

@@ -11,9 +11,11 @@ export function revocationText({ revoked_at, revoked_by, revoked_by_name }: Revo
 
 /** Why a plan does not create a device, and the remedy. */
 export function skippedDeviceText(name: string, revocation: Revocation): string {
+  // A base64url key may begin with a hyphen, and would then be read as a flag.
+  const base64Key = `${revocation.public_key.replaceAll("-", "+").replaceAll("_", "/")}=`;
   return (
     `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name}. ` +
-    `If the old key is safe, add --public-key=${revocation.public_key}`
+    `If the old key is safe, add --public-key=${base64Key}`
   );
 }
 

@@ -45,7 +45,7 @@ export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Pa
     ...field("peer_id", "peer", (text) => pickPeer(peers, text).id),
     ...field("network", "network"),
     ...field("dns", "dns", (text) => text.split(/[,\s]+/)),
-    ...field("expires_at", "expires", timeAfter),
+    ...field("expires_at", "expires", futureTime),
     ...field("public_key", "public-key"),
     ...field("endpoint", "endpoint"),
     ...field("address", "address"),
@@ -53,6 +53,16 @@ export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Pa
 }
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
+
+/** A typed expiry in the past is a mistake. The agent accepts such an expiry, because a rollback or a compose file may restore it. */
+function futureTime(text: string): string {
+  const time = timeAfter(text);
+  if (Date.parse(time) > Date.now()) return time;
+  throw usageFailure(
+    `--expires ${text} has passed.`,
+    "Give a later time, or lock the device out with arctic devices delete.",
+  );
+}
 
 function timeAfter(text: string): string {
   const [, count, unit = ""] = /^(\d{1,5}) ?([smhdw])$/i.exec(text) ?? [];

@@ -201,13 +201,12 @@ function newAddress(peer: LocalPeer, publicKey: string): string {
 }
 
 function checkDevice(call: Call<"putDevice">, device: DeviceValue, before: DeviceValue | undefined): void {
-  const [peer, { name, address, network, public_key, expires_at }] = [call.peer(), device];
+  const peer = call.peer();
+  const { name, address, network, public_key } = device;
   const { devices, networks, access } = peer.policy;
   const conflict = (text: string) => new Problem("CONFLICT", `the device ${name} ${text}`);
   const gateway = device.peer_id === before?.peer_id ? undefined : gatewayProblem(peer, device.peer_id);
   if (gateway !== undefined) throw new Problem("CONFLICT", gateway);
-  if (expires_at !== before?.expires_at && endOfDevice(device) <= call.context.clock.now())
-    throw new Problem("INVALID_REQUEST", `body.expires_at: ${expires_at} has passed`);
   const twin = devices.find((one) => one.name !== name && (one.public_key === public_key || one.address === address));
   if (twin !== undefined)
     throw conflict(`has the ${twin.address === address ? "address" : "key"} of ${twin.name}: each needs its own`);

@@ -1,4 +1,5 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { wireguardKeyText } from "@arctic/agent/client/portable";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Office, startOffice } from "../../support/office.ts";
 
@@ -78,9 +79,13 @@ describe("devices", () => {
     const { public_key } = await add("phone");
     const warning = /this key of phone was revoked at \d{4}-\S+ by founder/;
     await founder.ok("devices update phone --new-key");
-    expect((await founder.run(`devices update phone --public-key=${public_key}`)).stderr).toMatch(warning);
+    expect((await founder.run(`devices update phone --public-key=${wireguardKeyText(public_key)}`)).stderr).toMatch(
+      warning,
+    );
     await founder.ok("devices delete phone --yes");
-    expect((await founder.run(`devices add other --peer peer-0 --public-key=${public_key}`)).stderr).toMatch(warning);
+    expect(
+      (await founder.run(`devices add other --peer peer-0 --public-key=${wireguardKeyText(public_key)}`)).stderr,
+    ).toMatch(warning);
     expect(await office.client.allDevices()).toMatchObject([{ name: "other", public_key }]);
   });
 
@@ -104,7 +109,9 @@ describe("devices", () => {
     };
     for (const [line, text] of Object.entries(refusals))
       expect((await founder.run(`devices ${line}`)).stderr).toContain(text);
-    await founder.ok(`devices add kiosk --peer peer-0 --address ${address} --public-key=${public_key}`);
+    await founder.ok(
+      `devices add kiosk --peer peer-0 --address ${address} --public-key=${wireguardKeyText(public_key)}`,
+    );
   });
 });
 
