@@ -3,12 +3,12 @@ import * as Flags from "@oclif/core/flags";
 import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
-import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
 import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
+import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import { fields } from "../view/table.ts";
 
 type BootstrapFlags = Interfaces.InferredFlags<typeof BootstrapCommand.flags & typeof ClusterCommand.baseFlags>;

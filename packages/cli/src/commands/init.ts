@@ -10,7 +10,6 @@ import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
-import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -20,6 +19,7 @@ import { type LocalAgent, openLocalAgent, requireNotRemoved } from "../session/l
 import { invite, joinInstructions } from "../ticket/invite.ts";
 import { NEVER_EXPIRES, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
+import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 
 export default class Init extends ClusterCommand {
   static override summary = "Create a cluster with this host as its first peer.";

@@ -5,9 +5,9 @@ import { deviceFile, reachText } from "@arctic/agent/client/portable";
 import { renderUnicodeCompact } from "uqr";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { replacePrivate, writeNew } from "../host/files.ts";
-import { printOrRescue, rescueSecret } from "../host/rescue-secret.ts";
 import { mayHaveSucceeded, withNextStep } from "../session/write-outcome.ts";
 import { say } from "../view/output.ts";
+import { printOrRescue, rescueSecret } from "../view/rescue-secret.ts";
 import { oneLine } from "../view/table.ts";
 
 /** A camera does not read a larger code from a terminal. */

@@ -10,8 +10,8 @@ import {
 } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
-import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { say } from "../view/output.ts";
+import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import { isEnded } from "./pick.ts";
 import type { Session } from "./session.ts";
 

@@ -1,8 +1,8 @@
 /** Handles writes that have taken effect, or may have, although the request ended with an error. */
 import { ApiError, ConnectionError, type OnSecret } from "@arctic/agent/client";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
-import { clientSecretText, rescueSecret } from "../host/rescue-secret.ts";
 import { say } from "../view/output.ts";
+import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import { oneLine } from "../view/table.ts";
 import { failureFromClient, isInEffect } from "./client-failure.ts";
 

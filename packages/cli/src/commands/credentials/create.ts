@@ -1,11 +1,11 @@
 import * as Flags from "@oclif/core/flags";
 import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
-import { clientSecretText, printOrRescue } from "../../host/rescue-secret.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
 import { keepingSecret } from "../../session/write-outcome.ts";
 import { scopesText } from "../../view/credentials.ts";
 import { say } from "../../view/output.ts";
+import { clientSecretText, printOrRescue } from "../../view/rescue-secret.ts";
 import { fields } from "../../view/table.ts";
 
 export default class CredentialsCreate extends ClusterCommand {

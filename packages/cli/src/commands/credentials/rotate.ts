@@ -2,12 +2,12 @@ import * as Flags from "@oclif/core/flags";
 import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
-import { clientSecretText, printOrRescue } from "../../host/rescue-secret.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import type { Session } from "../../session/session.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { keepingSecret } from "../../session/write-outcome.ts";
 import { say } from "../../view/output.ts";
+import { clientSecretText, printOrRescue } from "../../view/rescue-secret.ts";
 import { fields } from "../../view/table.ts";
 
 export default class CredentialsRotate extends ClusterCommand {

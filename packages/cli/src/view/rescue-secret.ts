@@ -2,9 +2,9 @@
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { say } from "../view/output.ts";
-import { environmentOf } from "./environment.ts";
-import { writeNew } from "./files.ts";
+import { environmentOf } from "../host/environment.ts";
+import { writeNew } from "../host/files.ts";
+import { say } from "./output.ts";
 
 /**
  * Writes the text to a new private file, and returns a sentence that names the file. If no folder accepts a file, it prints the
