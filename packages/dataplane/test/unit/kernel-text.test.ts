@@ -1,11 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type { PlanService } from "../../src/contract/plan.ts";
-import { type DesiredNamespace, desiredState } from "../../src/gateway/desired-state.ts";
+import { desiredState } from "../../src/gateway/desired-state.ts";
 import { nftTable, nftTransaction, tableParts } from "../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import { type Changes, changesBetween } from "../../src/reconcile/changes.ts";
+import { changesBetween } from "../../src/reconcile/changes.ts";
 import { NOTHING_OBSERVED, type ObservedKernel } from "../../src/reconcile/observed.ts";
 import { CONFIG, hostInfoFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
+import { changesText, commandsText, tablesText } from "./support/kernel-text.ts";
 
 const NOTHING: ObservedKernel = { ...NOTHING_OBSERVED, links: LINKS };
 
@@ -19,37 +20,15 @@ const stateFor = (...services: PlanService[]) => {
   return desiredState(of, hostInfoFor(of), CONFIG);
 };
 
-/** With the veth and the WireGuard interface just made, as they are when its links are compared. */
-const freshInside: ObservedKernel = {
-  ...NOTHING_OBSERVED,
-  links: [
-    link("arctic-host", [], { kind: "veth", isUp: false }),
-    link("tempest0", [], { kind: "tun", isUp: false, mtu: 1420 }),
-  ],
-};
-
-const text = ({ linkRemovals, creations, foundations, additions, limits, removals }: Changes): string =>
-  [
-    ...[...linkRemovals, ...creations, ...foundations, ...additions].map(({ line }) => `ip ${line}`),
-    ...limits.map(({ line }) => `tc ${line}`),
-    ...removals.map(({ line }) => `ip ${line}`),
-    "",
-  ].join("\n");
-
 describe.each(["entry", "exit"] as const)("a host that is the %s of two services", (role) => {
-  const { host, inner = host } = stateFor(routed(role), onLan(role));
-  const tableOf = ({ table }: DesiredNamespace): string => (table === undefined ? "" : nftTable(table()));
-  const sysctlsOf = ({ sysctls }: DesiredNamespace): string =>
-    sysctls.map(({ path, value, isForeign }) => `sysctl ${path}=${value}${isForeign ? " # foreign" : ""}\n`).join("");
+  const state = stateFor(routed(role), onLan(role));
 
   test("gets these nftables tables", async () => {
-    await expect(`# host\n${tableOf(host)}\n# inside\n${tableOf(inner)}\n`).toMatchFileSnapshot(`golden/${role}.nft`);
+    await expect(tablesText(state)).toMatchFileSnapshot(`golden/${role}.nft`);
   });
 
   test("gets these links, addresses, routes, rules and settings", async () => {
-    const onHost = text(changesBetween(host, NOTHING)) + sysctlsOf(host);
-    const inside = text(changesBetween(inner, freshInside)) + sysctlsOf(inner);
-    await expect(`# host\n${onHost}# inside\n${inside}`).toMatchFileSnapshot(`golden/${role}.ip`);
+    await expect(commandsText(state, LINKS)).toMatchFileSnapshot(`golden/${role}.ip`);
   });
 });
 
@@ -101,7 +80,7 @@ test("a host without services gets no links, routes or rules, and existing ones 
     ],
     rules: [{ family: 4, priority: 1010, action: "lookup 61001", mark: 0x10, mask: 0xfff0 }],
   });
-  expect(text(changes).trim().split("\n")).toEqual([
+  expect(changesText(changes).trim().split("\n")).toEqual([
     "ip link delete dev arx-WEVGEMMVRZ",
     "ip -4 rule delete fwmark 0x10/0xfff0 lookup 61001 priority 1010 protocol 97",
     "ip -6 route delete unreachable default metric 4000000 table 61001 proto 97",
