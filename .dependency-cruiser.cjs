@@ -62,6 +62,13 @@ module.exports = {
       to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|channel\\.))" },
     },
     {
+      name: "client-knows-only-core",
+      comment: "Applications install the API client alone, so it must not need the agent or its native code.",
+      severity: "error",
+      from: { path: "^packages/client/src" },
+      to: { path: "^packages/(?!client/|core/)" },
+    },
+    {
       name: "dataplane-knows-no-cluster",
       comment:
         "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match and the readers.",
@@ -89,7 +96,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -10,8 +10,9 @@ const packages = [
   { name: "core", on: [] },
   { name: "team", on: ["core"] },
   { name: "dataplane", on: ["core"] },
-  { name: "dashboard", on: [] },
-  { name: "agent", on: ["core", "dataplane", "dashboard"] },
+  { name: "client", on: ["core"] },
+  { name: "dashboard", on: ["client"] },
+  { name: "agent", on: ["core", "client", "dataplane", "dashboard"] },
   { name: "cli", on: ["core", "agent"] },
 ];
 export const packageNames = packages.map(({ name }) => name);

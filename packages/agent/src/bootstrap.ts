@@ -1,3 +1,5 @@
+import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
+import { createSecret } from "@arctic/client/signing";
 import {
   base64urlFromBytes,
   bytesFromBase64url,
@@ -22,10 +24,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { createSecret } from "./api/access/secret.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
-import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
-import type { Join } from "./api/schema/ticket.ts";
 import { AGENT_VERSION, FEATURES } from "./host/version.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";

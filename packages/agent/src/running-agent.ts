@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { fileURLToPath } from "node:url";
+import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
+import { hashSecret } from "@arctic/client/signing";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -11,15 +13,12 @@ import {
 } from "@arctic/core";
 import { connectDataplane } from "@arctic/dataplane";
 import { DashboardSessions } from "./api/access/dashboard-sessions.ts";
-import { hashSecret } from "./api/access/secret.ts";
 import { reportStates } from "./api/events/state-reporter.ts";
 import { recordHistory } from "./api/history/recorder.ts";
 import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
 import { createApi } from "./api/pipeline/app.ts";
-import type { Bootstrap, Bootstrapped } from "./api/schema/bootstrap.ts";
-import type { Join } from "./api/schema/ticket.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";

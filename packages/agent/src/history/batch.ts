@@ -1,5 +1,5 @@
 /** A batch names one run of a command. Its records carry the name, so every peer shows them as one entry of the history. */
-import type { Change } from "../api/schema/event.ts";
+import type { Change } from "@arctic/client/schema";
 
 /** A new batch for a command such as `compose apply`. */
 export function createBatch(command: string): string {

@@ -1,7 +1,8 @@
 /** The cluster's present configuration, in the form that the history has for earlier ones. Pure. */
-import type { Peer } from "../api/schema/peer.ts";
+
+import type { Settings } from "@arctic/client/portable";
+import type { Peer } from "@arctic/client/schema";
 import type { ClusterView } from "../problems/cluster-problems.ts";
-import type { Settings } from "./describe.ts";
 
 /** A peer, a service, a network or a rule. Networks and rules have their first name as their id. */
 export interface Subject {

@@ -1,8 +1,8 @@
 /** Checks that a peer's history knows the configuration that a rollback returns to, and finds a peer whose history does. */
-import type { Change, History } from "../api/schema/event.ts";
-import type { Peer } from "../api/schema/peer.ts";
+
+import { differencesOf } from "@arctic/client/portable";
+import type { Change, History, Peer } from "@arctic/client/schema";
 import { isEnded } from "./configuration.ts";
-import { differencesOf } from "./describe.ts";
 
 /** Reads the latest page of another peer's history. Resolves to `undefined` if that peer does not answer. */
 export type HistoryReader = (peer: Peer) => Promise<History | undefined>;

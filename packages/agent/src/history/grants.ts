@@ -1,4 +1,7 @@
 /** Decides whether a step of a plan grants access. Pure. */
+
+import type { Settings } from "@arctic/client/portable";
+import type { RouteInput } from "@arctic/client/schema";
 import {
   type Access,
   contains,
@@ -9,8 +12,6 @@ import {
   type Rule,
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
-import type { RouteInput } from "../api/schema/service.ts";
-import type { Settings } from "./describe.ts";
 
 /** The line of a step, marked if the step grants access. */
 export function withGrantMark(text: string, isGranting: boolean): string {

@@ -1,8 +1,8 @@
 /** The changes that this peer has seen, in a SQLite file of their own. The agent runs without it if it has to. */
 
 import type { DatabaseSync } from "node:sqlite";
+import type { Change } from "@arctic/client/schema";
 import type { Millis } from "@arctic/core";
-import type { Change } from "../api/schema/event.ts";
 import type { Log } from "../host/log.ts";
 import { removeFile } from "../host/secret-file.ts";
 import { setAside } from "../state/agent-files.ts";

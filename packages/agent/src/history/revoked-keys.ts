@@ -1,6 +1,7 @@
 /** What compose files and rollbacks leave out because a device's key is revoked, and how they say so. Pure. */
+
+import type { RevokedKey } from "@arctic/client/schema";
 import type { Access, Rule } from "@arctic/core/access";
-import type { RevokedKey } from "../api/schema/revocation.ts";
 
 /** `revoked_by` is a client's name or id. */
 export type Revocation = Omit<RevokedKey, "revoked_by"> & { readonly revoked_by: string };

@@ -1,9 +1,10 @@
 /** Keeps a rollback from restoring revoked keys, unless the operator undoes the deletion that revoked them. Pure. */
+
+import type { Settings } from "@arctic/client/portable";
+import type { Change } from "@arctic/client/schema";
 import { lanNameOf, type Rule } from "@arctic/core/access";
-import type { Change } from "../api/schema/event.ts";
 import { entriesOf } from "./batch.ts";
 import type { Subject } from "./configuration.ts";
-import type { Settings } from "./describe.ts";
 import {
   narrowedRuleText,
   type Revocation,

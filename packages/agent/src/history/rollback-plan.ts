@@ -1,6 +1,6 @@
-import type { Change } from "../api/schema/event.ts";
+import type { Settings } from "@arctic/client/portable";
+import type { Change } from "@arctic/client/schema";
 import { type Configuration, isEnded, peersIn, type Subject, successorOf, withPeersMapped } from "./configuration.ts";
-import type { Settings } from "./describe.ts";
 import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback-keys.ts";
 import { inOrder, type Step } from "./steps.ts";
 

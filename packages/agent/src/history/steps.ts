@@ -1,8 +1,9 @@
 /** The steps by which a rollback, or the replacement of a host, changes the configuration. Pure. */
+
+import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
+import type { Peer } from "@arctic/client/schema";
 import { Access, type Device, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
-import type { Peer } from "../api/schema/peer.ts";
 import type { Configuration, Subject } from "./configuration.ts";
-import { differencesOf, type Settings, settingsText } from "./describe.ts";
 import { grantsAccess } from "./grants.ts";
 
 /** Creates a subject if there is no `present` one, and deletes it if nothing is `wanted`. */

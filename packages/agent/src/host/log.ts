@@ -1,5 +1,5 @@
+import { hideSecrets } from "@arctic/client/portable";
 import { createLog as createLines } from "@arctic/dataplane";
-import { hideSecrets } from "./hide-secrets.ts";
 
 export { messageOf } from "@arctic/dataplane";
 

@@ -1,10 +1,10 @@
 /** What a device needs to know about its gateway, and the gateway's key for devices. */
 import { createHash } from "node:crypto";
+import type { DeviceTunnel } from "@arctic/client/schema";
 import type { Identity, PeerBody } from "@arctic/core";
 import { type Access, contains, type Device, without } from "@arctic/core/access";
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import * as z from "zod";
-import type { DeviceTunnel } from "../api/schema/access.ts";
 import { hostPortText, parseHostPort } from "../transport/address.ts";
 
 const serviceSchema = z.object({ public_key: z.string().regex(/^[\w-]{43}$/), port: z.int().min(1).max(65_535) });

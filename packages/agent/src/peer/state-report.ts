@@ -1,8 +1,8 @@
 /** The record in which a peer tells all others the state of its ends of services, and the state of a service that follows from it. */
 
+import { type Fault, faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import * as z from "zod";
-import { type Fault, faults } from "../api/schema/health.ts";
 
 export const STATE_REPORT = "app.states";
 

@@ -1,9 +1,5 @@
 /** Finds what is wrong in a cluster. Its input is gossiped, so every peer arrives at the same list. Pure. */
-import type { AccessStatus, Device, Network, Rule } from "../api/schema/access.ts";
-import type { Fault } from "../api/schema/health.ts";
-import type { Peer } from "../api/schema/peer.ts";
-import type { Report } from "../api/schema/report.ts";
-import type { Service } from "../api/schema/service.ts";
+import type { AccessStatus, Device, Fault, Network, Peer, Report, Rule, Service } from "@arctic/client/schema";
 import { entryOf, fault, type ProblemKind } from "./catalog.ts";
 import {
   CLUSTER,

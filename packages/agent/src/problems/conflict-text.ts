@@ -1,6 +1,7 @@
 /** Describes a conflict between edits for a person. */
+
+import type { Conflict } from "@arctic/client/schema";
 import { canonicalJson, type JsonObject } from "@arctic/core";
-import type { Conflict } from "../api/schema/revocation.ts";
 
 type Version = Conflict["kept"];
 

@@ -1,4 +1,4 @@
-import type { Fault } from "../api/schema/health.ts";
+import type { Fault } from "@arctic/client/schema";
 import { entryOf, type Severity } from "./catalog.ts";
 
 /** Something that is wrong in a cluster. `status`, `doctor`, the dashboard and the metrics show the same list of these. */

@@ -1,7 +1,7 @@
+import { bytes32, peerId } from "@arctic/client/schema";
 import { type Millis, type PeerId, parseJson, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import * as z from "zod";
-import { bytes32, peerId } from "../api/schema/common/fields.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { readSecretFile, removeFile, replaceSecretFile } from "../host/secret-file.ts";
 import { setAside } from "./agent-files.ts";

@@ -1,6 +1,6 @@
+import { address, clusterId, customerId, licenseRoot, peerId, publicKey } from "@arctic/client/schema";
 import type { Change as NodeChange, Store as NodeStore, StoredState } from "@arctic/core/host";
 import * as z from "zod";
-import { address, clusterId, customerId, licenseRoot, peerId, publicKey } from "../api/schema/common/fields.ts";
 
 /** The values set at bootstrap, and this peer's local settings that are not in its signed record. */
 export const localMetadataSchema = z.object({

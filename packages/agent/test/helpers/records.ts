@@ -1,4 +1,5 @@
 import * as nodeCrypto from "node:crypto";
+import { createSecret } from "@arctic/client/signing";
 import {
   admitPeer,
   base64urlFromBytes,
@@ -17,7 +18,6 @@ import {
   type SignedRecord,
   ulidOf,
 } from "@arctic/core";
-import { createSecret } from "../../src/api/access/secret.ts";
 import type { LocalMetadata } from "../../src/store/store.ts";
 
 /** Signed records for tests that need no cluster. */

@@ -50,7 +50,7 @@ it("no package runs a script when it is installed", () => {
   expect(scripted).toEqual(["node_modules/esbuild", "node_modules/koffi"]);
   const installs = read("scripts/support/modules.mjs");
   expect(installs).toMatch(/"--no-save", "--ignore-scripts"/);
-  for (const name of ["core", "agent", "dataplane", "cli"]) {
+  for (const name of ["core", "client", "agent", "dataplane", "cli"]) {
     const { scripts = {} } = JSON.parse(read(`packages/${name}/package.json`)) as { scripts?: object };
     expect(Object.keys(scripts).filter((script) => /^(pre|post)?install$|^prepare$/.test(script))).toEqual([]);
   }

@@ -1,5 +1,5 @@
+import { createSecret, hashSecret } from "@arctic/client/signing";
 import { base64urlFromBytes, type Crypto, type Millis, type OperatorKey, type Scope } from "@arctic/core";
-import { createSecret, hashSecret } from "./secret.ts";
 
 /** An operator who is signed in with a browser. The agent signs the browser's requests with the operator's key. */
 export interface DashboardSession {

@@ -1,7 +1,3 @@
-import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
-import { basisOf, policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
-import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import {
   completed,
   isVersion,
@@ -11,7 +7,11 @@ import {
   type Statement,
   signStatement,
   withKnowledge,
-} from "../statements.ts";
+} from "@arctic/client/signing";
+import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
+import { basisOf, policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { Problem } from "../http/problem.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
 
 /** All records of a request have to fit into its headers. The key in force comes first, and the keys of discarded versions follow. */

@@ -3,6 +3,9 @@
  * founder gives each a stand-in: an ordinary client whose record names the old id and the hash. A caller that shows the
  * secret gets the stand-in's scopes until the stand-in is revoked. It cannot sign decisions.
  */
+
+import { clientId } from "@arctic/client/schema";
+import { oldHashOf } from "@arctic/client/signing";
 import {
   base64urlFromBytes,
   type Client,
@@ -17,8 +20,6 @@ import {
   operatorKeyFrom,
 } from "@arctic/core";
 import * as z from "zod";
-import { clientId } from "../schema/common/fields.ts";
-import { oldHashOf } from "./secret.ts";
 
 /** The field `stands_for` in the credential record of a stand-in. `accepted_until` is in milliseconds. */
 const standsForSchema = z.object({ client_id: clientId, secret_hash: z.string(), accepted_until: z.int().optional() });

@@ -1,4 +1,5 @@
 import * as nodeCrypto from "node:crypto";
+import { proofOfOldHash } from "@arctic/client/signing";
 import {
   type ClientId,
   type ClientKey,
@@ -23,7 +24,6 @@ import { batchFrom } from "../../history/batch.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { oldClientsOf, type SignIn, signIn } from "./old-clients.ts";
-import { proofOfOldHash } from "./secret.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 

@@ -1,9 +1,9 @@
+import type { History } from "@arctic/client/schema";
 import { includesScope, rfc3339FromMs } from "@arctic/core";
 import type { HistoryStore, Position } from "../../history/history-store.ts";
 import { messageOf } from "../../host/log.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import type { History } from "../schema/event.ts";
 import { SCOPE_BY_TYPE } from "./subjects.ts";
 
 const DEFAULT_PAGE = 100;

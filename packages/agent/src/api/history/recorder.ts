@@ -1,6 +1,8 @@
 /** Writes the history: compares the cluster's configuration with the last one whenever records arrive. */
 
 import { createHash } from "node:crypto";
+import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
+import type { Change } from "@arctic/client/schema";
 import {
   isId,
   isOperatorKeyId,
@@ -14,7 +16,6 @@ import {
 } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
 import { batchFrom } from "../../history/batch.ts";
-import { differencesOf, type Settings, settingsText } from "../../history/describe.ts";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import { type Log, messageOf } from "../../host/log.ts";
@@ -23,7 +24,6 @@ import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
-import type { Change } from "../schema/event.ts";
 import { causeOf } from "./causes.ts";
 import { gapsRevealedBy } from "./missed.ts";
 import { type Subject, serviceSubjectsOf, subjectsOf } from "./subjects.ts";

@@ -1,13 +1,13 @@
 /** Everything that the history follows, with the settings that an operator can change. */
 
+import type { Settings } from "@arctic/client/portable";
+import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
-import type { Settings } from "../../history/describe.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
 import { bodyOf, liveService, liveServices } from "../resources/service-records.ts";
-import { compact } from "../service-body.ts";
 
 export interface Subject {
   readonly type: string;

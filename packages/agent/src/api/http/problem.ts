@@ -1,8 +1,8 @@
+import { hideSecrets } from "@arctic/client/portable";
+import { type ProblemBody, type ProblemCode, STATUS_BY_CODE } from "@arctic/client/schema";
 import type { Rejection, RejectionCode } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type * as z from "zod";
-import { hideSecrets } from "../../host/hide-secrets.ts";
-import { type ProblemBody, type ProblemCode, STATUS_BY_CODE } from "../schema/problem.ts";
 
 /** The refusal of a request, as the caller sees it. The message says what happened, to what, and what to do. */
 export class Problem extends Error {

@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { OPERATIONS, TOKEN_PATH } from "@arctic/client/schema";
+import { createRequestId } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
-import { createRequestId } from "../access/sign-token.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
 import { withEtagHeader } from "../http/conditions.ts";
@@ -12,7 +13,6 @@ import type { StaticFile } from "../http/static-files.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";

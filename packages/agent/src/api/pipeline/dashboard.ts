@@ -1,18 +1,18 @@
-import { rfc3339FromMs } from "@arctic/core";
-import type { DashboardSession } from "../access/dashboard-sessions.ts";
+import { type DashboardSessionReply, signInSchema } from "@arctic/client/schema";
 import {
   createRequestId,
   REQUEST_TTL_SECONDS,
   requestDigest,
   STREAM_TTL_SECONDS,
   signToken,
-} from "../access/sign-token.ts";
+} from "@arctic/client/signing";
+import { rfc3339FromMs } from "@arctic/core";
+import type { DashboardSession } from "../access/dashboard-sessions.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { type DashboardSessionReply, signInSchema } from "../schema/credential.ts";
 import type { AuthState } from "./authentication.ts";
 import { requestIdFrom } from "./idempotency.ts";
 import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";

@@ -1,7 +1,8 @@
+import type { OperationName } from "@arctic/client/schema";
+import { createRequestId } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
-import { createRequestId } from "../access/sign-token.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { EventStreams } from "../events/event-streams.ts";
 import { historyHandlers } from "../history/handlers.ts";
@@ -27,7 +28,6 @@ import { peerHandlers } from "../resources/peers.ts";
 import { reportHandlers } from "../resources/report.ts";
 import { serviceHandlers } from "../resources/services.ts";
 import { sharedClientHandlers } from "../resources/shared-client.ts";
-import type { OperationName } from "../schema/operations.ts";
 import { openTicketHandlers } from "../tickets/handlers.ts";
 import { ticketHandlers } from "../tickets/hosts.ts";
 import { loginHandlers } from "../tickets/logins.ts";

@@ -1,10 +1,10 @@
+import { hideSecrets } from "@arctic/client/portable";
+import { requestDigest } from "@arctic/client/signing";
 import type { Millis } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../host/clock.ts";
-import { hideSecrets } from "../../host/hide-secrets.ts";
 import type { JournalEntry, JournalingStore } from "../../store/idempotency-journal.ts";
 import type { Change, StoredOutcome } from "../../store/store.ts";
-import { requestDigest } from "../access/sign-token.ts";
 import type { Answer, RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 

@@ -1,8 +1,6 @@
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS, problemSchema, TOKEN_PATH, tokenSchema } from "@arctic/client/schema";
 import * as z from "zod";
-import type { Operation } from "../schema/common/operation.ts";
-import { tokenSchema } from "../schema/credential.ts";
-import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
-import { problemSchema } from "../schema/problem.ts";
 
 /** The OpenAPI 3.1 document of the API, generated from the server's table of operations. */
 export function openApiDocument(version: string): object {

@@ -1,5 +1,5 @@
-import type { Operation } from "../schema/common/operation.ts";
-import { OPERATIONS, type OperationName } from "../schema/operations.ts";
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 
 /** The operation that a path leads to, and the values of the path's parameters. */
 export interface Route {

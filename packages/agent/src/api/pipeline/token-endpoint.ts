@@ -1,9 +1,9 @@
+import { createRequestId, signToken } from "@arctic/client/signing";
 import { type Client, includesScope, isId, type OperatorKey, parseScope, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { signIn } from "../access/old-clients.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
-import { createRequestId, signToken } from "../access/sign-token.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import type { ApiContext } from "../resources/context.ts";

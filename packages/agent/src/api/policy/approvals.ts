@@ -1,3 +1,5 @@
+import type { AccessStatus, Grant } from "@arctic/client/schema";
+import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
 import type { ServiceId } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval, hasFeature } from "@arctic/core/access";
 import { isApproved } from "../../network/plan-from-registry.ts";
@@ -9,8 +11,6 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
 import { bodyOf, liveServices, serviceEtag, serviceRecord } from "../resources/service-records.ts";
-import type { AccessStatus, Grant } from "../schema/access.ts";
-import { grantOf, type ServiceWrite, withApproval } from "../service-grant.ts";
 import { conflictFaults } from "./conflicts.ts";
 
 export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {

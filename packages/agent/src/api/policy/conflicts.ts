@@ -1,4 +1,7 @@
 /** Lists and dismisses the conflicts between operators' concurrent edits. */
+
+import type { Conflict, Fault } from "@arctic/client/schema";
+import { dismissalStatements } from "@arctic/client/signing";
 import type { Subject } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { fault } from "../../problems/catalog.ts";
@@ -9,9 +12,6 @@ import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
-import type { Fault } from "../schema/health.ts";
-import type { Conflict } from "../schema/revocation.ts";
-import { dismissalStatements } from "../statements.ts";
 
 /** The status has to fit into a relayed answer. */
 const MAX_FAULTS = 20;

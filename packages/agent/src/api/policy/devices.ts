@@ -1,3 +1,6 @@
+import type { RevokedKey } from "@arctic/client/schema";
+import { type Device, valueOfDevice } from "@arctic/client/schema";
+import { deviceStatements } from "@arctic/client/signing";
 import { bytesFromBase64url, type PeerId } from "@arctic/core";
 import {
   type Authored,
@@ -23,9 +26,6 @@ import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
-import { type Device, valueOfDevice } from "../schema/access.ts";
-import type { RevokedKey } from "../schema/revocation.ts";
-import { deviceStatements } from "../statements.ts";
 import { addressesInRules, checkInheritedRules } from "./address-reuse.ts";
 import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
 

@@ -1,3 +1,6 @@
+import type { Fault } from "@arctic/client/schema";
+import { type Network, type Rule, valueOfNetwork, valueOfRule } from "@arctic/client/schema";
+import { networkStatements, ruleStatements, type SigningFacts } from "@arctic/client/signing";
 import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arctic/core";
 import {
   type Authored,
@@ -31,9 +34,6 @@ import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type ApiContext, type Call, type Handlers, reply } from "../resources/context.ts";
 import { BEST_FIRST, peersWithoutAgent, planFaultOf, stateReportOfPeer } from "../resources/peer-state.ts";
-import { type Network, type Rule, valueOfNetwork, valueOfRule } from "../schema/access.ts";
-import type { Fault } from "../schema/health.ts";
-import { networkStatements, ruleStatements, type SigningFacts } from "../statements.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
 export const networkHandlers: Pick<

@@ -1,4 +1,6 @@
 /** Answers `trace`. The data plane tries the connection, and the records explain why nothing takes it. */
+
+import type { Hop, Trace, TraceRequest } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { PROTOCOLS } from "@arctic/core/access";
 import { networkEntries } from "../../network/plan-from-access.ts";
@@ -8,7 +10,6 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane, hasScope } from "../resources/report.ts";
-import type { Hop, Trace, TraceRequest } from "../schema/report.ts";
 import { checkTraffic } from "./check.ts";
 
 const TRACING = ["access.read", "services.read", "services.write"] as const;

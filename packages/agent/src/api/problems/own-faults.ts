@@ -1,9 +1,10 @@
 /** What is wrong on this host. The peer gossips it, and its readiness checks say the same. */
+
+import type { Fault } from "@arctic/client/schema";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { fault, type ProblemKind } from "../../problems/catalog.ts";
-import type { Fault } from "../schema/health.ts";
 
 const SKEW_NOTABLE_MS = 60_000;
 /** A report names the highest of these that a line's loss exceeds, so that it seldom changes. TCP slows down beyond the last. */

@@ -1,10 +1,10 @@
+import type { ClusterIdentity, ClusterStatus } from "@arctic/client/schema";
+import { TOKEN_PATH } from "@arctic/client/schema";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { ClusterIdentity, ClusterStatus } from "../schema/cluster.ts";
-import { TOKEN_PATH } from "../schema/operations.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 import { oldStatusFields } from "./deprecated.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";

@@ -1,3 +1,13 @@
+import type {
+  BodyOf,
+  Bootstrap,
+  Bootstrapped,
+  Join,
+  OperationName,
+  ParamsOf,
+  QueryOf,
+  ReplyOf,
+} from "@arctic/client/schema";
 import type { Crypto, PeerId, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import type { HistoryStore } from "../../history/history-store.ts";
@@ -17,9 +27,6 @@ import type { Caller } from "../access/token.ts";
 import type { Conditions } from "../http/conditions.ts";
 import type { RequestOrigin } from "../http/message.ts";
 import type { StaticFiles } from "../http/static-files.ts";
-import type { Bootstrap, Bootstrapped } from "../schema/bootstrap.ts";
-import type { BodyOf, OperationName, ParamsOf, QueryOf, ReplyOf } from "../schema/operations.ts";
-import type { Join } from "../schema/ticket.ts";
 
 /** Everything that the API needs from the agent. */
 export interface ApiContext {

@@ -1,3 +1,5 @@
+import type { Credential } from "@arctic/client/schema";
+import { createNamedClient, createSecret } from "@arctic/client/signing";
 import {
   type Client,
   type ClientId,
@@ -12,14 +14,12 @@ import {
   scopeName,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { clientNames, createNamedClient } from "../access/client-names.ts";
+import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { oldClientsOf, opensUntilOf } from "../access/old-clients.ts";
-import { createSecret } from "../access/secret.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
-import type { Credential } from "../schema/credential.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { oldCredentialFields } from "./deprecated.ts";
 

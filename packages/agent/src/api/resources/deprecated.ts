@@ -1,7 +1,8 @@
 /** The values of the fields of version 0.1, which `deprecated/fields.ts` declares. */
+
+import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "@arctic/client/signing";
 import { type Client, type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, versionAt } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "../access/sign-token.ts";
 import { relay } from "../relaying/relay.ts";
 import type { Call } from "./context.ts";
 

@@ -1,8 +1,8 @@
+import type { Check, Fault, Readiness } from "@arctic/client/schema";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { CHECK_TEXTS, entryOf } from "../../problems/catalog.ts";
 import { faultsByCheck, skewedClocks } from "../problems/own-faults.ts";
-import type { Check, Fault, Readiness } from "../schema/health.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 
 export const healthHandlers: Pick<Handlers, "getLive" | "getReady"> = {

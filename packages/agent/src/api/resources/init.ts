@@ -1,3 +1,5 @@
+import type { InitiatedCluster } from "@arctic/client/schema";
+import { createSecret, oldHashOf, proofOfOldHash } from "@arctic/client/signing";
 import {
   foundCluster,
   founderOf,
@@ -9,9 +11,7 @@ import {
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { createSecret, oldHashOf, proofOfOldHash } from "../access/secret.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { InitiatedCluster } from "../schema/cluster.ts";
 import { confirmedDecisions, oldAdminHashes, oldPeersOf } from "../upgrade/old-decisions.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 

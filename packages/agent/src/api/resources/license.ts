@@ -1,6 +1,6 @@
+import type { LicenseReply } from "@arctic/client/schema";
 import { complaintOfLicense, isJsonObject, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { LicenseReply } from "../schema/license.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {

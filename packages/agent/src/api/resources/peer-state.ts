@@ -1,9 +1,9 @@
+import type { Peer } from "@arctic/client/schema";
 import { isTombstone, type PeerBody, type PeerId, type PeerView } from "@arctic/core";
 import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown, STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
 import { dataplaneFaults } from "../problems/own-faults.ts";
-import type { Peer } from "../schema/peer.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
 export function stateOfPeer(view: PeerView): Peer["state"] {

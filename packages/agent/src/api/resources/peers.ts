@@ -1,3 +1,4 @@
+import type { Peer } from "@arctic/client/schema";
 import {
   admitPeer,
   bytesFromBase64url,
@@ -19,7 +20,6 @@ import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
-import type { Peer } from "../schema/peer.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
 import {

@@ -1,3 +1,4 @@
+import type { Report } from "@arctic/client/schema";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
 import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
 import { messageOf } from "../../host/log.ts";
@@ -7,7 +8,6 @@ import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { lossTo, ownFaults } from "../problems/own-faults.ts";
-import type { Report } from "../schema/report.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";

@@ -1,3 +1,4 @@
+import type { Service } from "@arctic/client/schema";
 import {
   canonicalJson,
   isTombstone,
@@ -11,7 +12,6 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
 import { etagOf } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
-import type { Service } from "../schema/service.ts";
 
 /** A service's record. Its owner is the source peer. */
 export type ServiceRecord = LiveRecord & { readonly owner: PeerId };

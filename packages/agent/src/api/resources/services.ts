@@ -1,3 +1,5 @@
+import type { Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
+import { compact, newBody, sizeProblemOf } from "@arctic/client/schema";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -6,8 +8,6 @@ import { enact } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
-import type { Route, RouteInput, Service, UpdateService } from "../schema/service.ts";
-import { compact, newBody, sizeProblemOf } from "../service-body.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import {
   bodyOf,

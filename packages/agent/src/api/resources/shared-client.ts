@@ -1,3 +1,5 @@
+import type { ClusterCredentials } from "@arctic/client/schema";
+import { createSecret } from "@arctic/client/signing";
 import {
   type Client,
   type ClientKey,
@@ -11,9 +13,7 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { createSecret } from "../access/secret.ts";
 import { Problem } from "../http/problem.ts";
-import type { ClusterCredentials } from "../schema/credential.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { oldClusterCredentialsFields, oldSecretFields } from "./deprecated.ts";
 

@@ -1,3 +1,4 @@
+import type { TicketTerms } from "@arctic/client/schema";
 import {
   admitPeer,
   base64urlFromBytes,
@@ -11,7 +12,6 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../state/tickets.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import type { TicketTerms } from "../schema/ticket.ts";
 import { isInviterValid } from "./open-tickets.ts";
 
 /**

@@ -1,4 +1,6 @@
 /** Lists and ends open tickets. Each is kept by the peer that issued it, and that peer gossips its list. */
+
+import { type ListedTicket, listedTicketSchema } from "@arctic/client/schema";
 import { type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import * as z from "zod";
@@ -6,7 +8,6 @@ import { reportBodyOf, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { MAX_REPORT_BYTES } from "../../peer/state-report.ts";
 import type { OpenTicket, Tickets } from "../../state/tickets.ts";
-import { type ListedTicket, listedTicketSchema } from "../schema/ticket.ts";
 
 const ticketReportSchema = z.object({ tickets: z.array(listedTicketSchema), is_partial: z.boolean().optional() });
 

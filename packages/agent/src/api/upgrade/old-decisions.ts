@@ -1,4 +1,7 @@
 /** Reads what version 0.1 had decided, and signs it again with the key of the operator who upgrades the cluster. */
+
+import type { OldPeer } from "@arctic/client/schema";
+import { oldHashOf } from "@arctic/client/signing";
 import {
   admitPeer,
   type ClientId,
@@ -21,8 +24,6 @@ import {
 } from "@arctic/core";
 import type { LocalMetadata } from "../../store/store.ts";
 import type { StandsFor } from "../access/old-clients.ts";
-import { oldHashOf } from "../access/secret.ts";
-import type { OldPeer } from "../schema/cluster.ts";
 
 /** The peers that 0.1 knew, with the reason of each end. */
 export function oldPeersOf({ before_0_2 }: LocalMetadata): OldPeer[] {

@@ -1,9 +1,9 @@
 import { request as httpRequest } from "node:http";
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId } from "@arctic/core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Bootstrapped, type Client, SCOPES, type Scope, scopeName } from "../../../src/api/client/index.ts";
-import type { Operation } from "../../../src/api/schema/common/operation.ts";
-import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "../../helpers/agents.ts";
 import { type Authority, createAuthority } from "../../helpers/authority.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";

@@ -1,8 +1,8 @@
+import { requestDigest, signToken, type TokenTerms } from "@arctic/client/signing";
 import { admitPeer, base64urlFromBytes, type OperatorKey, type PeerId } from "@arctic/core";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { requestDigest, signToken, type TokenTerms } from "../../../src/api/access/sign-token.ts";
+import { systemClock } from "../../../../client/src/base/clock.ts";
 import { createClient } from "../../../src/api/client/index.ts";
-import { systemClock } from "../../../src/host/clock.ts";
 import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
 import { type BareMember, stealMember } from "../../helpers/bare-member.ts";
@@ -254,7 +254,7 @@ describe("an operator whose clock is wrong", () => {
   afterAll(() => authority.remove());
 
   it.each([60, -60])("by %i minutes follows the agent's, for requests and decisions", async (minutes) => {
-    const agent = await startTestAgent(authority.rootsPath, {}, { clock: { ...systemClock, now: () => Date.now() } });
+    const agent = await startTestAgent(authority.rootsPath, {});
     const made = await bootstrapped(agent, authority.issue(), "right");
     const client = clientOf(agent, made);
     vi.spyOn(systemClock, "now").mockImplementation(() => Date.now() + minutes * MINUTE_MS);

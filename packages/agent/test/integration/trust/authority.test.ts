@@ -1,9 +1,9 @@
 import { createServer, type Server } from "node:https";
+import { createSecret } from "@arctic/client/signing";
 import { admitPeer, createClient, type Identity, revoke, rfc3339FromMs, rotateKey } from "@arctic/core";
 import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, describe, expect, it } from "vitest";
 import { WebSocketServer } from "ws";
-import { createSecret } from "../../../src/api/access/secret.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../../helpers/agents.ts";
 import { type Authority, createAuthority } from "../../helpers/authority.ts";
 import { push, startBareMember, stealMember } from "../../helpers/bare-member.ts";

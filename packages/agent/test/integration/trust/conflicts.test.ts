@@ -1,7 +1,7 @@
+import { deviceStatements } from "@arctic/client/signing";
 import { signPolicy, wireguardPublicKey } from "@arctic/core/access";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Client } from "../../../src/api/client/index.ts";
-import { deviceStatements } from "../../../src/api/statements.ts";
 import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { clientOf, until } from "../../helpers/agents.ts";
 import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";

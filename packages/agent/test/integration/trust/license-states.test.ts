@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId, type LicenseState, rfc3339FromMs } from "@arctic/core";
 import { beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped } from "../../../src/api/client/index.ts";
-import type { Operation } from "../../../src/api/schema/common/operation.ts";
-import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 import { bootstrapped, clientOf } from "../../helpers/agents.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";

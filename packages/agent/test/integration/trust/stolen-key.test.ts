@@ -1,6 +1,6 @@
+import { requestDigest, signToken } from "@arctic/client/signing";
 import { createClient, createId, revoke, rfc3339FromMs, rotateKey, type SignedRecord } from "@arctic/core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { requestDigest, signToken } from "../../../src/api/access/sign-token.ts";
 import type { Bootstrapped, Client, Service } from "../../../src/api/client/index.ts";
 import { clientOf, until } from "../../helpers/agents.ts";
 import { push, startBareMember, stealMember, type Thief } from "../../helpers/bare-member.ts";

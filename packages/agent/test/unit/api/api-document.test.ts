@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
-import type { Operation } from "../../../src/api/schema/common/operation.ts";
-import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 
 const PATH = new URL("../../../../../docs/api.md", import.meta.url);
 const HEAD = "| route | access | done | license |";

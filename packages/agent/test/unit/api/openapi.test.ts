@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
+import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
 import { openApiDocument } from "../../../src/api/pipeline/openapi.ts";
-import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 import { AGENT_VERSION } from "../../../src/host/version.ts";
 
 const SNAPSHOT = new URL("../../../../../docs/openapi.json", import.meta.url);

@@ -1,6 +1,6 @@
+import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
 import { routeOf } from "../../../src/api/pipeline/router.ts";
-import { OPERATIONS } from "../../../src/api/schema/operations.ts";
 
 describe("the route of a request", () => {
   it("is that of its row, for every row of the table", () => {

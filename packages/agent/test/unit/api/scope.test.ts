@@ -1,8 +1,8 @@
+import type { Operation } from "@arctic/client/schema";
+import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { SCOPES, type Scope } from "@arctic/core";
 import { describe, expect, it } from "vitest";
 import { requireAccess } from "../../../src/api/pipeline/authentication.ts";
-import type { Operation } from "../../../src/api/schema/common/operation.ts";
-import { OPERATIONS, type OperationName } from "../../../src/api/schema/operations.ts";
 
 const names = Object.keys(OPERATIONS) as OperationName[];
 const nothing = { clientId: undefined, request: undefined, requestId: undefined, peer: undefined, operator: undefined };

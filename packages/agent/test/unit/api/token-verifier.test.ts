@@ -1,6 +1,6 @@
+import { signToken } from "@arctic/client/signing";
 import { createClient, revoke, rotateKey, type Scope } from "@arctic/core";
 import { beforeEach, describe, expect, it } from "vitest";
-import { signToken } from "../../../src/api/access/sign-token.ts";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { decideOn, loneNode } from "../../helpers/lone-node.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";

@@ -1,6 +1,6 @@
+import { requestDigest, signToken, type TokenTerms } from "@arctic/client/signing";
 import { createId, createIdentity } from "@arctic/core";
 import { describe, expect, it } from "vitest";
-import { requestDigest, signToken, type TokenTerms } from "../../../src/api/access/sign-token.ts";
 import { createApi } from "../../../src/api/pipeline/app.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";

@@ -1,7 +1,7 @@
+import { createSecret } from "@arctic/client/signing";
 import { createClient, type OperatorKey, operatorKeyFrom, revoke, rfc3339FromMs, rotateKey } from "@arctic/core";
 import { expect, it } from "vitest";
 import type { WantedDecision } from "../../../src/api/access/decision.ts";
-import { createSecret } from "../../../src/api/access/secret.ts";
 import { sharedClientHandlers } from "../../../src/api/resources/shared-client.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { decideOn, loneNode } from "../../helpers/lone-node.ts";

@@ -1,6 +1,6 @@
+import type { DeviceWithTunnel } from "@arctic/client/schema";
 import { bytesFromBase64url, nobleCrypto } from "@arctic/core";
 import { wireguardPublicKey } from "@arctic/core/access";
-import type { DeviceWithTunnel } from "../../schema/access.ts";
 
 /** A NAT forgets a silent device, and servers could then no longer reach it. */
 const KEEPALIVE_S = 25;

@@ -1,5 +1,18 @@
 /** The parts of the client that need nothing of Node, and so also run in a browser. The command and the dashboard share them. */
 
+export type { Settings } from "@arctic/client/portable";
+export {
+  clientSecretOf,
+  hostTagOf,
+  type IssuedTicket,
+  invitedIdentity,
+  LOGIN_PREFIX,
+  prepareTicket,
+  proofOf,
+  readTicket,
+  type Ticket,
+  ticketText,
+} from "@arctic/client/portable";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {
   type Configuration,
@@ -12,7 +25,6 @@ export {
   successorOf,
   withPeersMapped,
 } from "../../../history/configuration.ts";
-export type { Settings } from "../../../history/describe.ts";
 export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "../../../history/gaps.ts";
 export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "../../../history/grants.ts";
 export {
@@ -39,16 +51,4 @@ export type { ClusterProblem } from "../../../problems/problem.ts";
 export { createDeviceKeys, deviceFile, reachText, wireguardKeyText } from "./device-file.ts";
 export { accessOf, type Preview, previewOf } from "./preview.ts";
 export { isUnknownField } from "./refusals.ts";
-export {
-  clientSecretOf,
-  hostTagOf,
-  type IssuedTicket,
-  invitedIdentity,
-  LOGIN_PREFIX,
-  prepareTicket,
-  proofOf,
-  readTicket,
-  type Ticket,
-  ticketText,
-} from "./ticket.ts";
 export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

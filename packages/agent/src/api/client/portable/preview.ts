@@ -1,3 +1,4 @@
+import type { Device, Network, Rule } from "@arctic/client/schema";
 import {
   Access,
   type AccessDifference,
@@ -7,7 +8,6 @@ import {
   type Rule as RuleValue,
   withNames,
 } from "@arctic/core/access";
-import type { Device, Network, Rule } from "../../schema/access.ts";
 
 /** A change of one network or rule. What is replaced without a successor is deleted. */
 interface Edit {

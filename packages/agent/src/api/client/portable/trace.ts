@@ -1,9 +1,7 @@
+import type { Hop, Network, Peer, Trace, TraceRequest } from "@arctic/client/schema";
 import type { PeerId, ServiceId } from "@arctic/core";
 import type { Network as NetworkValue } from "@arctic/core/access";
 import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
-import type { Network } from "../../schema/access.ts";
-import type { Peer } from "../../schema/peer.ts";
-import type { Hop, Trace, TraceRequest } from "../../schema/report.ts";
 
 /** How a trace reaches the cluster. */
 interface Tracer {

@@ -8,7 +8,7 @@ import {
   nobleCrypto,
   type PeerId,
 } from "@arctic/core";
-import type { TicketTerms } from "../../schema/ticket.ts";
+import type { TicketTerms } from "../schema/ticket.ts";
 
 /**
  * The data that a new host needs to join a cluster, as one text. It is secret until it is used. Afterwards it grants

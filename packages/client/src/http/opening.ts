@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isIP, type Socket, connect as tcpConnect } from "node:net";
 import { type ConnectionOptions, type TLSSocket, connect as tlsConnect } from "node:tls";
-import { systemClock } from "../../host/clock.ts";
+import { systemClock } from "../base/clock.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ConnectionError, reasonOf, TlsMismatchError } from "./error.ts";
 

@@ -2,7 +2,7 @@ import type { AgentOptions, IncomingMessage } from "node:http";
 // This agent opens plain connections, too. Importing node:http would make Node load its implementation of fetch.
 import { Agent, request } from "node:https";
 import { Duplex } from "node:stream";
-import { systemClock } from "../../host/clock.ts";
+import { systemClock } from "../base/clock.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { ConnectionError, reasonOf, TlsMismatchError } from "./error.ts";
 import { type Opened, openSocket, type Trust } from "./opening.ts";

@@ -1,5 +1,4 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
-import { STREAM_TTL_SECONDS } from "../access/sign-token.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
@@ -7,13 +6,14 @@ import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { problemSchema } from "../schema/problem.ts";
+import { STREAM_TTL_SECONDS } from "../signing/sign-token.ts";
+import { type RequestToSign, Signer } from "../signing/signer.ts";
 import { ConnectionPool, type WireReply } from "./connection.ts";
 import type { TokenStore } from "./deprecated.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
 import { firstListening, type Trust } from "./opening.ts";
-import { type RequestToSign, Signer } from "./signer.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
 export type ClientAuth =

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { eventsIn } from "../../../src/api/client/event-stream.ts";
+import { eventsIn } from "../../src/http/event-stream.ts";
 
 async function read(...chunks: readonly string[]) {
   async function* bytes() {

@@ -25,8 +25,8 @@ import {
   valueOfDevice,
   valueOfNetwork,
   valueOfRule,
-} from "./schema/access.ts";
-import { peerId } from "./schema/common/fields.ts";
+} from "../schema/access.ts";
+import { peerId } from "../schema/common/fields.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {

@@ -2,11 +2,14 @@
 
 import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_RANGE, type Subject } from "@arctic/core/access";
-import type { Device, DeviceInput, Grant, Network, NetworkInput, Rule, RuleInput } from "../schema/access.ts";
-import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "../schema/operations.ts";
-import type { Conflict, RevokedKey } from "../schema/revocation.ts";
-import type { Service } from "../schema/service.ts";
-import { grantOf, grantOfWhole, withApproval } from "../service-grant.ts";
+import { ApiError, ConnectionError } from "./http/error.ts";
+import type { CallHeaders, Parts, Session } from "./http/session.ts";
+import { allPages } from "./pages.ts";
+import type { Device, DeviceInput, Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
+import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
+import type { Conflict, RevokedKey } from "./schema/revocation.ts";
+import type { Service } from "./schema/service.ts";
+import { grantOf, grantOfWhole, withApproval } from "./signing/service-grant.ts";
 import {
   deviceStatements,
   dismissalStatements,
@@ -17,10 +20,7 @@ import {
   signingFactsSchema,
   signStatement,
   withKnowledge,
-} from "../statements.ts";
-import { ApiError, ConnectionError } from "./error.ts";
-import { allPages } from "./pages.ts";
-import type { CallHeaders, Parts, Session } from "./session.ts";
+} from "./signing/statements.ts";
 
 /** Other operators may change the same subject between the agent's request for a signature and the answer to it. */
 const SIGNING_TRIES = 5;

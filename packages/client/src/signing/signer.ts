@@ -9,9 +9,9 @@ import {
   operatorKeyFrom,
   type PeerId,
 } from "@arctic/core";
-import { systemClock } from "../../host/clock.ts";
-import { oldHashOf, proofOfOldHash } from "../access/secret.ts";
-import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "../access/sign-token.ts";
+import { systemClock } from "../base/clock.ts";
+import { oldHashOf, proofOfOldHash } from "./secret.ts";
+import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "./sign-token.ts";
 
 export interface RequestToSign {
   readonly method: string;

@@ -10,8 +10,8 @@ import {
   type PeerId,
   revoke,
 } from "@arctic/core";
-import { systemClock } from "../../host/clock.ts";
-import type { OldPeer } from "../schema/cluster.ts";
+import { systemClock } from "./base/clock.ts";
+import type { OldPeer } from "./schema/cluster.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 

@@ -1,7 +1,7 @@
 /** The body of a service's record, from a request. The command uses it to refuse what an agent would refuse. */
 
 import { LIMITS, type ServiceBody, type ServiceId } from "@arctic/core";
-import type { CreateService, RouteInput } from "./schema/service.ts";
+import type { CreateService, RouteInput } from "./service.ts";
 
 /** The space that a record needs besides its body. */
 const RECORD_HEAD_BYTES = 512;

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { type Endpoint, parseEndpoint } from "../../../src/api/client/endpoint.ts";
-import { firstListening } from "../../../src/api/client/opening.ts";
+import { type Endpoint, parseEndpoint } from "../../src/http/endpoint.ts";
+import { firstListening } from "../../src/http/opening.ts";
 
 /** Longer than the test may take, so a search that waits for a silent host fails. */
 const TIMEOUT_MS = 600_000;

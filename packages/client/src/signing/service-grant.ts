@@ -3,9 +3,9 @@
  * client and the agent both use it, whichever of them has the operator's key.
  */
 import type { ServiceId } from "@arctic/core";
-import type { Grant } from "./schema/access.ts";
-import { type BodyOf, OPERATIONS, type OperationName, type ReplyOf } from "./schema/operations.ts";
-import type { RouteInput } from "./schema/service.ts";
+import type { Grant } from "../schema/access.ts";
+import { type BodyOf, OPERATIONS, type OperationName, type ReplyOf } from "../schema/operations.ts";
+import type { RouteInput } from "../schema/service.ts";
 
 /** A request that was carried out. */
 export interface ServiceWrite {

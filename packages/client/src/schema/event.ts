@@ -1,6 +1,6 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
-import { OLD_FIELDS } from "../deprecated/fields.ts";
+import { OLD_FIELDS } from "./common/deprecated-fields.ts";
 import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, serviceId } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { licenseStateSchema } from "./license.ts";

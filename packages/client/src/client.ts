@@ -1,0 +1,297 @@
+import * as nodeCrypto from "node:crypto";
+import {
+  admitPeer,
+  type ClientId,
+  cryptoFromNode,
+  type Decider,
+  isId,
+  mintedAt,
+  msFromRfc3339,
+  type OperatorKeyId,
+  operatorKeyFrom,
+  type PeerId,
+  parseScopes,
+  revoke,
+  rotateKey,
+  type ServiceId,
+  type SignedRecord,
+} from "@arctic/core";
+import { accessMethods } from "./access.ts";
+import { systemClock } from "./base/clock.ts";
+import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
+import { ApiError } from "./http/error.ts";
+import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
+import { allPages } from "./pages.ts";
+import { prepareLogin } from "./portable/ticket.ts";
+import type { OldPeer } from "./schema/cluster.ts";
+import type { Credential } from "./schema/credential.ts";
+import type { ClusterEvent } from "./schema/event.ts";
+import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
+import type { Peer } from "./schema/peer.ts";
+import type { Service } from "./schema/service.ts";
+import { createNamedClient } from "./signing/named-client.ts";
+import { createSecret, oldHashOf, proofOfOldHash } from "./signing/secret.ts";
+
+/**
+ * A client of the API with one method for each route. Methods throw ApiError (the agent refused), ConnectionError (no
+ * answer) or TlsMismatchError (another server answered). If an endpoint does not answer, reads go on to the next one.
+ * Writes do so only if nothing was sent yet.
+ */
+export type Client = ReturnType<typeof createClient>;
+
+/** Receives a new secret before the request that activates it is sent, so that the caller has it even if the reply is lost. */
+export type OnSecret = (client: { readonly client_id: ClientId; readonly client_secret: string }) => void;
+
+export function createClient(options: ClientOptions) {
+  return clientOver(new Session(options), { peer: options.peer, idempotencyKey: undefined });
+}
+
+function clientOver(session: Session, extra: CallHeaders) {
+  const call = <N extends OperationName>(name: N, parts: Parts = {}): Promise<ReplyOf<N>> =>
+    session.call(OPERATIONS[name], parts, NEVER_RELAYED.has(name) ? { ...extra, peer: undefined } : extra) as Promise<
+      ReplyOf<N>
+    >;
+
+  /** Sends the request. If the agent answers that an operator has to sign a decision, signs it and sends the request again. */
+  const decided = async <N extends OperationName>(
+    name: N,
+    parts: Parts,
+    sign: (by: Decider, details: Readonly<Record<string, unknown>>) => SignedRecord,
+    check?: (details: Readonly<Record<string, unknown>>) => Promise<void>,
+  ): Promise<ReplyOf<N>> => {
+    try {
+      return await call(name, parts);
+    } catch (error) {
+      const isAsked = error instanceof ApiError && /^(SIGNATURE|ADMISSION)_NEEDED$/.test(error.code);
+      if (!isAsked || !session.canSign) throw error;
+      const details = (error.details ?? {}) as Readonly<Record<string, unknown>>;
+      await check?.(details);
+      const after = msFromRfc3339(String(details.after));
+      return call(name, { ...parts, decision: await session.decision((by) => sign({ ...by, after }, details), extra) });
+    }
+  };
+
+  /** Repeating a write under the same key must use the same secret. */
+  let secretOfKeyedWrite: string | undefined;
+  const newSecret = (): string => {
+    if (extra.idempotencyKey === undefined) return createSecret(crypto);
+    secretOfKeyedWrite ??= createSecret(crypto);
+    return secretOfKeyedWrite;
+  };
+  /** Throws ApiError if an earlier request created the key, because its secret is not known here. */
+  const verifiedSecret = (clientId: ClientId, keyId: string, secret: string): string => {
+    if (operatorKeyFrom(crypto, secret, { clientId }).keyId === keyId) return secret;
+    const reason = `an earlier request with this Idempotency-Key created ${keyId}, and its secret is not known here: use a new Idempotency-Key`;
+    throw new ApiError(session.currentEndpoint, 409, "CONFLICT", reason);
+  };
+
+  const { methods, approved } = accessMethods(session, extra);
+
+  return {
+    ...methods,
+
+    getLive: () => call("getLive"),
+    /** Returns the checks, also if the peer is not ready (503). */
+    getReady: () => session.readiness(extra),
+    /** Prometheus text. */
+    getMetrics: () => session.text("/metrics", extra),
+    getToken: () => session.token(),
+    getDiscovery: () => call("getDiscovery"),
+    getJwks: () => call("getJwks"),
+    bootstrap: (body: BodyOf<"bootstrap">) => call("bootstrap", { body }),
+
+    /** Makes the host a member of a cluster that invited it. */
+    join: (body: BodyOf<"join">) => call("join", { body }),
+
+    /** Allows a cluster to take over the peer within an hour: that of the peer with the key `accept_key`, or any. */
+    reopen: (body: BodyOf<"reopen"> = {}) => call("reopen", { body }),
+
+    /** The peer's report about itself. `host` also checks its host, and `texts` adds rules and logs. */
+    getReport: (detail?: QueryOf<"getReport">["detail"]) => call("getReport", { query: { detail } }),
+    /** Gives the called agent the client's secret. Returns the address that signs one browser in there. */
+    createDashboardLink: async (read_only: boolean) => {
+      const link = await call("createDashboardLink", {
+        body: { client_secret: session.credentials.clientSecret, read_only },
+      });
+      return { url: session.currentEndpoint + link.path, expires_at: link.expires_at };
+    },
+    /** Follows a connection over the peer. */
+    trace: (body: BodyOf<"trace">) => call("trace", { body }),
+
+    getLicense: () => call("getLicense"),
+    /** Installs a successor of the present license. Installing the same one again changes nothing. */
+    putLicense: (license: object) => call("putLicense", { body: { license } }),
+
+    listPeers: (query: QueryOf<"listPeers"> = {}) => call("listPeers", { query }),
+    /** All pages of `listPeers`. */
+    allPeers: (query: QueryOf<"listPeers"> = {}): Promise<Peer[]> =>
+      allPages(
+        (cursor) => call("listPeers", { query: { ...query, ...cursor } }),
+        (page) => page.peers,
+      ),
+    getPeer: (peerId: PeerId) => call("getPeer", { params: { peer_id: peerId } }),
+    /**
+     * Adds the peer that answers at the address, and then names it `name`. If `expect_key` is set, the peer must have that key.
+     * @param check gets the found peer before it is admitted, and throws if it is not the right one
+     */
+    addPeer: async (
+      { name, ...body }: BodyOf<"addPeer">,
+      check?: (found: FoundPeer) => Promise<void>,
+    ): Promise<Peer> => {
+      const peer = await decided(
+        "addPeer",
+        { body },
+        (by, { peer_id }) => admitPeer(by, peer_id as PeerId),
+        check && ((details) => check(details as unknown as FoundPeer)),
+      );
+      if (name === undefined || name === peer.name) return peer;
+      return clientOver(session, { peer: peer.id, idempotencyKey: undefined }).updatePeer(peer.id, { name });
+    },
+    /** Signs the admission of a peer whose key its ticket determines. */
+    createTicket: (body: BodyOf<"createTicket">) =>
+      decided("createTicket", { body }, (by) => admitPeer(by, body.peer_id as PeerId)),
+    /** The open tickets of all peers, as far as the caller may read them. */
+    listTickets: () => call("listTickets"),
+    /** Withdraws the ticket for the peer or client with this id. The network that was prepared for it ends, too. */
+    deleteTicket: (id: string) =>
+      decided("deleteTicket", { params: { id } }, (by) => revoke(by, id as PeerId, "its ticket was withdrawn")),
+    redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
+    updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
+      call("updatePeer", { params: { peer_id: peerId }, body }),
+    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. The query of 0.1 in its place has no effect. */
+    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
+      decided("deletePeer", { params: { peer_id: peerId } }, (by) =>
+        revoke(by, peerId, typeof reason === "string" ? reason : "deleted by an operator"),
+      ),
+    removeSelf: () => call("removeSelf"),
+
+    listServices: (query: QueryOf<"listServices"> = {}) => call("listServices", { query }),
+    /** All pages of `listServices`. */
+    allServices: (query: QueryOf<"listServices"> = {}): Promise<Service[]> =>
+      allPages(
+        (cursor) => call("listServices", { query: { ...query, ...cursor } }),
+        (page) => page.services,
+      ),
+    getService: (serviceId: ServiceId) => call("getService", { params: { service_id: serviceId } }),
+    /** The source defaults to the answering peer. */
+    createService: async (body: BodyOf<"createService">) => {
+      // The signed request has to name the source, or a relaying peer could have another peer create the service.
+      const source_peer_id = body.source_peer_id ?? extra.peer ?? (await session.answeringPeer());
+      return approved("createService", { body: { ...body, source_peer_id } });
+    },
+    updateService: (serviceId: ServiceId, body: BodyOf<"updateService">) =>
+      approved("updateService", { params: { service_id: serviceId }, body }),
+
+    listRoutes: (serviceId: ServiceId) => call("listRoutes", { params: { service_id: serviceId } }),
+    addRoutes: (serviceId: ServiceId, body: BodyOf<"addRoutes">) =>
+      approved("addRoutes", { params: { service_id: serviceId }, body }),
+    updateRoute: (serviceId: ServiceId, routeId: number, body: BodyOf<"updateRoute">) =>
+      approved("updateRoute", { params: { service_id: serviceId, route_id: routeId }, body }),
+    deleteRoute: (serviceId: ServiceId, routeId: number) =>
+      approved("deleteRoute", { params: { service_id: serviceId, route_id: routeId } }),
+
+    listCredentials: (query: QueryOf<"listCredentials"> = {}) => call("listCredentials", { query }),
+    /** All pages of `listCredentials`. */
+    allCredentials: (query: QueryOf<"listCredentials"> = {}): Promise<Credential[]> =>
+      allPages(
+        (cursor) => call("listCredentials", { query: { ...query, ...cursor } }),
+        (page) => page.credentials,
+      ),
+    /** Creates a client. Its secret is only in the returned value. */
+    createCredential: async (body: BodyOf<"createCredential"> = {}, onSecret?: OnSecret) => {
+      const secret = newSecret();
+      const made = await decided("createCredential", { body }, (by, { scopes }) => {
+        const key = operatorKeyFrom(by.crypto, secret, { now: by.now });
+        onSecret?.({ client_id: key.clientId, client_secret: secret });
+        return createNamedClient(by, key, parseScopes(scopes as string[]), body.name);
+      });
+      return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
+    },
+    /** Signs a client that comes into being when somebody redeems the returned ticket. */
+    createLogin: async (terms: BodyOf<"createCredential">) => {
+      const login = prepareLogin();
+      const key = operatorKeyFrom(crypto, login.clientSecret, { now: systemClock.now() });
+      const body = { ...terms, ...login.body, client_id: key.clientId };
+      const reply = await decided("createLogin", { body }, (by, { scopes }) =>
+        createNamedClient(by, key, parseScopes(terms.scopes?.length ? terms.scopes : (scopes as string[])), terms.name),
+      );
+      return { ticket: login.textFor(reply), client_id: key.clientId, expires_at: reply.expires_at };
+    },
+    redeemLogin: (body: BodyOf<"redeemLogin">) => call("redeemLogin", { body }),
+    /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
+    deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
+      const until = msFromRfc3339(query.decisions_until ?? "");
+      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) => {
+        // A client from 0.1 ends with its stand-in, whose id has the same time part.
+        const isStandIn = isId("cli", id) && mintedAt(id) === mintedAt(clientId);
+        return revoke(by, isStandIn ? id : clientId, "revoked by an operator", until);
+      };
+      return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
+    },
+
+    /** One page of changes, the newest first. */
+    getHistory: (query: QueryOf<"getHistory"> = {}) => call("getHistory", { query }),
+
+    getIdentity: () => call("getIdentity"),
+    getStatus: () => call("getStatus"),
+    initCluster: (body: BodyOf<"initCluster"> = {}) => call("initCluster", { body }),
+    /** The peers that the agent knew under 0.1. The request does not contain the secret. */
+    surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
+      call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
+    /**
+     * Makes the peer at the endpoint a member again after an upgrade from 0.1. It gets the secret, and confirms with it the
+     * peers, clients and revocations that it knew. `peers` and `ended` add the members and revocations that others know.
+     */
+    upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>
+      call("upgradeCluster", { body: refounded(old, peers, ended) }),
+    sync: () => call("sync"),
+    getClusterCredentials: () => call("getClusterCredentials"),
+    /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
+    rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}, onSecret?: OnSecret) => {
+      const secret = newSecret();
+      const graceMs = body.now === true ? 0 : undefined;
+      const rotated = await decided("rotateClusterCredentials", { body }, (by, { replaces }) => {
+        const key = operatorKeyFrom(by.crypto, secret, { clientId: by.operator.clientId });
+        onSecret?.({ client_id: key.clientId, client_secret: secret });
+        return rotateKey(by, key, replaces as OperatorKeyId[], graceMs);
+      });
+      const { client_id, rotation_id } = rotated;
+      return { ...rotated, client_secret: rotated.client_secret ?? verifiedSecret(client_id, rotation_id, secret) };
+    },
+
+    /** Streams changes, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed. */
+    events: (options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<ClusterEvent, void, undefined> =>
+      session.events(extra, options.signal),
+
+    /** A client with the same connections and credentials, whose calls are relayed to another peer. */
+    viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),
+    /** A client for a single write that is carried out at most once under this key. 16 to 64 letters, digits, _ and -. */
+    withIdempotencyKey: (key: string) => clientOver(session, { ...extra, idempotencyKey: key }),
+    /** A client that changes a service, network or rule only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
+    ifMatch: (etag: string | undefined) => clientOver(session, { ...extra, ifMatch: etag }),
+    /** A client that creates a service only if its source peer has none of that name, and a network or rule only if its name is free. */
+    ifNew: () => clientOver(session, { ...extra, ifNoneMatch: "*" }),
+    /** The endpoint that answered last. */
+    currentEndpoint: () => session.currentEndpoint,
+    close: () => session.close(),
+  };
+}
+
+const crypto = cryptoFromNode(nodeCrypto);
+
+/** The peer that an agent found at an address. */
+export interface FoundPeer {
+  readonly peer_id: PeerId;
+  readonly public_key: string;
+}
+
+/** A host must be called directly before its bootstrap. Keys and discovery are the same on every peer. */
+const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
+  "bootstrap",
+  "join",
+  "redeemTicket",
+  "redeemLogin",
+  "createDashboardLink",
+  "getDiscovery",
+  "getJwks",
+]);

@@ -1,0 +1,57 @@
+/** The typed client of the agent's HTTP API. */
+export { parseScope, ROLES, SCOPES, type Scope, scopeName } from "@arctic/core";
+export { type Client, createClient, type FoundPeer, type OnSecret } from "./client.ts";
+export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
+export type { DeletedPeer, KeptToken, TokenStore } from "./http/deprecated.ts";
+export { isLoopbackHost, parseEndpoint } from "./http/endpoint.ts";
+export { ApiError, ConnectionError, TlsMismatchError } from "./http/error.ts";
+export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./http/opening.ts";
+export type { ClientAuth, ClientOptions } from "./http/session.ts";
+export { differencesOf, settingsText } from "./portable/describe.ts";
+export { hideSecrets } from "./portable/hide-secrets.ts";
+export {
+  type AccessStatus,
+  type AccessVerdict,
+  type Device,
+  type DeviceInput,
+  type DeviceWithTunnel,
+  deviceInputSchema,
+  type Network,
+  type NetworkInput,
+  networkInputSchema,
+  type Rule,
+  type RuleInput,
+  ruleInputSchema,
+} from "./schema/access.ts";
+export type { Bootstrap, Bootstrapped } from "./schema/bootstrap.ts";
+export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "./schema/cluster.ts";
+export { readBy } from "./schema/common/fields.ts";
+export type {
+  ClusterCredentials,
+  CreateCredential,
+  CreatedCredential,
+  Credential,
+  Rotated,
+  Token,
+} from "./schema/credential.ts";
+export type { Change, ClusterEvent, History } from "./schema/event.ts";
+export type { Fault, Readiness } from "./schema/health.ts";
+export type { LicenseReply } from "./schema/license.ts";
+export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
+export { PROBLEM_CODES, type ProblemCode } from "./schema/problem.ts";
+export type { Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
+export type { Conflict, RevokedKey } from "./schema/revocation.ts";
+export {
+  type CreateService,
+  createServiceSchema,
+  type Route,
+  type RouteInput,
+  routeInputSchema,
+  type Service,
+  type Traffic,
+  type UpdateService,
+  updateServiceSchema,
+} from "./schema/service.ts";
+export { sizeProblemOfNew } from "./schema/service-body.ts";
+export type { ListedTicket, Redeemed } from "./schema/ticket.ts";
+export { createSecret } from "./signing/secret.ts";

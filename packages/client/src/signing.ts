@@ -1,0 +1,6 @@
+/** What an operator signs, and how. The agent uses the same functions for callers that cannot sign. */
+export * from "./signing/named-client.ts";
+export * from "./signing/secret.ts";
+export * from "./signing/service-grant.ts";
+export * from "./signing/sign-token.ts";
+export * from "./signing/statements.ts";

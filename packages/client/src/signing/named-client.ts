@@ -1,0 +1,23 @@
+/** A client's name is a field of the record that created it, which core does not know. */
+import {
+  createClient,
+  type Decider,
+  issueRecord,
+  type LiveRecord,
+  type OperatorKey,
+  type Scope,
+  type SignedRecord,
+} from "@arctic/core";
+
+/** As core's `createClient`, with a name. */
+export function createNamedClient(
+  by: Decider,
+  key: OperatorKey,
+  scopes: readonly Scope[],
+  name: string | undefined,
+): SignedRecord {
+  const record = createClient(by, key, scopes) as LiveRecord;
+  if (name === undefined) return record;
+  const head = { kind: record.kind, id: record.id, version: record.version, customerId: by.customerId };
+  return issueRecord(by.crypto, by.operator, head, { body: { ...record.body, name } });
+}

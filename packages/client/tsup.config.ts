@@ -1,0 +1,18 @@
+import { defineConfig } from "tsup";
+import { noticesPlugin } from "../../packaging/bundle/notices.ts";
+
+export default defineConfig({
+  entry: ["src/index.ts", "src/schema.ts", "src/signing.ts", "src/portable.ts"],
+  format: "esm",
+  target: "node22",
+  platform: "node",
+  removeNodeProtocol: false,
+  // The client contains the few parts of core that it uses. Core and its libraries would add 6 MB to an installation.
+  noExternal: [/^@arctic\/core/],
+  dts: { resolve: [/^@arctic\/core/] },
+  clean: true,
+  esbuildOptions(options) {
+    options.conditions = ["arctic-source"];
+  },
+  esbuildPlugins: [noticesPlugin],
+});
