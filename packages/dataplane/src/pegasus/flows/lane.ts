@@ -15,7 +15,7 @@ export interface PeerLink extends ByteSink {
   /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
   /** Of the link protocol. */
-  readonly version: 2 | 3 | 4;
+  readonly version: 2 | 3 | 4 | 5;
   /** Whether it has lost a packet in either direction. */
   readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;

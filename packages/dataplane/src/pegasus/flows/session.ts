@@ -231,7 +231,7 @@ export class Session {
     const wanted = Math.floor(this.mux.takeMessageSenders() / SENDERS_PER_CHANNEL);
     const had = this.#lanes.filter(({ role }) => role === "messages").length;
     const channels = Math.min(wanted, MAX_CHANNELS - FIRST_MESSAGE_CHANNEL);
-    if (onCrowded === undefined || this.#version !== 4 || channels <= Math.max(1, had)) return;
+    if (onCrowded === undefined || (this.#version ?? 0) < 4 || channels <= Math.max(1, had)) return;
     if (this.#first.baseRoundTripMs >= SHORT_PATH_MS && this.#first.link?.hasLostPackets === true)
       clock.after(0, () => this.#isClosed || onCrowded(channels));
   }

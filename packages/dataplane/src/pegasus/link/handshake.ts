@@ -8,9 +8,9 @@ import { TlsLink } from "./tls-link.ts";
 
 /** The newest version first. */
 export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
-  link: ["arctic-pegasus/4", "arctic-pegasus/3", "arctic-pegasus/2"],
-  reverse: ["arctic-pegasus-reverse/4", "arctic-pegasus-reverse/3", "arctic-pegasus-reverse/2"],
-  line: ["arctic-pegasus-line/4", "arctic-pegasus-line/3"],
+  link: [5, 4, 3, 2].map((version) => `arctic-pegasus/${version}`),
+  reverse: [5, 4, 3, 2].map((version) => `arctic-pegasus-reverse/${version}`),
+  line: [5, 4, 3].map((version) => `arctic-pegasus-line/${version}`),
 };
 
 /** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */

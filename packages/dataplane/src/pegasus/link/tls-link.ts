@@ -78,7 +78,7 @@ export class TlsLink implements PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
-    this.version = ([2, 3] as const).find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`)) ?? 4;
+    this.version = ([2, 3, 4] as const).find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`)) ?? 5;
     this.localAddress = withoutMapping(options.socket.localAddress);
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;

@@ -64,7 +64,7 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
 
 export interface Options {
   readonly seed?: number;
-  readonly version?: 2 | 3 | 4;
+  readonly version?: 2 | 3 | 4 | 5;
   readonly memoryBytes?: number;
   /** The host that has the lines: 0 is the entry, 1 the exit. The other has one address. */
   readonly owner?: number;
@@ -78,7 +78,7 @@ const HANDSHAKE_MS = 4000;
 const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
-  const { seed = 0, version = 4, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
+  const { seed = 0, version = 5, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
   const [time, random] = [new Time(), randomFrom(seed + 0.5)];
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
   const wires = lines.map((line, at) => ({ line, name: `line ${at}`, addresses: [`10.0.${at}.1`], freeAt: [0, 0] }));
