@@ -1,16 +1,24 @@
-import { gatewayPackages } from "./support/debian.mjs";
+import { failurePackages, gatewayPackages, trafficPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
+import { withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 import { withTestFolder } from "./support/test-folder.mjs";
 
 /**
- * `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. With `reports` as its
- * first word, it compares Arctic's reports with seeded faults.
+ * `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. With `failures` as its
+ * first word, it compares what applications see of failures. With `reports`, it compares Arctic's reports with seeded faults.
  */
 await main(async () => {
-  await setup({ debian: process.getuid?.() === 0 ? gatewayPackages : [] });
   const words = process.argv.slice(2);
-  const folder = ["reports"].includes(words[0]) ? words.shift() : "gateway";
-  return withTestFolder(() => runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...words]));
+  const folder = ["failures", "reports"].includes(words[0]) ? words.shift() : "gateway";
+  await setup({ debian: process.getuid?.() === 0 ? packagesOf(folder, words) : [] });
+  delete process.env.ARCTIC_RELEASE_CHECKOUT;
+  const args = folder === "failures" && words.includes("--from") ? await withBuiltRelease(words) : words;
+  return withTestFolder(() => runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...args]));
 });
+
+function packagesOf(folder, words) {
+  if (folder !== "failures") return gatewayPackages;
+  return words.includes("--no-programs") ? [...trafficPackages, "python3"] : failurePackages;
+}

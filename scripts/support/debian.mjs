@@ -32,6 +32,18 @@ export const gatewayPackages = [
   "python3-nftables",
 ];
 
+/** The probes of the failure matrix, and the real programs that it watches. */
+export const failurePackages = [
+  ...trafficPackages,
+  "python3",
+  "postgresql",
+  "openssh-server",
+  "openssh-client",
+  "mosquitto",
+  "mosquitto-clients",
+  "haproxy",
+];
+
 /** The rivals that benchmarks run beside Arctic, and the programs that load both. */
 export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],

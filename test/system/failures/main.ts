@@ -1,0 +1,75 @@
+/**
+ * `npm run compare -- failures [WORD…]` plays the failure matrix, or the failures with one of the words in their names,
+ * such as `wan` or `server/reboot`. It marks a fault with ✗, and a difference that the manual lists with ~.
+ *
+ *     --all                  also prints the cells that are equal
+ *     --logs                 prints the gateways' logs after a fault
+ *     --no-programs          leaves out PostgreSQL, OpenSSH, Mosquitto and HAProxy
+ *     --tolerance SECONDS    how much later than behind routers an application may notice
+ *     --jobs N               how many clusters run at once
+ *     --from COMMIT|FOLDER   runs another version of Arctic
+ */
+import { parseArgs } from "node:util";
+import { numberFlag, refuse } from "../../../bench/support/flags.ts";
+import { cellText } from "./judge.ts";
+import { KNOWN_DIFFERENCES, type KnownDifference } from "./known.ts";
+import { FAILURES } from "./matrix.ts";
+import { PROGRAMS } from "./programs.ts";
+import { playFailures, type Result } from "./run.ts";
+import { verdictOf } from "./verdict.ts";
+
+const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
+
+const { values, positionals: words } = parseArgs({
+  options: {
+    all: { type: "boolean", default: false },
+    logs: { type: "boolean", default: false },
+    programs: { type: "boolean", default: true },
+    tolerance: { type: "string", default: "15" },
+    jobs: { type: "string", default: "5" },
+  },
+  allowPositionals: true,
+  allowNegative: true,
+});
+const unknown = words.find((word) => !FAILURES.some(({ name }) => name.includes(word)));
+if (unknown !== undefined)
+  refuse(`No failure has "${unknown}" in its name. There are: ${FAILURES.map(({ name }) => name).join(", ")}.`);
+const chosen = FAILURES.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)));
+const options = {
+  jobs: numberFlag("jobs", values.jobs, 1),
+  toleranceS: numberFlag("tolerance", values.tolerance, 0),
+  programs: values.programs ? PROGRAMS : [],
+  checkout: process.env.ARCTIC_RELEASE_CHECKOUT,
+};
+
+const found = new Set<KnownDifference>();
+const tally = { passed: 0, failed: 0 };
+await playFailures(chosen, options, printResult);
+if (chosen.length === FAILURES.length) {
+  const stale = KNOWN_DIFFERENCES.filter((difference) => !found.has(difference));
+  const lines = stale.map(({ text }) => `✗ not found: ${text}`);
+  print("every difference that the manual lists still exists", stale.length === 0, lines);
+}
+console.log(`${tally.passed} passed, ${tally.failed} failed`);
+process.exitCode = tally.failed === 0 ? 0 : 1;
+
+function printResult(result: Result): void {
+  const { failure } = result;
+  const logs = values.logs ? result.logs : [];
+  if (result.kind === "broken") {
+    print(`${failure.name} could not be played`, false, [result.error, ...logs]);
+    return;
+  }
+  const verdicts = result.cells.map((cell) => verdictOf(failure, cell, options.toleranceS));
+  for (const verdict of verdicts) if (verdict.kind === "known") found.add(verdict.difference);
+  const hasPassed = verdicts.every(({ kind }) => kind !== "fault");
+  const lines = verdicts
+    .filter(({ kind }) => values.all || kind !== "equal")
+    .map(({ kind, cell }) => `${MARKS[kind]} ${cellText(cell)}`);
+  print(`${failure.name}: ${verdicts.length} cells`, hasPassed, hasPassed ? lines : [...lines, ...logs]);
+}
+
+function print(title: string, hasPassed: boolean, lines: readonly string[]): void {
+  console.log([`${hasPassed ? "✓" : "✗"} ${title}`, ...lines].join("\n    "));
+  tally[hasPassed ? "passed" : "failed"] += 1;
+}

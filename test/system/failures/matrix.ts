@@ -1,0 +1,53 @@
+/** The failures of the matrix: who fails, and how. endpoint.py has the third dimension, the state of the connection. */
+
+export type Gateway = "entry" | "exit";
+
+/**
+ * - `process-stops`: an application is killed and stays down. On a gateway, the agent and the data plane's main process
+ *   are killed, and start again after some seconds.
+ * - `all-processes-stop`: the same with the workers, too. A router has no process that could stop.
+ * - `power-loss`: nothing answers any more.
+ * - `reboot`: nothing answers for some seconds, and the machine returns with a fresh kernel. The WAN only returns.
+ * - `outage`: nothing answers until the applications' timeouts have passed. Nobody loses any state.
+ * - `address-moves`: a standby takes over the server's address. Anybody else gets a new address. For the WAN, that is
+ *   the public address of the provider's NAT in front of the entry.
+ */
+const HOWS_BY_WHO = {
+  client: ["process-stops", "power-loss", "reboot", "outage", "address-moves"],
+  server: ["process-stops", "power-loss", "reboot", "outage", "address-moves"],
+  entry: ["process-stops", "all-processes-stop", "power-loss", "reboot", "address-moves"],
+  exit: ["process-stops", "all-processes-stop", "power-loss", "reboot", "address-moves"],
+  wan: ["power-loss", "reboot", "outage", "address-moves"],
+} as const;
+
+export type Who = keyof typeof HOWS_BY_WHO;
+export type How = (typeof HOWS_BY_WHO)[Who][number];
+export type FailureName = { [W in Who]: `${W}/${(typeof HOWS_BY_WHO)[W][number]}` }[Who];
+
+export interface Failure {
+  readonly name: FailureName;
+  readonly who: Who;
+  readonly how: How;
+}
+
+export const FAILURES: readonly Failure[] = (Object.keys(HOWS_BY_WHO) as Who[]).flatMap((who) =>
+  HOWS_BY_WHO[who].map((how) => ({ name: `${who}/${how}` as FailureName, who, how })),
+);
+
+export const isGateway = (who: Who): who is Gateway => who === "entry" || who === "exit";
+
+/** Whether the failure ends before any timeout of an established connection. */
+export function isBrief({ who, how }: Failure): boolean {
+  return how === "reboot" || (isGateway(who) && (how === "process-stops" || how === "all-processes-stop"));
+}
+
+/** Whether Pegasus's workers on a gateway are lost and return. Both ends must then learn of it, even if they only listen. */
+export function replacesWorkers({ who, how }: Failure): boolean {
+  return isGateway(who) && (how === "reboot" || how === "all-processes-stop");
+}
+
+/** Groups the failures that can happen in the same sites at once. Each has its own client and server there. */
+export function groupsOf(failures: readonly Failure[]): Failure[][] {
+  const groupOf = ({ name, who }: Failure): string => (who === "client" || who === "server" ? "endpoints" : name);
+  return [...Map.groupBy(failures, groupOf).values()];
+}

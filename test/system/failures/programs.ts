@@ -1,0 +1,139 @@
+/** Real programs from Debian. Each runs in a sample of the failures, and the matrix compares when it reacts. */
+import { readdirSync } from "node:fs";
+import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
+import type { FailureName } from "./matrix.ts";
+import type { Pair } from "./pair.ts";
+import { addressOf, type Machine, type Sites } from "./sites.ts";
+
+export interface Program {
+  readonly reaction: string;
+  readonly failures: readonly FailureName[];
+  /** Starts the program's server and client. Call the result after the failure: it resolves at the reaction. */
+  start(pair: Pair): Promise<() => Promise<unknown>>;
+}
+
+/** The run decides how long to wait. A wait ends with its process. */
+const NO_LIMIT = Number.POSITIVE_INFINITY;
+
+export const PROGRAMS: readonly Program[] = [
+  {
+    reaction: "PostgreSQL frees a dead client's lock",
+    failures: ["client/power-loss", "entry/power-loss"],
+    start: async ({ sites, client, server }) => {
+      await startDatabase(sites, server);
+      const lock = "select 'locked', pg_advisory_lock(1);";
+      const holder = sites.start(client, ...psql([server]));
+      holder.process.stdin?.write(`${lock}\n`);
+      await holder.waitFor(/^locked/m);
+      return () => sites.start(server, ...psql([server]), "-c", lock).waitFor(/^locked/m, NO_LIMIT);
+    },
+  },
+  {
+    reaction: "psql falls back to the second server",
+    failures: ["server/process-stops"],
+    start: async ({ sites, client, server }) => {
+      await Promise.all([startDatabase(sites, server), startDatabase(sites, "standby")]);
+      const query = [...psql([server, "standby"]), "-c", "select 'answered'"];
+      await sites.inside(client, ...query);
+      const later = ["sh", "-c", 'sleep 2; exec "$@"', "sh", ...query];
+      return () => sites.start(client, ...later).waitFor(/^answered/m, NO_LIMIT);
+    },
+  },
+  {
+    reaction: "HAProxy marks the server as down",
+    failures: ["server/process-stops", "server/power-loss", "exit/power-loss", "wan/power-loss"],
+    start: async ({ sites, client, server }) => {
+      const configuration = await sites.file(
+        `${client}-haproxy.cfg`,
+        `listen checked
+          bind 127.0.0.1:80
+          timeout connect 3s
+          timeout client 1m
+          timeout server 1m
+          option log-health-checks
+          server first ${addressOf(server)}:7000 check inter 2s\n`,
+      );
+      const haproxy = sites.start(client, "/usr/sbin/haproxy", "-db", "-n", "10", "-f", configuration);
+      await haproxy.waitFor(/check passed/);
+      return () => haproxy.waitFor(/is DOWN/, NO_LIMIT);
+    },
+  },
+  {
+    reaction: "OpenSSH ends its session",
+    failures: ["server/reboot", "server/power-loss", "entry/process-stops", "exit/reboot", "wan/reboot"],
+    start: async (pair) => {
+      const ssh = await startSsh(pair);
+      return () => ssh.ended;
+    },
+  },
+  {
+    reaction: "Mosquitto publishes a dead client's will",
+    failures: ["client/process-stops", "client/power-loss"],
+    start: async ({ sites, client, server }) => {
+      await startBroker(sites, server);
+      const watcher = await subscribe(sites, server, server, []);
+      await subscribe(sites, client, server, ["-k", "5", "--will-topic", "news", "--will-payload", "gone"]);
+      return () => watcher.waitFor(/^gone$/m, NO_LIMIT);
+    },
+  },
+  {
+    reaction: "Mosquitto's subscriber gets the next message",
+    failures: ["entry/reboot", "exit/all-processes-stop", "wan/address-moves"],
+    start: async ({ sites, client, server }) => {
+      await startBroker(sites, server);
+      const subscriber = await subscribe(sites, client, server, ["-k", "600"]);
+      return async () => {
+        await sites.inside(server, "mosquitto_pub", "-h", addressOf(server), "--retain", "-t", "news", "-m", "next");
+        await subscriber.waitFor(/^next$/m, NO_LIMIT);
+      };
+    },
+  },
+];
+
+function psql(hosts: readonly Machine[]): string[] {
+  return ["psql", "-XAt", `host=${hosts.map(addressOf).join()} user=app dbname=postgres connect_timeout=30`];
+}
+
+/** The database lives in memory, in mount and IPC namespaces of its own. It finds a dead client within 18 s. */
+async function startDatabase(sites: Sites, machine: Machine): Promise<void> {
+  const version = Math.max(...readdirSync("/usr/lib/postgresql").map(Number));
+  const script = `mount -t tmpfs tmpfs /mnt; cd /mnt
+    unprivileged="setpriv --reuid nobody --regid nogroup --clear-groups /usr/lib/postgresql/${version}/bin"
+    $unprivileged/initdb --no-sync --no-locale --username app --auth trust data
+    echo 'host all all all trust' >>data/pg_hba.conf
+    exec $unprivileged/postgres -D data -h 0.0.0.0 -k /mnt -c dynamic_shared_memory_type=mmap -c lc_messages=C \
+      -c tcp_keepalives_idle=3 -c tcp_keepalives_interval=3 -c tcp_keepalives_count=5`;
+  await sites.start(machine, "unshare", "--ipc", "sh", "-ec", script).waitFor(/ready to accept connections/);
+}
+
+/** Opens a session without a shell. The server reads neither the machine's configuration nor its keys and passwords. */
+async function startSsh({ sites, client, server }: Pair): Promise<Child> {
+  const key = `${sites.folder}/${server}-key`;
+  await sites.inside(server, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key);
+  const shadow = await sites.file(`${server}-shadow`, "root:*:::::::\n");
+  const script = `mount -t tmpfs tmpfs /run; mkdir /run/sshd; mount --bind ${shadow} /etc/shadow
+    exec /usr/sbin/sshd -D -e -f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no`;
+  await sites.start(server, "sh", "-ec", script).waitFor(/Server listening/);
+  const options = [
+    "IdentitiesOnly=yes",
+    "StrictHostKeyChecking=no",
+    "UserKnownHostsFile=/dev/null",
+    "ServerAliveInterval=3",
+    "ServerAliveCountMax=5",
+  ].map((option) => `-o${option}`);
+  const ssh = sites.start(client, "ssh", "-vN", "-F", "none", "-i", key, ...options, `root@${addressOf(server)}`);
+  await ssh.waitFor(/Entering interactive session/);
+  return ssh;
+}
+
+async function startBroker(sites: Sites, machine: Machine): Promise<void> {
+  const configuration = await sites.file(`${machine}-mosquitto.conf`, "listener 1883\nallow_anonymous true\n");
+  await sites.start(machine, "/usr/sbin/mosquitto", "-c", configuration).waitFor(/running/);
+}
+
+async function subscribe(sites: Sites, machine: Machine, broker: Machine, flags: readonly string[]): Promise<Child> {
+  const command = ["stdbuf", "-oL", "mosquitto_sub", "-d", "-h", addressOf(broker), "-t", "news", ...flags];
+  const subscriber = sites.start(machine, ...command);
+  await subscriber.waitFor(/Subscribed/);
+  return subscriber;
+}

@@ -1,0 +1,193 @@
+/** Plays failures in two copies of the sites at the same time: one joined by plain routers, and one by Arctic. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { withCleanup } from "../../support/cleanup.ts";
+import { arcticGateways, type Gateways, plainRouters } from "./gateways.ts";
+import { type Steps, stepsOf } from "./inflict.ts";
+import { type Cell, cellsOf, isPending } from "./judge.ts";
+import { type Failure, groupsOf, isBrief, replacesWorkers } from "./matrix.ts";
+import { Pair } from "./pair.ts";
+import type { Program } from "./programs.ts";
+import { GATEWAYS, killProcesses, makeSites, type Sites, wireUp } from "./sites.ts";
+
+export interface Options {
+  /** The number of clusters that run at once. */
+  readonly jobs: number;
+  /** How long to wait for Arctic's side of a cell after the routers' side. */
+  readonly toleranceS: number;
+  readonly programs: readonly Program[];
+  /** A built checkout to run in place of this one. */
+  readonly checkout?: string | undefined;
+}
+
+export type Result =
+  | { readonly kind: "compared"; readonly failure: Failure; readonly cells: Cell[]; readonly logs: string[] }
+  | { readonly kind: "broken"; readonly failure: Failure; readonly error: string; readonly logs: string[] };
+
+/** One failure in one copy of the sites. */
+interface Side {
+  readonly pair: Pair;
+  readonly steps: Steps;
+}
+
+/** The applications' timeout in endpoint.py. */
+const TIMEOUT_S = 18;
+/** Both ends of endpoint.py's three idle connections. */
+const IDLE_ENDS = 6;
+/** The limit of the client's attempts during a brief failure. The failure ends after the last attempt. */
+const BRIEF_ATTEMPT_S = 3;
+const BRIEF_FAILURE_S = 5;
+/** Time for the first keepalive probe, and for the paused connections to fill their buffers. */
+const AGE_S = 4;
+/** Time for the routers' side to show what follows a timeout or the last messages. */
+const MARGIN_S = 5;
+
+export async function playFailures(
+  failures: readonly Failure[],
+  options: Options,
+  onResult: (result: Result) => void = () => {},
+): Promise<Result[]> {
+  const groups = groupsOf(failures);
+  const open = new Set<Sites>();
+  const results: Result[] = [];
+  const work = async (): Promise<void> => {
+    for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
+      const played = await playGroup(group, options, open);
+      played.forEach(onResult);
+      results.push(...played);
+    }
+  };
+  const cleanUp = async (): Promise<void> => {
+    groups.length = 0;
+    await Promise.all([...open].map(destroy));
+  };
+  await withCleanup(cleanUp, () => Promise.all(Array.from({ length: options.jobs }, work)));
+  return results;
+}
+
+/** @param open holds the sites while they exist. */
+async function playGroup(failures: readonly Failure[], options: Options, open: Set<Sites>): Promise<Result[]> {
+  const plainSites = await makeSites(failures.length);
+  open.add(plainSites);
+  const arcticSites = await makeSites(failures.length);
+  open.add(arcticSites);
+  const cluster = arcticGateways(arcticSites, options.checkout);
+  const setUp = allOrThrow([
+    setUpSites(plainSites, plainRouters(plainSites), failures),
+    setUpSites(arcticSites, cluster, failures),
+  ]);
+  const results = failures.map(async (failure, number): Promise<Result> => {
+    try {
+      const [routers, arctic] = (await setUp).map((sides) => sides[number]) as [Side, Side];
+      return { kind: "compared", failure, cells: await play(failure, routers, arctic, options), logs: cluster.logs() };
+    } catch (error) {
+      return { kind: "broken", failure, error: (error as Error).message, logs: cluster.logs() };
+    }
+  });
+  await Promise.all(results);
+  for (const sites of [plainSites, arcticSites]) {
+    await destroy(sites);
+    open.delete(sites);
+  }
+  return Promise.all(results);
+}
+
+async function setUpSites(sites: Sites, gateways: Gateways, failures: readonly Failure[]): Promise<Side[]> {
+  await wireUp(sites, failures.length);
+  const sides = await allOrThrow(
+    failures.map(async (failure, number): Promise<Side> => {
+      const pair = new Pair(sites, number);
+      const steps = stepsOf(failure, pair, gateways);
+      await allOrThrow([pair.startEndpoint(pair.client), pair.startEndpoint(pair.server), steps.prepare?.()]);
+      return { pair, steps };
+    }),
+  );
+  await gateways.connect();
+  return sides;
+}
+
+async function play(failure: Failure, routers: Side, arctic: Side, options: Options): Promise<Cell[]> {
+  const both = (step: (side: Side) => Promise<unknown>) => allOrThrow([routers, arctic].map(step));
+  const cells = (): Cell[] => cellsOf(routers.pair.observations(), arctic.pair.observations());
+  const watchFor = async (seconds: number): Promise<void> => {
+    await sleep(Math.max(0, seconds) * 1000);
+    const nowS = (): number => arctic.pair.secondsSinceFailure();
+    while (cells().some((cell) => isPending(cell, nowS(), options.toleranceS))) await sleep(500);
+  };
+  const programs = options.programs.filter((program) => program.failures.includes(failure.name));
+
+  await both(({ pair }) => command(pair, "reach"));
+  const watchers = await allOrThrow([routers, arctic].map(({ pair }) => startPrograms(pair, programs)));
+  await both(({ pair }) => command(pair, "open"));
+  await sleep(AGE_S * 1000);
+  await allOrThrow([routers, arctic].map((side, at) => fail(failure, side, watchers[at])));
+  await watchFor(TIMEOUT_S + MARGIN_S - routers.pair.secondsSinceFailure());
+  if (replacesWorkers(failure)) await untilIdleEndsNotice(arctic.pair, options.toleranceS);
+  if (failure.how === "outage") {
+    await both(recover);
+    await watchFor(MARGIN_S);
+  }
+  for (const { pair } of [routers, arctic]) pair.send("finish");
+  await watchFor(MARGIN_S);
+  return cells();
+}
+
+/** Waits until both ends of every idle connection have noticed something, or new connections have worked for `limitS`. */
+async function untilIdleEndsNotice(pair: Pair, limitS: number): Promise<void> {
+  for (;;) {
+    const observations = pair.observations();
+    const reconnectedS = observations.find(({ state }) => state === "reconnecting")?.seconds ?? 0;
+    if (observations.filter(({ state }) => state.startsWith("idle")).length === IDLE_ENDS) return;
+    if (pair.secondsSinceFailure() > reconnectedS + limitS) return;
+    await sleep(500);
+  }
+}
+
+/** Returns a function that starts to watch for the programs' reactions. */
+async function startPrograms(pair: Pair, programs: readonly Program[]): Promise<() => void> {
+  const started = await allOrThrow(
+    programs.map(async ({ reaction, start }) => ({ reaction, untilReaction: await start(pair) })),
+  );
+  return () => {
+    // A program that ends without its reaction leaves its side of the cell empty.
+    for (const { reaction, untilReaction } of started)
+      untilReaction().then(
+        () => pair.recordReaction(reaction),
+        () => {},
+      );
+  };
+}
+
+/** Begins the failure. Also ends it, if it is brief. */
+async function fail(failure: Failure, side: Side, watchPrograms?: () => void): Promise<void> {
+  const { pair, steps } = side;
+  await command(pair, "warm");
+  await steps.begin();
+  pair.markFailure();
+  pair.send(`failed ${isBrief(failure) ? BRIEF_ATTEMPT_S : TIMEOUT_S}`);
+  watchPrograms?.();
+  if (failure.how === "outage") return;
+  const attempts = failure.who === "client" || !isBrief(failure) ? undefined : pair.untilDone("failed");
+  await allOrThrow([steps.boot?.(), attempts, sleep(BRIEF_FAILURE_S * 1000)]);
+  await recover(side);
+}
+
+async function recover({ pair, steps }: Side): Promise<void> {
+  await steps.end?.();
+  pair.send("retry");
+}
+
+async function command(pair: Pair, name: string): Promise<void> {
+  pair.send(name);
+  await pair.untilDone(name);
+}
+
+async function destroy(sites: Sites): Promise<void> {
+  for (const gateway of GATEWAYS) await killProcesses(sites, gateway);
+  await sites.destroy();
+}
+
+/** Like `Promise.all`, but lets all work end before it throws, so that nothing starts during the clean-up. */
+async function allOrThrow<T>(work: readonly T[]): Promise<Awaited<T>[]> {
+  await Promise.allSettled(work);
+  return Promise.all(work);
+}

@@ -1,0 +1,158 @@
+/**
+ * Two sites in network namespaces, and what can be done to their machines.
+ *
+ *     client0, client1, … ── entry ── wire ── exit ── server0, server1, …, standby
+ *
+ * The wire is the provider's router. Its namespace also holds all switches.
+ */
+import { execFile } from "node:child_process";
+import { readdirSync, statSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
+import { useCubic } from "../../support/congestion-control.ts";
+import type { Gateway } from "./matrix.ts";
+
+export type Machine = Gateway | "standby" | `client${number}` | `server${number}`;
+export type Sites = World<Machine | "wire">;
+
+interface Interface {
+  readonly name: string;
+  readonly bridge: string;
+  readonly address: string;
+}
+
+export const GATEWAYS = ["entry", "exit"] as const;
+export const LANS = { entry: "10.71.1", exit: "10.71.3" } as const;
+export const UPLINKS = { entry: "10.70.1", exit: "10.70.2" } as const;
+
+const run = promisify(execFile);
+
+export const shell = (sites: Sites, place: Machine | "wire", ...lines: string[]): Promise<string> =>
+  sites.inside(place, "sh", "-ec", lines.join("\n"));
+
+/** Creates the namespaces for this many pairs of a client and a server. */
+export function makeSites(pairs: number): Promise<Sites> {
+  return makeHosts(["wire", ...machinesOf(pairs)]);
+}
+
+export async function wireUp(sites: Sites, pairs: number): Promise<void> {
+  // A bridge without a fixed MAC address changes it with its ports.
+  const switches = GATEWAYS.flatMap((gateway) => [
+    `ip link add lan-${gateway} up type bridge`,
+    `ip link add wan-${gateway} address ${macOf(`${UPLINKS[gateway]}.1`)} up type bridge`,
+    `ip address add ${UPLINKS[gateway]}.1/24 dev wan-${gateway}`,
+  ]);
+  await shell(sites, "wire", ...switches, "ip route add blackhole default", "sysctl -qw net.ipv4.ip_forward=1");
+  await Promise.all(
+    machinesOf(pairs).map(async (machine) => {
+      await configure(sites, machine);
+      await plugIn(sites, machine);
+    }),
+  );
+}
+
+/** The address of the interface with the default route: a gateway's uplink, or another machine's only interface. */
+export function addressOf(machine: Machine): string {
+  if (machine === "entry" || machine === "exit") return `${UPLINKS[machine]}.2`;
+  if (machine === "standby") return `${LANS.exit}.9`;
+  return `${LANS[siteOf(machine)]}.${10 + Number(machine.replace(/\D+/, ""))}`;
+}
+
+export async function plugIn(sites: Sites, machine: Machine): Promise<void> {
+  const lines = interfacesOf(machine).map(({ name, bridge }) => `ip link set ${machine}.${name} master ${bridge}`);
+  await shell(sites, "wire", ...lines);
+}
+
+/** Nothing leaves or reaches the machine any more. Its interfaces stay up. */
+export async function unplug(sites: Sites, machine: Machine): Promise<void> {
+  await shell(sites, "wire", ...interfacesOf(machine).map(({ name }) => `ip link set ${machine}.${name} nomaster`));
+}
+
+/** Kills every process of the machine, also those in a data plane's inner namespace, and waits until they are gone. */
+export async function killProcesses(sites: Sites, machine: Machine): Promise<void> {
+  const paths = [`/run/netns/${sites.name(machine)}`, `${sites.folder}/${machine}/namespace`];
+  const namespaces = new Set(paths.flatMap((path) => inodeOf(path) ?? []));
+  const isInside = (pid: string): boolean => namespaces.has(inodeOf(`/proc/${pid}/ns/net`) ?? -1);
+  for (;;) {
+    const pids = readdirSync("/proc").filter((entry) => /^\d+$/.test(entry) && isInside(entry));
+    if (pids.length === 0) return;
+    // Stop all of them first, so that none reacts to the end of another.
+    for (const signal of ["SIGSTOP", "SIGKILL"]) for (const pid of pids) signalIfThere(Number(pid), signal);
+    await sleep(20);
+  }
+}
+
+/** Gives a machine without processes a new network namespace, as a boot does. It stays unplugged. */
+export async function replaceKernel(sites: Sites, machine: Machine): Promise<void> {
+  await shell(sites, "wire", ...interfacesOf(machine).map(({ name }) => `ip link delete ${machine}.${name}`));
+  await run("ip", ["netns", "delete", sites.name(machine)]);
+  await run("ip", ["netns", "add", sites.name(machine)]);
+  await configure(sites, machine);
+}
+
+/** Replaces the address that `addressOf` returns, and returns the new one. */
+export async function renumber(sites: Sites, machine: Machine): Promise<string> {
+  const address = addressOf(machine).replace(/\d+$/, (host) => String(Number(host) + 100));
+  await shell(
+    sites,
+    machine,
+    "sysctl -qw net.ipv4.conf.eth0.promote_secondaries=1",
+    `ip address add ${address}/24 dev eth0`,
+    `ip address delete ${addressOf(machine)}/24 dev eth0`,
+  );
+  return address;
+}
+
+function machinesOf(pairs: number): Machine[] {
+  const endpoints = Array.from({ length: pairs }, (_, pair): Machine[] => [`client${pair}`, `server${pair}`]);
+  return [...GATEWAYS, "standby", ...endpoints.flat()];
+}
+
+async function configure(sites: Sites, machine: Machine): Promise<void> {
+  const isGateway = machine === "entry" || machine === "exit";
+  await shell(
+    sites,
+    machine,
+    "ip link set lo up",
+    ...interfacesOf(machine).flatMap(({ name, address }) => [
+      `ip link add ${name} address ${macOf(address)} up type veth peer name ${machine}.${name} netns ${sites.name("wire")}`,
+      `ip -n ${sites.name("wire")} link set ${machine}.${name} up`,
+      `ip address add ${address}/24 dev ${name}`,
+    ]),
+    `ip route add default via ${addressOf(machine).replace(/\d+$/, "1")}`,
+    isGateway ? "sysctl -qw net.ipv4.ip_forward=1" : "",
+  );
+  if (!isGateway) await useCubic(sites, [machine]);
+}
+
+function interfacesOf(machine: Machine): Interface[] {
+  const address = addressOf(machine);
+  if (machine !== "entry" && machine !== "exit") return [{ name: "eth0", bridge: `lan-${siteOf(machine)}`, address }];
+  return [
+    { name: "eth0", bridge: `wan-${machine}`, address },
+    { name: "lan0", bridge: `lan-${machine}`, address: `${LANS[machine]}.1` },
+  ];
+}
+
+const siteOf = (machine: Machine): Gateway => (machine.startsWith("client") ? "entry" : "exit");
+
+const macOf = (address: string): string =>
+  ["02", "00", ...address.split(".").map((byte) => Number(byte).toString(16).padStart(2, "0"))].join(":");
+
+/** Undefined if the file is gone, or belongs to a process that this user may not inspect. */
+function inodeOf(path: string): number | undefined {
+  try {
+    return statSync(path).ino;
+  } catch {
+    return undefined;
+  }
+}
+
+function signalIfThere(pid: number, signal: string): void {
+  try {
+    process.kill(pid, signal);
+  } catch {
+    // The process has ended by itself.
+  }
+}
