@@ -2,7 +2,7 @@ import type { ExitReports } from "./contract/exit-report.ts";
 import type { Site } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
-import type { PegasusPlan } from "./pegasus/contract.ts";
+import type { PegasusPeer, PegasusPlan } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 import type { Uplinks } from "./uplinks/uplinks.ts";
@@ -47,7 +47,7 @@ export function pegasusPlanFrom(
               ...(peer.is_relay === true ? { isRelay: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
               ...(peer.agent_endpoints === undefined ? {} : { sharedPorts: peer.agent_endpoints }),
-              ...packetPortOf(peer.peer_id, allocations),
+              ...allocatedTo(peer.peer_id, allocations),
             },
           ],
     ),
@@ -68,9 +68,9 @@ export function pegasusPlanFrom(
   };
 }
 
-function packetPortOf(peerId: string, allocations: Allocations): { readonly packetPort?: number } {
+function allocatedTo(peerId: string, allocations: Allocations): Pick<PegasusPeer, "index" | "packetPort"> {
   const peerIndex = allocations.peers.taken[peerId];
-  return peerIndex === undefined ? {} : { packetPort: packetPort(peerIndex) };
+  return peerIndex === undefined ? {} : { index: peerIndex, packetPort: packetPort(peerIndex) };
 }
 
 function withCapturePort(leg: Leg, capturePort: number | undefined): Leg {

@@ -95,6 +95,7 @@ export const CATALOG = {
   device_port_closed: failing(found),
   routing_loop: failing(found),
   table_nearly_full: failing(found),
+  client_over_share: warning(found),
   uplink_down: warning(atHost(({ uplink, state, detail }) => `the uplink ${uplink} is ${state}: ${detail}`)),
   no_bbr: warning(found),
   port_filtered: note(found),

@@ -71,6 +71,7 @@ export const FAULT_CODES = [
   ...["firewall_drops", "port_closed", "uplink_open", "no_bbr", "peer_behind_vpn", "routing_loop"],
   ...["devices_failed", "device_port_closed"],
   ...["table_nearly_full", "clock_not_kept", "disk_low", "capability_missing"],
+  "client_over_share",
 ] as const;
 
 /** An agent passes on a code that only a newer data plane knows. */

@@ -6,6 +6,7 @@ import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.t
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
+import { DIVERT_EXCESS, TRACK_EXCESS } from "./excess-chains.ts";
 import {
   addressIn,
   type Chain,
@@ -86,10 +87,8 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
     rules: [...[...SIGNED, ...conditions].map((condition) => `${condition} ${verdict}`), ...rest],
   });
   const tcp = [
-    // Other TCP ends at a socket on either side.
-    tcpChain("track_unproxied", [...toServer, ...toClient], "accept", "notrack accept"),
-    tcpChain("enter_unproxied", toServer, "goto to_tunnel"),
-    tcpChain("only_unproxied", unproxied(mapped, TO_SERVER), "return", "drop"),
+    tcpChain("track_unproxied", [...toServer, ...toClient], "accept", ...TRACK_EXCESS),
+    tcpChain("enter_unproxied", toServer, "goto to_tunnel", ...DIVERT_EXCESS),
   ];
   if (access === undefined) return { sets: [], chains: tcp };
   const allowed = sets.conditionsOf(real, TO_SERVER);

@@ -2,6 +2,7 @@ import type { ExitPolicy } from "../contract/plan.ts";
 import { MASQUERADE_LABEL, MASQUERADE_MARK, markText, peerMark } from "../planning/mark.ts";
 import type { MatchMap, Ruleset } from "../planning/ruleset.ts";
 import { countDenial } from "./access-chains.ts";
+import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
 import {
   addressIn,
   type Chain,
@@ -56,6 +57,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     {
       name: "exit_allowed",
       rules: [
+        ...REMEMBER_TUNNELLED,
         "ct mark @masqueraded goto exit_masqueraded",
         // All other packets keep their source, untracked ones too. It must not belong to this exit's own networks.
         ...(exitPolicy.sources.length > 0
@@ -97,7 +99,6 @@ export function exitChains(ruleset: Ruleset): Chain[] {
         // Another gateway of the server's network may send the reply.
         ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
         "ct direction reply drop",
-        "meta l4proto tcp jump only_unproxied",
         ...ACCEPT_ANSWERS,
         ...FAMILIES.flatMap((family) => [
           `${FAMILY[family].ip} saddr @forbidden${family} drop`,

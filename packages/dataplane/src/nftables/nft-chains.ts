@@ -5,6 +5,7 @@ import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts"
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { denyRest } from "./access-chains.ts";
+import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
 import { mappingChains } from "./mapping-chains.ts";
@@ -41,6 +42,7 @@ export function chains(ruleset: Ruleset): Chain[] {
       rules: [`@th,96,24 0x${tunnel.vni.toString(16).padStart(6, "0")} accept`, "drop"],
     })),
     ...entryChains(ruleset),
+    ...excessChains(ruleset),
     ...ruleset.serviceLinks.map((capture) => ({
       name: `service_${capture.serviceIndex}`,
       rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset),
@@ -225,6 +227,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "output",
       rules: [
         "type route hook output priority mangle; policy accept;",
+        TAKE_EXCESS_SIGNALS,
         ...connectResultRules(ruleset),
         ...FAMILIES.map((family) => {
           const { icmp, ip } = FAMILY[family];

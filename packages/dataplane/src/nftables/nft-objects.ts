@@ -142,6 +142,9 @@ export const familyOf = (cidr: string): 4 | 6 => (cidr.includes(":") ? 6 : 4);
 /** By its number, because nft knows its name only from /etc/protocols, which small systems lack. */
 export const ICMPV6 = 58;
 
+/** A SYN without an ACK. */
+export const IS_SYN = "tcp flags & (fin | syn | rst | ack) == syn";
+
 /** Matches the packet that creates a connection's entry. Later ones have the state `new`, too, until a reply comes. */
 export const IS_FIRST = "ct status & confirmed == 0";
 

@@ -2,6 +2,7 @@ import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { accessParts } from "./access-chains.ts";
+import { EXCESS_SETS } from "./excess-chains.ts";
 import { chains } from "./nft-chains.ts";
 import {
   type Chain,
@@ -137,6 +138,7 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
     ]),
     ...ANSWER_MAPS,
+    ...EXCESS_SETS,
     ...ruleset.entryMaps.map((entry) => matchMap("entry", entry)),
     ...exitMapsWithPrefix(ruleset.exitMaps).map(({ map: exit, prefix }) => matchMap(prefix, exit)),
   ];

@@ -1,7 +1,8 @@
 import { markText, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import { type Chain, expiring, FAMILIES, FAMILY } from "./nft-objects.ts";
+import { meterAttempt } from "./excess-chains.ts";
+import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
 
 /**
  * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last minute. Else it
@@ -10,8 +11,7 @@ import { type Chain, expiring, FAMILIES, FAMILY } from "./nft-objects.ts";
  */
 
 const ROLE_MASK = "0x0000000f";
-/** A SYN without an ACK. */
-export const IS_FIRST_PACKET = "tcp flags & (fin | syn | rst | ack) == syn";
+export const IS_FIRST_PACKET = IS_SYN;
 export const ANSWERED_EXPIRY = expiring("1m");
 
 /** A new connection may follow another one of the same client, whose socket still exists. So this leaves out first packets. */
@@ -30,10 +30,13 @@ export function tproxyRules(port: number, { packetLogGroup: group }: Capture): s
       ? []
       : [
           `meta l4proto tcp meta mark set meta mark & 0xfffffff0 | ${markText(TPROXY_MARK)}`,
-          ...FAMILIES.map(
-            (family) =>
-              `${IS_FIRST_PACKET} meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family} ${to[family]} log prefix "${port}" group ${group} queue-threshold 1 drop`,
-          ),
+          ...FAMILIES.flatMap((family) => {
+            const isAttempt = `${IS_FIRST_PACKET} meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family}`;
+            return [
+              `${isAttempt} ${meterAttempt(family)}`,
+              `${isAttempt} ${to[family]} log prefix "${port}" group ${group} queue-threshold 1 drop`,
+            ];
+          }),
         ];
   return [
     ...first,

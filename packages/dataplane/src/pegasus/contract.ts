@@ -1,4 +1,5 @@
 import type { Connects } from "../contract/connect-outcomes.ts";
+import type { ExcessClient } from "../contract/excess.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
 import type { Site } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
@@ -24,6 +25,8 @@ export interface PegasusPeer {
   readonly tlsFingerprint: string;
   /** Whether the peer relays for hosts that cannot reach each other. */
   readonly isRelay?: boolean;
+  /** Its number in the marks of packets. */
+  readonly index?: number;
   /** The loopback port to which the tunnel sends this peer's packets if UDP does not reach it. */
   readonly packetPort?: number;
   /** The UDP port of its tunnel. */
@@ -130,6 +133,8 @@ export interface PegasusCounters {
   }[];
   /** The most flows that all workers together can hold. Each flow needs a file descriptor. */
   readonly flowsAtMost?: number;
+  /** The clients that have most recently exceeded their share of a worker. */
+  readonly excessClients?: readonly ExcessClient[];
   /** Captured connections that match no service, and flows from peers for services that do not end here. */
   readonly unmatched?: { readonly flows: number; readonly last?: string };
 }

@@ -5,6 +5,7 @@ import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-c
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
 import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
 import type { HostAccess, KernelReport } from "../reconcile/reconciler.ts";
+import { excessFaults } from "./excess-faults.ts";
 import { faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
@@ -44,7 +45,12 @@ export class Observer {
         ? connectionLoopFindings(last.plan, last.pegasus.counters.services, last.now)
         : [];
     const others = [...loops, ...(await this.#healthFindings())];
-    return [...faultsFrom(last), ...others.map(({ code, text }) => ({ code, detail: text }))];
+    const excessClients = last.pegasus.type === "running" ? last.pegasus.counters.excessClients : undefined;
+    return [
+      ...faultsFrom(last),
+      ...others.map(({ code, text }) => ({ code, detail: text })),
+      ...excessFaults(excessClients ?? [], last.now),
+    ];
   }
 
   #healthFindings(): Promise<Finding[]> {

@@ -190,11 +190,11 @@ export function listenNetlink(family: number, groups = 0): number | undefined {
 /** Shared by all sockets, because each datagram is processed before the next is read. */
 let drainBuffer: Buffer | undefined;
 
-/** Reads all waiting datagrams. A datagram is valid only during the call. Returns false if some were lost. */
-export function drainNetlink(fd: number, take: (datagram: Buffer) => void): boolean {
+/** Reads all waiting datagrams. A datagram is valid only during the call. Returns false if some were lost, or if `most` were read. */
+export function drainNetlink(fd: number, take: (datagram: Buffer) => void, most = MAX_DATAGRAMS): boolean {
   drainBuffer ??= Buffer.allocUnsafeSlow(RECEIVE_BYTES);
   let isWhole = true;
-  for (let datagrams = 0; datagrams < MAX_DATAGRAMS; datagrams += 1) {
+  for (let datagrams = 0; datagrams < most; datagrams += 1) {
     const length = Number(libc().recv(fd, drainBuffer, drainBuffer.length, 0));
     if (length >= 0) take(drainBuffer.subarray(0, length));
     else if (wouldBlock()) return isWhole;

@@ -66,17 +66,29 @@ const O_ASYNC = 0o20000;
  * so the kernel sends this process SIGIO when there is something to read, see fcntl(2).
  */
 export function receivePackets(fd: number, take: (packet: LoggedPacket) => void): void {
-  const read = () => readPackets(fd, take);
-  process.on("SIGIO", read);
+  let isReadDue = false;
+  const read = (): void => {
+    isReadDue = false;
+    if (!readPackets(fd, take)) readSoon();
+  };
+  // libuv does nothing else for as long as signals arrive faster than their handler returns.
+  const readSoon = (): void => {
+    if (!isReadDue) setImmediate(read);
+    isReadDue = true;
+  };
+  process.on("SIGIO", readSoon);
   const flags = libc().fcntl(fd, F_GETFL, 0);
   if (libc().fcntl(fd, F_SETOWN, process.pid) < 0 || libc().fcntl(fd, F_SETFL, flags | O_ASYNC) < 0)
     throw lastError("fcntl", `descriptor ${fd}`);
   read();
 }
 
-/** Reads all packets that are waiting. */
-function readPackets(fd: number, take: (packet: LoggedPacket) => void): void {
-  drainNetlink(fd, (datagram) => {
+/** The process serves its other sockets between batches of this size. */
+const DATAGRAMS_PER_TURN = 64;
+
+/** Reads one batch of packets. Returns false if more may be waiting. */
+function readPackets(fd: number, take: (packet: LoggedPacket) => void): boolean {
+  const takeDatagram = (datagram: Buffer): void => {
     for (const { type, body } of messagesFrom(datagram)) {
       if (type !== NFULNL_MSG_PACKET) continue;
       const values = new Map(attributesFrom(body.subarray(NFGENMSG_BYTES)).map((one) => [one.type, one.value]));
@@ -85,7 +97,8 @@ function readPackets(fd: number, take: (packet: LoggedPacket) => void): void {
       const prefix = values.get(NFULA_PREFIX)?.toString("latin1").replace(/\0.*$/s, "") ?? "";
       take({ mark: values.get(NFULA_MARK)?.readUInt32BE(0) ?? 0, prefix, bytes });
     }
-  });
+  };
+  return drainNetlink(fd, takeDatagram, DATAGRAMS_PER_TURN);
 }
 
 /** The kernel answers only if it refuses, and has then answered when `send` returns. */

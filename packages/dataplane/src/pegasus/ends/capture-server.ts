@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import net from "node:net";
-import { parseSocketAddress } from "../../addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import { listenTransparent } from "../link/socket.ts";
 import { prepareLanSocket } from "../splice/lan-socket.ts";
@@ -11,18 +11,23 @@ import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 /** Gets an accepted, paused connection. */
 type Take = (socket: net.Socket, opening: Opening, port: number) => void;
 
+/** Gets a new listener, and returns the function to call with the client of each of its connections. */
+type WatchListener = (fd: number) => (client: IpAddress) => void;
+
 const BACKLOG = 4096;
 const LOOPBACK = ["127.0.0.1", "::1"] as const;
 
 export class CaptureServers {
   readonly #take: Take;
   readonly #onFault: (reason: string) => void;
+  readonly #watchListener: WatchListener;
   readonly #serversByPort = new Map<number, readonly net.Server[]>();
   #isStopped = false;
 
   /** @param onFault gets the reason why accepting has failed. */
-  constructor(take: Take, onFault: (reason: string) => void) {
+  constructor(take: Take, onFault: (reason: string) => void, watchListener: WatchListener) {
     this.#take = take;
+    this.#watchListener = watchListener;
     this.#onFault = onFault;
   }
 
@@ -47,12 +52,17 @@ export class CaptureServers {
       const address = parseSocketAddress(text);
       const fd = address === undefined ? undefined : await listenUnlessMissing({ address, port });
       if (fd === undefined) continue;
+      const countAccepted = this.#watchListener(fd);
       const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
         // Ignore errors until a splice takes over the socket.
         socket.on("error", () => {});
         const opening = openingOf(socket);
-        if (opening === undefined) socket.destroy();
-        else take(socket, opening, port);
+        if (opening === undefined) {
+          socket.destroy();
+          return;
+        }
+        countAccepted(opening.source.address);
+        take(socket, opening, port);
       });
       await once(server.listen({ fd, backlog: BACKLOG }), "listening");
       // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.

@@ -6,6 +6,7 @@ import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { isLoopedPacket } from "./loop-detector.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
@@ -16,6 +17,8 @@ import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachabl
  */
 
 export interface ConnectFirstOptions {
+  readonly shares: FairShares;
+  roomAt(service: PegasusService): RoomAtPeer;
   /** The services for a connection, in the order to try them. Empty if it must be refused. */
   servicesFor(packet: FirstPacket, capturePort: number): readonly PegasusService[];
   requestFor(service: PegasusService, packet: FirstPacket, capturePort: number): OpenRequest;
@@ -29,16 +32,9 @@ export interface ConnectFirstOptions {
   looped(service: PegasusService, packet: FirstPacket): void;
 }
 
-/** At a limit, the oldest attempt yields to the new one: a destination that answers does so at once. */
-const MAX_PENDING = 4096;
-/** A client that scans a network must not use up the limit for all others. */
-const MAX_PENDING_PER_CLIENT = MAX_PENDING / 4;
-
 export class ConnectFirst {
   readonly #options: ConnectFirstOptions;
   readonly #pendingByClient = new Map<string, PendingConnection>();
-  /** The oldest first. */
-  readonly #pendingBySource = new Map<bigint, Set<PendingConnection>>();
 
   constructor(options: ConnectFirstOptions) {
     this.#options = options;
@@ -65,25 +61,23 @@ export class ConnectFirst {
       sendPacket(packet, REFUSED_MARK);
       return;
     }
-    const source = packet.source.address.value;
-    this.#makeRoomFor(source);
-    const ofSource = this.#pendingBySource.get(source) ?? new Set();
-    const onOver = () => {
-      if (!ofSource.delete(pending)) return;
+    const { shares } = this.#options;
+    const client = packet.source.address;
+    // The client repeats its SYN, which the kernel then diverts.
+    if (!shares.admitsAttempt(client, this.#options.roomAt(service))) return;
+    const count = (change: 1 | -1): void => {
+      shares.count(client, "attempts", change);
+      shares.count(client, "descriptors", change);
+    };
+    const onOver = (): void => {
+      if (this.#pendingByClient.get(key) !== pending) return;
       this.#pendingByClient.delete(key);
-      if (ofSource.size === 0) this.#pendingBySource.delete(source);
+      count(-1);
     };
     const pending = new PendingConnection({ packet, mark, capturePort: Number(prefix), onOver }, this.#options);
     this.#pendingByClient.set(key, pending);
-    this.#pendingBySource.set(source, ofSource.add(pending));
+    count(1);
     pending.connectVia(service, others);
-  }
-
-  #makeRoomFor(source: bigint): void {
-    const ofSource = this.#pendingBySource.get(source) ?? new Set();
-    const isFull = this.#pendingByClient.size >= MAX_PENDING;
-    const [oldest] = ofSource.size >= MAX_PENDING_PER_CLIENT ? ofSource : isFull ? this.#pendingByClient.values() : [];
-    if (isFull || (oldest?.ageMs ?? 0) > TIMERS.synBurstMs) oldest?.abandon("cancelled");
   }
 
   /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
@@ -221,6 +215,8 @@ class PendingConnection {
     this.#end();
     const { packet } = this.#client;
     if (code === "connect_unreachable") sendPacket(unreachableError(packet), 0);
+    // The client repeats its SYN, which the kernel then diverts.
+    else if (code === "overloaded") this.#options.shares.refusedByExit(packet.source.address);
     // If the destination has not answered, the client gets no answer either.
     else if (code !== "connect_timeout") sendPacket(packet, REFUSED_MARK);
   }

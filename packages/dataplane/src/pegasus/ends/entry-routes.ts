@@ -3,6 +3,7 @@ import type { IpAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { decide, type Verdict } from "../../contract/decide.ts";
 import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table.ts";
+import { PEER_MASK, peerMark } from "../../planning/mark.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest } from "../flows/frame.ts";
@@ -24,6 +25,7 @@ export class EntryRoutes {
   readonly services: readonly PegasusService[];
   readonly #options: EntryRoutesOptions;
   readonly #table: RouteTable;
+  readonly #peers: PegasusPlan["peers"];
   readonly #host: ReturnType<typeof factsOf>;
   readonly #servicesById: ReadonlyMap<string, PegasusService>;
   readonly #servicesByPort = new Map<number, PegasusService>();
@@ -31,6 +33,7 @@ export class EntryRoutes {
   constructor(plan: PegasusPlan, options: EntryRoutesOptions) {
     this.#options = options;
     this.#table = new RouteTable(plan);
+    this.#peers = plan.peers;
     this.#host = factsOf(plan);
     this.services = this.#table.legsBy("entry");
     this.#servicesById = new Map(this.services.map((service) => [service.serviceId, service]));
@@ -70,6 +73,16 @@ export class EntryRoutes {
     const request = { serviceId, source, destination, transparent, byInterface: port !== capturePort };
     if (header === undefined) return request;
     return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (hasInnerNamespace ? 0 : 1)) };
+  }
+
+  /** The address that the client of a request has at this site. */
+  clientOf(service: PegasusService, { source }: OpenRequest): IpAddress {
+    return this.#table.mappingLegs.has(service) ? atThisSite(this.#table, source.address) : source.address;
+  }
+
+  /** The peer that a captured packet's mark leads to. */
+  peerOfMark(mark: number): string | undefined {
+    return this.#peers.find(({ index }) => index !== undefined && peerMark(index) === (mark & PEER_MASK))?.peerId;
   }
 
   /** Whether a flow that opened under an earlier plan may continue. */

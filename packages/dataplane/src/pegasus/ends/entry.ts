@@ -1,22 +1,27 @@
 import type net from "node:net";
-import { type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
+import type { IpAddress } from "../../addresses/cidr.ts";
+import { EXCESS_LOG_PREFIX } from "../../contract/excess.ts";
+import { type LoggedPacket, type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
 import { connectedListener } from "../../planning/names.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
-import type { Mux } from "../flows/mux.ts";
+import { MAX_FLOWS, type Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
+import { watchAcceptQueue } from "../shares/accept-queue.ts";
+import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
 import { CaptureServers } from "./capture-server.ts";
 import { ConnectFirst } from "./connect-first.ts";
 import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
+import { signalProxyOnly, TUNNELS_TCP_SINCE } from "./excess-signals.ts";
 import { Failover } from "./failover.ts";
 import { FTP_PORT } from "./ftp.ts";
 import { LoopDetector } from "./loop-detector.ts";
-import type { Opening } from "./syn-packet.ts";
+import { type Opening, readFirstPacket } from "./syn-packet.ts";
 
 /**
  * Accepts the connections that the kernel captured, finds their service, and sends them over a link to the service's
@@ -27,6 +32,7 @@ export interface EntryOptions extends EntryRoutesOptions {
   /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
   readonly metrics: FlowMetrics;
+  readonly shares: FairShares;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
   limitOf(service: ServiceEnd): Limiter;
@@ -35,6 +41,10 @@ export interface EntryOptions extends EntryRoutesOptions {
 interface EntryFlow {
   readonly service: PegasusService;
   readonly request: OpenRequest;
+  /** Its address at this site. The request may have a mapped one. */
+  readonly client: IpAddress;
+  /** Absent while the connection waits for a link. */
+  readonly open?: Flow;
   /** Whether the exit has connected to the destination. */
   isConnected: boolean;
   /** Resets the client, even if the flow still waits for a link. */
@@ -52,11 +62,12 @@ export class Entry {
 
   constructor(options: EntryOptions) {
     this.#options = options;
-    const { metrics } = options;
+    const { metrics, shares } = options;
     this.#routes = new EntryRoutes(NO_PLAN, options);
     this.#servers = new CaptureServers(
       (socket, opening, port) => this.#take(socket, opening, port),
       (reason) => metrics.refuseUnmatched(reason),
+      (fd) => watchAcceptQueue(fd, shares),
     );
     this.#failover = new Failover({
       linksOf: (peerId) => options.linksOf(peerId),
@@ -67,6 +78,8 @@ export class Entry {
       onStillDown: (serviceId) => this.#resetIfRerouted(serviceId, () => true),
     });
     this.#connectFirst = new ConnectFirst({
+      shares,
+      roomAt: (service) => this.#roomAt(service),
       servicesFor: (packet, port) => {
         const services = this.#routes.servicesFor(packet, port);
         return typeof services === "string" ? [] : services.filter(({ refuse }) => refuse === undefined);
@@ -90,7 +103,15 @@ export class Entry {
     await this.#servers.open(capturePort, Object.values(connectedListener(log.group)), (socket, opening) =>
       this.#connectFirst.take(socket, opening),
     );
-    receivePackets(log.fd, (packet) => this.#connectFirst.receive(packet));
+    receivePackets(log.fd, (packet) => {
+      if (packet.prefix === EXCESS_LOG_PREFIX) this.#takeExcessSample(packet);
+      else this.#connectFirst.receive(packet);
+    });
+  }
+
+  /** The client of each flow, and the bytes of the flow that wait in this worker. */
+  *waitingBytes(): Generator<{ readonly client: IpAddress; readonly bytes: number }> {
+    for (const { client, open } of this.#flows) yield { client, bytes: open?.waitingBytes ?? 0 };
   }
 
   get flowCount(): number {
@@ -127,6 +148,20 @@ export class Entry {
     }
   }
 
+  /** Takes a SYN that the kernel has diverted. An old exit drops it, so the kernel must refuse its repetition. */
+  #takeExcessSample({ mark, bytes }: LoggedPacket): void {
+    const packet = readFirstPacket(bytes);
+    if (packet === undefined) return;
+    this.#options.shares.report(packet.source.address, "rate");
+    const peerId = this.#routes.peerOfMark(mark);
+    const version = peerId === undefined ? undefined : this.#options.linksOf(peerId)?.session?.version;
+    if (version !== undefined && version < TUNNELS_TCP_SINCE) signalProxyOnly(packet.source.address, mark);
+  }
+
+  #roomAt({ peerId }: PegasusService): RoomAtPeer {
+    return () => MAX_FLOWS - (this.#options.linksOf(peerId)?.mux?.flowCount ?? 0);
+  }
+
   #take(socket: net.Socket, opening: Opening, port: number): void {
     const { source, destination } = opening;
     const services = this.#routes.servicesFor(opening, port);
@@ -137,8 +172,9 @@ export class Entry {
       socket.resetAndDestroy();
       return;
     }
-    if (service.refuse !== undefined) {
-      metrics.refuse(service, service.refuse);
+    const client = source.address;
+    if (service.refuse !== undefined || !this.#options.shares.admitsConnection(client, this.#roomAt(service))) {
+      metrics.refuse(service, service.refuse ?? `${formatEndpoint(source)} exceeds its share of connections`);
       metrics.countConnect(service, "not_carried");
       socket.resetAndDestroy();
       return;
@@ -146,6 +182,7 @@ export class Entry {
     const waiting: EntryFlow = {
       service,
       request: this.#requestFor(service, opening, port),
+      client,
       isConnected: false,
       reset: () => {
         if (!this.#flows.delete(waiting)) return;
@@ -186,12 +223,17 @@ export class Entry {
 
   #splice(socket: net.Socket, service: PegasusService, open: Flow<OpenRequest>): Splice {
     const { request } = open;
+    const { shares } = this.#options;
+    const client = this.#routes.clientOf(service, request);
+    shares.count(client, "descriptors", 1);
     const watcher = this.#options.metrics.countFlow(service, {
       connected: () => {
         flow.isConnected = true;
       },
       finished: (reason) => {
         this.#flows.delete(flow);
+        shares.count(client, "descriptors", -1);
+        if (reason === "overloaded" && !flow.isConnected) shares.refusedByExit(client);
         if (reason !== undefined && reason !== "cancelled") {
           this.#options.metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[reason]}`);
         }
@@ -203,7 +245,7 @@ export class Entry {
       limit: this.#options.limitOf(service),
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
-    const flow: EntryFlow = { service, request, isConnected: false, reset: (code) => splice.reset(code) };
+    const flow: EntryFlow = { service, request, client, open, isConnected: false, reset: (code) => splice.reset(code) };
     this.#flows.add(flow);
     return splice;
   }
@@ -215,7 +257,7 @@ const REASONS: Readonly<Record<Exclude<ResetCode, "cancelled">, string>> = {
   connect_timeout: "the destination did not answer the exit in time",
   connect_failed: "the exit could not connect to the destination",
   not_admitted: "the exit did not admit the flow; its counters give the reason",
-  overloaded: "too much data waits for slow readers",
+  overloaded: "the client exceeds its share of the exit, or too much data waits for slow readers",
   stopping: "the exit is stopping",
   link_lost: "the session with the exit was lost",
 };

@@ -9,6 +9,7 @@ import { MAX_FLOWS } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { bindTransparent, describeEndpoint } from "../link/socket.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
+import type { FairShares } from "../shares/fair-shares.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { type DialSource, Splice, type SpliceEnd } from "../splice/splice.ts";
@@ -22,6 +23,7 @@ export interface ExitOptions {
   /** Whether its connections begin in the inner namespace, so that the host forwards them. */
   readonly hasInnerNamespace: boolean;
   readonly metrics: FlowMetrics;
+  readonly shares: FairShares;
   readonly host: HostAddresses;
   limitOf(service: ServiceEnd): Limiter;
 }
@@ -74,14 +76,13 @@ export class Exit {
       flow.reset("stopping");
       return;
     }
-    // A peer with several sessions must not use up this process's descriptors.
-    if ((this.#countByPeer.get(linkFingerprint) ?? 0) >= MAX_FLOWS) {
-      flow.reset("overloaded");
-      return;
-    }
     const verdict = this.#filter(request, linkFingerprint);
     if (verdict.type === "carried") {
-      this.#splice(flow, request, linkFingerprint, verdict);
+      // A peer with several sessions must not use up this process's descriptors.
+      const roomAtPeer = () => MAX_FLOWS - (this.#countByPeer.get(linkFingerprint) ?? 0);
+      if (this.#options.shares.admitsAtExit(request.source.address, roomAtPeer))
+        this.#splice(flow, request, linkFingerprint, verdict);
+      else flow.reset("overloaded");
       return;
     }
     const { metrics } = this.#options;
@@ -113,16 +114,17 @@ export class Exit {
           const failure = reason === undefined ? undefined : CONNECT_FAILURES.get(reason);
           if (failure !== undefined)
             this.#options.metrics.refuse(service, `${describeEndpoint(request.destination)} ${failure}`);
-          if (open !== undefined && this.#flows.delete(open)) this.#count(linkFingerprint, -1);
+          if (open !== undefined && this.#flows.delete(open)) this.#count(open, -1);
         },
       }),
     });
     open = { request, linkFingerprint, splice };
     this.#flows.add(open);
-    this.#count(linkFingerprint, 1);
+    this.#count(open, 1);
   }
 
-  #count(peer: string, change: 1 | -1): void {
+  #count({ request, linkFingerprint: peer }: ExitFlow, change: 1 | -1): void {
+    this.#options.shares.count(request.source.address, "descriptors", change);
     const count = (this.#countByPeer.get(peer) ?? 0) + change;
     if (count === 0) this.#countByPeer.delete(peer);
     else this.#countByPeer.set(peer, count);

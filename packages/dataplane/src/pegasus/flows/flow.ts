@@ -7,6 +7,8 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   readonly request: R;
   /** The most bytes to read for one `write`. It is small while the worker is short of memory. */
   readonly readBytes?: number;
+  /** The bytes that wait for the reader or for a link. */
+  readonly waitingBytes?: number;
   /** Sets the event handler. Call it once, in the turn of the event loop that created the flow. */
   attach(handler: FlowHandler): void;
   /** Tells the entry that the exit has connected to the destination. */
@@ -125,6 +127,10 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   get bufferedBytes(): number {
     return this.receiveWindow.buffered;
+  }
+
+  get waitingBytes(): number {
+    return this.#isReset ? 0 : this.receiveWindow.buffered + this.#queuedBytes;
   }
 
   /** Received bytes that wait for the reader, and not for earlier ones. */

@@ -32,6 +32,16 @@ export class MemoryBudget {
     return Math.max(0, this.#halfBytes - this.#promisedBytes - this.#receivedBytes);
   }
 
+  /** The bytes that wait for readers or for a link. */
+  get waitingBytes(): number {
+    return this.#receivedBytes + this.#queuedBytes;
+  }
+
+  /** If more bytes than this wait, all flows may get smaller windows or queues. */
+  get shortAtBytes(): number {
+    return this.#halfBytes / 2;
+  }
+
   /** Whether peers without a pool have sent more than there is memory for. */
   get isExceeded(): boolean {
     return this.#receivedBytes > this.#halfBytes;

@@ -94,8 +94,8 @@ export const clientAnswerMs = 5000;
  * the attempt and the first timeout, which is 3 s on older systems (RFC 6298).
  */
 export const synRepeatMs = 3500;
-/** Younger attempts may exceed the limit on pending connections, because their answers are on the way. */
-export const synBurstMs = 2000;
+/** The kernel forgets after a few seconds that a client exceeds its share. */
+export const reviewSharesEveryMs = 1000;
 /** How long to wait until the other side has the last bytes before a reset. */
 export const lastBytesMs = 5000;
 export const lastBytesPollMs = 5;

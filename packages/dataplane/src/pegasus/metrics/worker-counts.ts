@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "../../contract/connect-outcomes.ts";
+import { SHARED_RESOURCES } from "../../contract/excess.ts";
 
 /** What a worker reports to its parent. A worker imports only the types, because zod would cost it several megabytes. */
 
@@ -39,6 +40,10 @@ export const workerCountsSchema = z.object({
     )
     .readonly(),
   unmatched: z.object({ flows: count, last: lastSchema.exactOptional() }),
+  /** Absent in the counts of a 0.4 worker. */
+  excessClients: z
+    .array(z.object({ address: text, resource: z.enum(SHARED_RESOURCES), at: z.number() }))
+    .exactOptional(),
 });
 
 export type LastError = z.infer<typeof lastSchema>;

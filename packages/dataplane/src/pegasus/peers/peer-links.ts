@@ -167,7 +167,7 @@ export class PeerLinks {
   }
 
   /** The state of the session for {@link ExitWatch}. Undefined while the first channel has no link. */
-  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux"> | undefined {
+  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux" | "version"> | undefined {
     return this.#session.isUp ? this.#session : undefined;
   }
 

@@ -5,6 +5,7 @@ import { contested } from "../../contract/match.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
 import { type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
+import { signalExcess } from "../ends/excess-signals.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
 import { probeFlow } from "../ends/probe.ts";
@@ -17,6 +18,8 @@ import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { ExitWatch } from "../paths/exit-watch.ts";
 import { PeerNetwork } from "../paths/peer-network.ts";
+import { flowsAtMost } from "../shares/descriptors.ts";
+import { FairShares } from "../shares/fair-shares.ts";
 import { Limiter } from "../splice/limiter.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
@@ -46,6 +49,7 @@ export class DataPath {
   readonly #flowLog: FlowLog | undefined;
   readonly #exit: Exit;
   readonly #memory: MemoryBudget;
+  readonly #shares: FairShares;
   #network: PeerNetwork | undefined;
   /** By role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
@@ -59,6 +63,12 @@ export class DataPath {
     // The workers' buffers share a quarter of the host's memory, or of their cgroup's.
     const hostBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
     this.#memory = new MemoryBudget(Math.min(MAX_BUDGET_BYTES, hostBytes / 4 / options.workers));
+    this.#shares = new FairShares({
+      descriptors: flowsAtMost(),
+      memoryBytes: this.#memory.shortAtBytes,
+      divert: signalExcess,
+      now: Date.now,
+    });
     this.#flowLog = options.flowLog ? new FlowLog() : undefined;
     this.#exitWatch = new ExitWatch({
       nowMs: () => performance.now(),
@@ -70,6 +80,7 @@ export class DataPath {
       packetLog: options.packetLog,
       hasInnerNamespace: options.hasInnerNamespace,
       metrics: this.#metrics,
+      shares: this.#shares,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#network?.linksTo(peerId),
       limitOf: (service) => this.#limitOf(service),
@@ -77,6 +88,7 @@ export class DataPath {
     this.#exit = new Exit({
       hasInnerNamespace: options.hasInnerNamespace,
       metrics: this.#metrics,
+      shares: this.#shares,
       host: createHostAddresses(() => performance.now()),
       limitOf: (service) => this.#limitOf(service),
     });
@@ -93,6 +105,7 @@ export class DataPath {
     });
     await path.apply(plan);
     await path.#entry.start();
+    setInterval(() => path.#reviewShares(), TIMERS.reviewSharesEveryMs).unref();
     return path;
   }
 
@@ -111,6 +124,7 @@ export class DataPath {
       services: this.#metrics.services,
       links: (withLinks ? this.#network?.counts : undefined) ?? [],
       unmatched: this.#metrics.unmatched,
+      excessClients: this.#shares.excessClients,
     };
   }
 
@@ -182,6 +196,11 @@ export class DataPath {
 
   get flowCount(): number {
     return this.#entry.flowCount + this.#exit.flowCount;
+  }
+
+  #reviewShares(): void {
+    this.#shares.renew();
+    this.#shares.reviewMemory(this.#memory.waitingBytes, this.#entry.waitingBytes());
   }
 
   /** The first worker watches the exits of services that have an alternative. */

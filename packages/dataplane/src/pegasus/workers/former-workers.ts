@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { basename, join } from "node:path";
 import { forFormerWorker } from "../../contract/legs.ts";
 import { createLineReader } from "../../control/line-reader.ts";
-import { HUNG, watchForHang } from "../../linux/hangs.ts";
+import { HUNG, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
 import { workerCountsSchema } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
@@ -86,6 +86,7 @@ export class FormerWorkers {
   }
 
   async #find(path: string): Promise<void> {
+    const pid = await findWorker(basename(path));
     const socket = connect(path);
     try {
       await once(socket, "connect");
@@ -103,10 +104,11 @@ export class FormerWorkers {
       }
     });
     socket.on("error", () => {});
-    const endWatch = watchForHang(sendsOn(socket), () => {
+    const endWatch = watchForHang(runsEventLoop(pid, sendsOn(socket)), () => {
       this.#log.error({ reason: HUNG }, "former_worker_ended");
       // It may still share the ports of the new workers, and so take a part of their connections.
-      void killWorker(basename(path)).then(() => socket.destroy());
+      kill(pid);
+      socket.destroy();
     });
     socket.on("close", () => {
       endWatch();
@@ -139,14 +141,23 @@ function sendsOn(socket: Socket): () => boolean {
   };
 }
 
-/** Kills the worker whose last argument is the name of this socket. Workers of version 0.2 have no such argument. */
-async function killWorker(socketName: string): Promise<void> {
+/** The process id of the worker whose last argument is the name of this socket. Workers of version 0.2 have no such argument. */
+async function findWorker(socketName: string): Promise<number | undefined> {
   for (const pid of (await readdir("/proc")).map(Number).filter(Number.isInteger)) {
     try {
       const command = await readFile(`/proc/${pid}/cmdline`, "latin1");
-      if (command.endsWith(`\0${socketName}\0`)) process.kill(pid, "SIGKILL");
+      if (command.endsWith(`\0${socketName}\0`)) return pid;
     } catch {
       // The process has ended meanwhile.
     }
+  }
+  return undefined;
+}
+
+function kill(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(pid, "SIGKILL");
+  } catch {
+    // The process has ended meanwhile.
   }
 }

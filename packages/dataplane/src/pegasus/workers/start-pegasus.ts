@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
 import net from "node:net";
 import { hasBbr } from "../../linux/bbr.ts";
 import { messageOf } from "../../linux/log.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
+import { flowsAtMost } from "../shares/descriptors.ts";
 import { FormerWorkers } from "./former-workers.ts";
 import { openLinkIdentity } from "./identity-store.ts";
 import { workerCommand, workerPathFrom } from "./worker-command.ts";
@@ -46,10 +46,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   const flows = options.workers * flowsAtMost();
   if (flows < FEW_FLOWS) {
     const todo = "raise LimitNOFILE of arctic-dataplane.service, or ulimit -Hn";
-    log.warn(
-      { flows_at_most: flows, reason: `further TCP flows must wait until others end: ${todo}` },
-      "few_descriptors",
-    );
+    log.warn({ flows_at_most: flows, reason: `further TCP flows bypass the proxy: ${todo}` }, "few_descriptors");
   }
   log.info(
     {
@@ -112,23 +109,4 @@ function checkPortFree(port: number, host: string | undefined): Promise<void> {
     });
     probe.listen({ port, ...(host === undefined ? {} : { host }) }, () => probe.close(() => resolve()));
   });
-}
-
-/**
- * Descriptors of a worker that are not for flows: listeners, links, the channel to its parent, and files of its
- * libraries.
- */
-const RESERVED_DESCRIPTORS = 256;
-
-/** The kernel's upper bound for a process without a limit. */
-const KERNEL_MAX_DESCRIPTORS = 2 ** 30;
-
-/**
- * How many flows a worker can hold. Each needs a descriptor, up to the hard limit of this process: Node raises its soft
- * limit to the hard one, and the workers do the same.
- * @param limits the text of /proc/self/limits.
- */
-export function flowsAtMost(limits: string = readFileSync("/proc/self/limits", "utf8")): number {
-  const [, hard = "0"] = /^Max open files +\S+ +(\S+)/m.exec(limits) ?? [];
-  return hard === "unlimited" ? KERNEL_MAX_DESCRIPTORS : Math.max(0, Number(hard) - RESERVED_DESCRIPTORS);
 }

@@ -4,7 +4,7 @@ import { getCompileCacheDir } from "node:module";
 import { basename, dirname } from "node:path";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
-import { HUNG, makesProgress, watchForHang } from "../../linux/hangs.ts";
+import { HUNG, makesProgress, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import { libc } from "../../linux/libc.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
 import { startProcess } from "../../linux/runner.ts";
@@ -81,8 +81,9 @@ export class WorkerProcess {
       this.#receive(raw);
     });
     const isWorking = makesProgress(this.#child.pid);
+    const isServing = runsEventLoop(this.#child.pid, () => this.#takeWasHeard());
     this.#endWatch = watchForHang(
-      () => (this.#isListening ? this.#takeWasHeard() : isWorking()),
+      () => (this.#isListening ? isServing() : isWorking()),
       () => {
         this.#stderr = HUNG;
         this.kill();
@@ -124,11 +125,10 @@ export class WorkerProcess {
     throw new Error(reply?.type === "failed" ? reply.reason : await this.exited);
   }
 
-  /** Resolves when the worker has applied the plan, or was ended for its silence. @throws Error if it failed. */
+  /** Resolves when the worker has applied the plan, or has ended. It may take any time unless it hangs. @throws Error if it failed. */
   async apply(plan: PegasusPlan): Promise<void> {
-    const answer = await this.#ask((request) => ({ type: "apply", request, plan }));
-    if (answer.isMissing === true) this.kill();
-    else if (answer.error !== undefined) throw new Error(answer.error);
+    const answer = await this.#ask((request) => ({ type: "apply", request, plan }), "without_limit");
+    if (answer.isMissing !== true && answer.error !== undefined) throw new Error(answer.error);
   }
 
   /** Undefined if the worker does not listen yet, or does not answer. */
@@ -185,7 +185,8 @@ export class WorkerProcess {
     return wasHeard;
   }
 
-  #ask(message: (request: number) => ToWorker): Promise<Answer> {
+  #ask(message: (request: number) => ToWorker, wait: "briefly" | "without_limit" = "briefly"): Promise<Answer> {
+    if (!this.#child.connected) return Promise.resolve({ error: "it has ended", isMissing: true });
     this.#lastRequest += 1;
     const request = this.#lastRequest;
     return new Promise((resolve) => {
@@ -195,7 +196,8 @@ export class WorkerProcess {
         resolve(given);
       };
       const error = `it did not answer within ${TIMERS.workerAnswerMs / 1000} s`;
-      const timer = setTimeout(() => answer({ error, isMissing: true }), TIMERS.workerAnswerMs);
+      const giveUp = () => answer({ error, isMissing: true });
+      const timer = wait === "briefly" ? setTimeout(giveUp, TIMERS.workerAnswerMs) : undefined;
       this.#answersByRequest.set(request, answer);
       this.#send(message(request));
     });

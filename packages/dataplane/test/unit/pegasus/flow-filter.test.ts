@@ -9,6 +9,7 @@ import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../../src/pegasus/flows/frame.ts";
 import { MAX_FLOWS } from "../../../src/pegasus/flows/mux.ts";
 import { FlowMetrics } from "../../../src/pegasus/metrics/flow-metrics.ts";
+import { FairShares } from "../../../src/pegasus/shares/fair-shares.ts";
 import type { Limiter } from "../../../src/pegasus/splice/limiter.ts";
 import * as splices from "../../../src/pegasus/splice/splice.ts";
 
@@ -259,17 +260,26 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   }
   const spy = vi.spyOn(splices, "Splice", "get").mockReturnValue(SpliceWithoutSocket as typeof splices.Splice);
   onTestFinished(() => spy.mockRestore());
-  const { plan, host } = context([exit(), exit({ peerId: OTHER_PEER, serviceId: OTHER })]);
+  const routes = [{ route_id: 1, priority: 0, source_cidr: "11.0.0.0/8", dest_cidr: "10.71.3.0/24" }];
+  const { plan, host } = context([exit({ routes }), exit({ routes, peerId: OTHER_PEER, serviceId: OTHER })]);
   const own = new Exit({
     hasInnerNamespace: true,
     metrics: new FlowMetrics(),
+    shares: new FairShares({ descriptors: 4 * MAX_FLOWS, memoryBytes: 0, divert: () => {}, now: () => 0 }),
     host,
     limitOf: () => undefined as unknown as Limiter,
   });
   own.apply(plan);
+  let clients = 0n;
   const open = (fingerprint: string, serviceId = SERVICE) => {
+    clients += 1n;
+    const source = { address: { family: 4, value: 0x0b000000n + clients }, port: 40_000 } as const;
     const resets: string[] = [];
-    own.open({ reset: (code: string) => resets.push(code) } as unknown as Flow, flow({ serviceId }), fingerprint);
+    own.open(
+      { reset: (code: string) => resets.push(code) } as unknown as Flow,
+      { ...flow({ serviceId }), source },
+      fingerprint,
+    );
     return resets;
   };
   for (let opened = 0; opened < MAX_FLOWS; opened += 1) open("aa");

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { isWorthCollecting, QuietTime } from "../../../src/linux/memory-return.ts";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
-import { flowsAtMost } from "../../../src/pegasus/workers/start-pegasus.ts";
+import { flowsAtMost } from "../../../src/pegasus/shares/descriptors.ts";
 import { workerCommand, workerPathFrom } from "../../../src/pegasus/workers/worker-command.ts";
 
 describe("a worker", () => {

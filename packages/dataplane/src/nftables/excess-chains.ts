@@ -1,0 +1,94 @@
+import { ATTEMPT_RATE, EXCESS_LOG_PREFIX, SIGNAL_PROTOCOL } from "../contract/excess.ts";
+import { ENTRY_ROLE, markText, PEER_MASK, TPROXY_MARK } from "../planning/mark.ts";
+import type { Ruleset } from "../planning/ruleset.ts";
+import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN, type NftSet, setOf } from "./nft-objects.ts";
+
+/**
+ * Keeps the new connections of a client that exceeds its share away from Pegasus. They take the tunnel unchanged, as they would
+ * cross a router. A client is in the set `excess` if it has emptied its token bucket, or if a worker says so (pegasus/shares).
+ *
+ * Only the SYN depends on these sets. Connection tracking leads the other packets, so a connection outlasts both the client's
+ * excess and a restart of the data plane.
+ */
+
+/** SYNs that the first worker gets in a second. From them it learns the clients, and the exits that are too old. */
+const SAMPLES_PER_SECOND = 10;
+
+const addressSets = (name: string, timeout: string): NftSet[] =>
+  FAMILIES.map((family) => setOf(`${name}${family}`, `${FAMILY[family].type}; ${expiring(timeout)}`, []));
+
+export const EXCESS_SETS: readonly NftSet[] = [
+  ...addressSets("attempts", "10s"),
+  ...addressSets("excess", "5s"),
+  // At an exit: the clients that have lately begun a connection in the tunnel. The timeout is that of TIME-WAIT.
+  ...addressSets("tunnelled", "1m"),
+  setOf("proxy_only", `mark; ${expiring("1m")}`, []),
+];
+
+/** The statements that count a SYN against its client's token bucket. */
+export function meterAttempt(family: 4 | 6): string {
+  const client = `${FAMILY[family].ip} saddr`;
+  const limit = `limit rate over ${ATTEMPT_RATE.perSecond}/second burst ${ATTEMPT_RATE.burst} packets`;
+  return `update @attempts${family} { ${client} ${limit} } update @excess${family} { ${client} }`;
+}
+
+/** For the raw hook: tracks the TCP from the host that takes the tunnel. All other TCP ends at a socket of Pegasus. */
+export const TRACK_EXCESS: readonly string[] = [
+  "socket transparent 1 socket wildcard 0 notrack accept",
+  `${IS_SYN} goto track_syn`,
+  // An earlier connection with the same ports may have left a socket in TIME-WAIT, which must not take the server's replies.
+  ...FAMILIES.map((family) => `${FAMILY[family].ip} daddr @tunnelled${family} accept`),
+  "socket transparent 1 notrack",
+  "accept",
+];
+
+/** For captured TCP, before it goes to Pegasus. */
+export const DIVERT_EXCESS: readonly string[] = [
+  `ct mark & ${markText(ENTRY_ROLE)} != 0 ${IS_SYN} goto excess`,
+  `ct mark & ${markText(ENTRY_ROLE)} != 0 goto to_tunnel`,
+  ...FAMILIES.map((family) => `ct state new ${IS_SYN} ${FAMILY[family].ip} saddr @excess${family} goto excess`),
+];
+
+/** For packets that an exit allows. */
+export const REMEMBER_TUNNELLED: readonly string[] = FAMILIES.map(
+  (family) => `${IS_SYN} update @tunnelled${family} { ${FAMILY[family].ip} saddr }`,
+);
+
+/** For the output hook. */
+export const TAKE_EXCESS_SIGNALS = `meta l4proto { ${SIGNAL_PROTOCOL.excess}, ${SIGNAL_PROTOCOL.proxyOnly} } meta mark & 0x0000000f == ${markText(TPROXY_MARK)} goto excess_signal`;
+
+export function excessChains({ packetLogGroup: group, sharedMarks }: Ruleset): Chain[] {
+  const sample = `limit rate ${SAMPLES_PER_SECOND}/second log prefix "${EXCESS_LOG_PREFIX}" group ${group} queue-threshold 1`;
+  return [
+    {
+      name: "track_syn",
+      rules: [
+        ...FAMILIES.map((family) => `${FAMILY[family].ip} saddr @excess${family} jump track_excess_syn`),
+        "notrack accept",
+      ],
+    },
+    // A socket in TIME-WAIT would take the packets that follow the SYN. So such a connection stays with Pegasus.
+    { name: "track_excess_syn", rules: ["socket transparent 1 return", "accept"] },
+    {
+      name: "excess",
+      rules: [
+        ...(sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
+        ...(group === undefined ? [] : [sample]),
+        "meta mark @proxy_only goto refused",
+        // A client stays in the tunnel for as long as it exceeds the rate.
+        ...FAMILIES.map(meterAttempt),
+        "goto to_tunnel",
+      ],
+    },
+    {
+      name: "excess_signal",
+      rules: [
+        ...FAMILIES.map(
+          (family) => `meta l4proto ${SIGNAL_PROTOCOL.excess} update @excess${family} { ${FAMILY[family].ip} daddr }`,
+        ),
+        `meta l4proto ${SIGNAL_PROTOCOL.proxyOnly} meta mark set meta mark ^ ${markText(TPROXY_MARK | ENTRY_ROLE)} update @proxy_only { meta mark }`,
+        "drop",
+      ],
+    },
+  ];
+}

@@ -1,0 +1,189 @@
+import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
+import type { ExcessClient, SharedResource } from "../../contract/excess.ts";
+
+/**
+ * Divides a worker's resources among clients by dynamic thresholds (Choudhury and Hahne, "Dynamic queue length thresholds for
+ * shared-memory packet switches", 1998): a client may hold a multiple of what is still free. So no client is limited while a
+ * quarter of a resource is free, and a client that holds little is served until almost nothing is.
+ *
+ * Above the first threshold, the kernel is told to divert the client's new connections. The second threshold refuses those that
+ * still arrive. An exit has only the second one, so that the entry acts first.
+ */
+
+export interface FairSharesOptions {
+  /** The number of flows that the worker has file descriptors for. */
+  readonly descriptors: number;
+  /** The bytes that may wait in the worker before all flows slow down. */
+  readonly memoryBytes: number;
+  /** Makes the kernel keep the client's new connections away from Pegasus for a few seconds. */
+  divert(client: IpAddress): void;
+  /** Milliseconds since the epoch. */
+  now(): number;
+}
+
+/** How many more flows fit into the session with the peer at the other end. */
+export type RoomAtPeer = () => number;
+
+/** The part of a resource that one client holds, and the part that no client holds. */
+export interface Usage {
+  readonly held: number;
+  readonly free: number;
+}
+
+/** A pending attempt also counts as a descriptor: it has one at the exit, and needs one here when it succeeds. */
+type CountedResource = Extract<SharedResource, "attempts" | "descriptors">;
+
+interface Diversion {
+  readonly client: IpAddress;
+  readonly resource: SharedResource;
+  isStillDue(): boolean;
+}
+
+export const MAX_PENDING_ATTEMPTS = 4096;
+/** A lone client reaches these thresholds at 3/4 and at 7/8 of a resource. */
+const DIVERT_FACTOR = 3;
+const REFUSE_FACTOR = 7;
+/** An exit does not say when it has room again, so the entry tries after this time. */
+const EXIT_RETRY_MS = 60_000;
+const REPORTED_CLIENTS = 8;
+
+export class FairShares {
+  readonly #options: FairSharesOptions;
+  readonly #pools: Readonly<Record<CountedResource, Pool>>;
+  readonly #diversionsByClient = new Map<bigint, Diversion>();
+  /** The oldest first. */
+  readonly #reportsByKey = new Map<string, ExcessClient>();
+
+  constructor(options: FairSharesOptions) {
+    this.#options = options;
+    this.#pools = { attempts: new Pool(MAX_PENDING_ATTEMPTS), descriptors: new Pool(options.descriptors) };
+  }
+
+  /** The clients that have most recently exceeded a share. */
+  get excessClients(): ExcessClient[] {
+    return [...this.#reportsByKey.values()];
+  }
+
+  /** Counts what a client takes (1) or gives back (-1). */
+  count(client: IpAddress, resource: CountedResource, change: 1 | -1): void {
+    this.#pools[resource].add(client, change);
+  }
+
+  /** Whether the entry may take one more connection of the client. Diverts the following ones if the client exceeds its share. */
+  admitsConnection(client: IpAddress, roomAtPeer: RoomAtPeer): boolean {
+    return this.#admits(client, "descriptors", () => this.#descriptorsOf(client, roomAtPeer));
+  }
+
+  /** Like {@link admitsConnection}, for a connection that waits until the exit has connected. */
+  admitsAttempt(client: IpAddress, roomAtPeer: RoomAtPeer): boolean {
+    return (
+      this.admitsConnection(client, roomAtPeer) &&
+      this.#admits(client, "attempts", () => this.#pools.attempts.usageOf(client))
+    );
+  }
+
+  /** Whether the exit may take one more flow of the client. */
+  admitsAtExit(client: IpAddress, roomAtPeer: RoomAtPeer): boolean {
+    const isAdmitted = !exceeds(this.#descriptorsOf(client, roomAtPeer), REFUSE_FACTOR);
+    if (!isAdmitted) this.report(client, "descriptors");
+    return isAdmitted;
+  }
+
+  /** Diverts a client that an exit has had no room for, until the client holds fewer connections. */
+  refusedByExit(client: IpAddress): void {
+    const held = () => this.#pools.descriptors.usageOf(client).held - this.#pools.attempts.usageOf(client).held;
+    const heldAtRefusal = Math.max(1, held());
+    const retryAt = this.#options.now() + EXIT_RETRY_MS;
+    this.#divert(client, "descriptors", () => held() >= heldAtRefusal && this.#options.now() < retryAt);
+  }
+
+  /** Diverts the client once if this measurement exceeds its share. */
+  measured(client: IpAddress, resource: SharedResource, usage: Usage): void {
+    if (exceeds(usage, DIVERT_FACTOR)) this.#divert(client, resource, () => false);
+  }
+
+  /**
+   * Diverts the clients that exceed their share of memory.
+   * @param usedBytes the bytes that wait in the worker.
+   * @param flows the entry's flows. They are read only if memory is short.
+   */
+  reviewMemory(usedBytes: number, flows: Iterable<{ readonly client: IpAddress; readonly bytes: number }>): void {
+    const free = this.#options.memoryBytes - usedBytes;
+    if (!exceeds({ held: usedBytes, free }, DIVERT_FACTOR)) return;
+    const holdersByClient = new Map<bigint, { readonly client: IpAddress; held: number }>();
+    for (const { client, bytes } of flows) {
+      const holder = holdersByClient.get(client.value) ?? { client, held: 0 };
+      holder.held += bytes;
+      holdersByClient.set(client.value, holder);
+    }
+    // Open flows cannot be refused, so they may exceed the limit. That must not divert every client with a few bytes.
+    const leastFree = this.#options.memoryBytes / 64;
+    for (const { client, held } of holdersByClient.values())
+      this.measured(client, "memory", { held, free: Math.max(leastFree, free) });
+  }
+
+  /** Renews the diversions that are still due. Call it every second. */
+  renew(): void {
+    for (const [key, { client, resource, isStillDue }] of this.#diversionsByClient) {
+      if (!isStillDue()) {
+        this.#diversionsByClient.delete(key);
+        continue;
+      }
+      this.#options.divert(client);
+      this.report(client, resource);
+    }
+  }
+
+  /** Records an excess for {@link excessClients}. */
+  report(client: IpAddress, resource: SharedResource): void {
+    const address = formatAddress(client);
+    const key = `${address} ${resource}`;
+    this.#reportsByKey.delete(key);
+    this.#reportsByKey.set(key, { address, resource, at: this.#options.now() });
+    const [oldest] = this.#reportsByKey.keys();
+    if (oldest !== undefined && this.#reportsByKey.size > REPORTED_CLIENTS) this.#reportsByKey.delete(oldest);
+  }
+
+  #admits(client: IpAddress, resource: CountedResource, usage: () => Usage): boolean {
+    const current = usage();
+    if (!exceeds(current, DIVERT_FACTOR)) return true;
+    this.#divert(client, resource, () => usage().held > 0 && exceeds(usage(), DIVERT_FACTOR));
+    return !exceeds(current, REFUSE_FACTOR);
+  }
+
+  #descriptorsOf(client: IpAddress, roomAtPeer: RoomAtPeer): Usage {
+    const { held, free } = this.#pools.descriptors.usageOf(client);
+    return { held, free: Math.min(free, roomAtPeer()) };
+  }
+
+  #divert(client: IpAddress, resource: SharedResource, isStillDue: () => boolean): void {
+    const known = this.#diversionsByClient.get(client.value);
+    if (known?.isStillDue() !== true) this.#diversionsByClient.set(client.value, { client, resource, isStillDue });
+    if (known !== undefined) return;
+    this.#options.divert(client);
+    this.report(client, resource);
+  }
+}
+
+const exceeds = ({ held, free }: Usage, factor: number): boolean => held >= factor * free;
+
+/** Counts the units of one resource by client. */
+class Pool {
+  readonly #heldByClient = new Map<bigint, number>();
+  #free: number;
+
+  constructor(capacity: number) {
+    this.#free = capacity;
+  }
+
+  usageOf(client: IpAddress): Usage {
+    return { held: this.#heldByClient.get(client.value) ?? 0, free: this.#free };
+  }
+
+  add(client: IpAddress, change: number): void {
+    const held = (this.#heldByClient.get(client.value) ?? 0) + change;
+    if (held === 0) this.#heldByClient.delete(client.value);
+    else this.#heldByClient.set(client.value, held);
+    this.#free -= change;
+  }
+}
