@@ -3,9 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
 import { checksumOf } from "../addresses/checksum.ts";
 import type { IpAddress } from "../addresses/cidr.ts";
-import { TRACE_PAYLOAD } from "../gateway/host-marks.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../linux/libc.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
+import { TRACE_PAYLOAD } from "../planning/names.ts";
 
 /**
  * Pings a server in a client's name. Connection tracking tells whether the answer came back to this host, whose table then drops

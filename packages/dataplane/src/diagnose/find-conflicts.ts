@@ -2,7 +2,7 @@ import { impactText } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RouteTable } from "../contract/route-table.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";
-import { withDeviceRoutes } from "../gateway/devices.ts";
+import { withDeviceRoutes } from "../gateway/routing/devices.ts";
 import { hasBbr } from "../linux/bbr.ts";
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
-import { routingLoopSet } from "../gateway/host-table.ts";
+import { routingLoopSet } from "../gateway/ruleset/forward-checks.ts";
 import type { Runner } from "../linux/runner.ts";
 import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";

@@ -3,29 +3,23 @@ import { hostFactsOf, type Site } from "../contract/gateway-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
-import { type Counts, type TableParts, tableParts } from "../nftables/nft.ts";
+import { type Counts, joinedParts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
-import { TAKE_OPEN_CONNECTIONS } from "../nftables/pegasus-chains.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
 import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-networks.ts";
-import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, uplinksOf } from "../planning/host-info.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
 import { connectedNetworksOf } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
-import { sparingBystanders } from "./bystanders.ts";
-import { capturesFrom } from "./captures.ts";
-import { deviceObjects, deviceParts, withDeviceRoutes } from "./devices.ts";
-import { forwardingFrom } from "./forwarding.ts";
-import { hostRouting } from "./host-routing.ts";
-import { hostTable, stunChains } from "./host-table.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
-import { ownNetworkParts } from "./own-networks.ts";
-import { refusedDatagramParts } from "./refused-datagrams.ts";
-import { hook, keptReturnPath } from "./return-path.ts";
-import { untrackedReplyChains } from "./untracked-replies.ts";
-import { lineProbeChains, uplinkRouting } from "./uplink-routing.ts";
+import { capturesFrom } from "./routing/captures.ts";
+import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
+import { forwardingFrom } from "./routing/forwarding.ts";
+import { hostRouting } from "./routing/host-routing.ts";
+import { hostTable, keptTable, relayTable } from "./ruleset/host-table.ts";
+import { uplinkRouting } from "./uplink-routing.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
 export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | "markByService" | "faults"> {
@@ -62,19 +56,21 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const captures = capturesFrom(plan, routes, hostInfo, config);
   const facts = hostFactsOf({ ...site, exit_policy: config.exitPolicy });
   const shared = {
-    ...{ tunnel: kernel.tunnel, limits: kernel.limits, markByService: kernel.markByService },
+    tunnel: kernel.tunnel,
+    limits: kernel.limits,
+    markByService: kernel.markByService,
     faults: [...kernel.faults, ...losses.ofLegs],
-    ...{ routes, site },
+    routes,
+    site,
     outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
-    returnPath: config.hasInnerNamespace ? keptReturnPath(routes.legs) : undefined,
+    returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
     // The routes to devices come and go with the plan, so they are not remembered.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     interfaces: kernel.interfaces.made,
   };
-  const stun = { sets: [], chains: [...stunChains(config), ...lineProbeChains(config)] };
   const uplinks = uplinkRouting(plan, hostInfo);
   if (!hasTraffic(plan)) {
-    const host = { ...merged(uplinks), table: plan.is_relay === true ? () => stun : undefined };
+    const host = { ...merged(uplinks), table: plan.is_relay === true ? () => relayTable(config) : undefined };
     return { ...shared, host, inner: config.hasInnerNamespace ? { ...merged(), table: undefined } : undefined };
   }
   const { made: interfaces } = kernel.interfaces;
@@ -94,41 +90,32 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
   );
-  const ways = { routes: hostInfo.routes, lans: lansOf(plan, hostInfo), exitNetworks: losses.guarded };
-  const portForwards = kernel.ruleset.access?.portForwards ?? [];
-  const { exitPolicy } = kernel.ruleset;
-  const guards = joined(
-    hostTable({ captures, serviceLinks, openedLinks, hasExits, ...ways, config }),
-    { sets: [], chains: [...stun.chains, ...(hasExits ? untrackedReplyChains(routes.legs, uplinksOf(hostInfo)) : [])] },
-    ownNetworkParts({ table: routes, captures, links: hostInfo.links, portForwards, exitPolicy }),
-    ...(config.hasInnerNamespace ? [refusedDatagramParts(routes, config.hostDenialLogGroup)] : []),
-    ...(hasDevices ? [deviceParts(routes, site, exitPolicy)] : []),
-  );
-  const table = { ...guards, chains: sparingBystanders(guards.chains, hostInfo.links) };
+  const table = hostTable({
+    table: routes,
+    site,
+    inner: kernel.ruleset,
+    captures,
+    serviceLinks,
+    openedLinks,
+    exitNetworks: losses.guarded,
+    lans: lansOf(plan, hostInfo),
+    hasExits,
+    hasDevices,
+    hostInfo,
+    config,
+  });
   const innerTable = (counts?: Counts): TableParts => tableParts(kernel.ruleset, counts);
   if (!config.hasInnerNamespace) {
-    const host = { ...merged(kernel, objects), table: (counts?: Counts) => joined(table, innerTable(counts)) };
+    const host = { ...merged(kernel, objects), table: (counts?: Counts) => joinedParts([table, innerTable(counts)]) };
     return { ...shared, host, inner: undefined };
   }
+  const hostObjects = hostInfo.hasWorkersInHostNamespace ? merged(objects, tproxyParts(hostInfo, true)) : objects;
   return {
     ...shared,
-    host: hostInfo.hasWorkersInHostNamespace
-      ? { ...merged(objects, tproxyParts(hostInfo, true)), table: () => joined(table, DRAINING) }
-      : { ...objects, table: () => table },
+    host: { ...hostObjects, table: () => table },
     inner: { ...merged(innerEnd(interfaces, hostInfo), kernel), table: innerTable },
   };
 }
-
-/** Keeps the open connections of former workers that run in the host's namespace. */
-const DRAINING: TableParts = {
-  sets: [],
-  chains: [{ name: "former_workers", rules: [hook("filter", "prerouting", -150), TAKE_OPEN_CONNECTIONS] }],
-};
-
-const joined = (...parts: readonly TableParts[]): TableParts => ({
-  sets: [...new Map(parts.flatMap(({ sets }) => sets).map((set) => [set.name, set])).values()],
-  chains: parts.flatMap(({ chains }) => chains),
-});
 
 /** A peer's own packets may come from a network that this host is connected to, and go on into another service. */
 function lansOf({ peers }: NetworkPlan, { links }: HostInfo): Cidr[] {

@@ -5,9 +5,8 @@ import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { TrackedFlow, Tuple } from "../linux/netlink/conntrack.ts";
-import { ENTRY_ROLE, EXIT_ROLE, MASQUERADE_LABEL } from "../planning/mark.ts";
-import { type Captures, captureTest } from "./captures.ts";
-import { LABEL, VETH_ZONE } from "./host-marks.ts";
+import { ENTRY_ROLE, EXIT_ROLE, LABEL, VETH_ZONE } from "../planning/mark.ts";
+import { type Captures, captureTest } from "./routing/captures.ts";
 
 /**
  * Connection tracking keeps the NAT and the path that a flow's first packet got. This file finds the entries that a first packet
@@ -57,7 +56,7 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
     if (verdict.type !== "carried" || !verdict.legs.includes(leg)) return false;
     const isMapped = isSame(answered.source, verdict.destination) && isSame(answered.destination, verdict.source);
     if (isOnlyNat && !isMapped) return false;
-    if (leg.role === "exit" && sent === original && entry.hasLabel(MASQUERADE_LABEL) === leg.fullyTransparent)
+    if (leg.role === "exit" && sent === original && entry.hasLabel(LABEL.masqueraded) === leg.fullyTransparent)
       return false;
     // This site's packets must leave a peer that is out, if another one leads to the same network.
     const onward = leg.role === "entry" ? verdict : decide(table, answered, host);
@@ -96,11 +95,11 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
       // A server may answer a service's client from another port.
       const request = legs.length === 0 ? decide(table, reply, host) : undefined;
       if (request?.type === "carried" && !request.legs[0].byRules) return false;
-      return isTreatedOtherwise(legs, entry.hasLabel(MASQUERADE_LABEL));
+      return isTreatedOtherwise(legs, entry.hasLabel(LABEL.masqueraded));
     }
     if (wasCaptured) return decide(table, { ...routed, source: reply.destination }, host).type !== "carried";
     if (isDevice(table, original.source) && !isLocal(reply.source))
-      return entry.hasLabel(MASQUERADE_LABEL) !== isMasqueradedForDevices(table, reply.source);
+      return entry.hasLabel(LABEL.masqueraded) !== isMasqueradedForDevices(table, reply.source);
     const isBetweenSites =
       foreign.longestAround(single(original.source)) !== undefined &&
       table.networks.some(({ real }) => isInCidr(real, reply.source));

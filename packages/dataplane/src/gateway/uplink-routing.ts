@@ -1,10 +1,7 @@
 import { type Cidr, formatAddress, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import type { Chain } from "../nftables/nft-objects.ts";
-import { LINE_PROBE_PORT } from "../planning/allocation.ts";
 import type { DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desired.ts";
-import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
-import { hook } from "./return-path.ts";
+import type { HostInfo, HostRoute } from "../planning/host-info.ts";
 
 /**
  * Policy routing for a host with several uplinks. The host's own packets leave by the uplink whose address they have. If they have
@@ -40,27 +37,6 @@ export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<Desir
       ...[...new Set(toPeers.map(({ family }) => family))].map((family) => rule(family, PRIORITY.peers, PEERS_TABLE)),
     ],
   };
-}
-
-/** The first bytes of the STUN transaction id of a probe, and so of its answer. */
-export const LINE_PROBE_PREFIX = "6c696e65";
-
-/** Lets the probes of uplinks share the tunnel's port, so that they take the tunnel's way through firewalls and NATs. */
-export function lineProbeChains({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
-  if (cannotRewritePorts === true) return [];
-  // STUN's cookie and the prefix. WireGuard's first byte is never 0, and its second one always.
-  const isProbe = `@th,64,16 { 1, 257 } @th,96,64 0x2112a442${LINE_PROBE_PREFIX}`;
-  return [
-    {
-      name: "line_probe_out",
-      rules: [hook("filter", "output", -300), `udp sport ${LINE_PROBE_PORT} udp sport set ${tunnelPort}`],
-    },
-    {
-      // After the rules of firewalls, and before the chain that takes all other STUN.
-      name: "line_probe_in",
-      rules: [hook("filter", "input", 49), `udp dport ${tunnelPort} ${isProbe} udp dport set ${LINE_PROBE_PORT}`],
-    },
-  ];
 }
 
 export const familyOf = (address: string): 4 | 6 => (address.includes(":") ? 6 : 4);

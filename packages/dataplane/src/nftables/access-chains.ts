@@ -16,6 +16,7 @@ import {
   ICMPV6,
   IS_FIRST,
   type NftSet,
+  PRIORITY,
   setOf,
 } from "./nft-objects.ts";
 
@@ -165,8 +166,8 @@ const ANSWER_CHAINS: readonly Chain[] = [
   },
   {
     name: "rule_flows",
+    hook: { hook: "forward", type: "filter", priority: PRIORITY.mangle - 1 },
     rules: [
-      "type filter hook forward priority mangle - 1; policy accept;",
       "ct mark != @by_rules accept",
       `iifname ${VXLAN_LINKS} ct direction original ${hasRole(ENTRY_ROLE)} goto rule_answer`,
       `iifname ${VXLAN_LINKS} ct direction reply ${hasRole(EXIT_ROLE)} goto rule_answer`,

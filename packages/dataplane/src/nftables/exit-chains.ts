@@ -1,5 +1,5 @@
 import type { ExitPolicy } from "../contract/plan.ts";
-import { MASQUERADE_LABEL, MASQUERADE_MARK, markText, peerMark } from "../planning/mark.ts";
+import { LABEL, MASQUERADE_MARK, markText, peerMark } from "../planning/mark.ts";
 import type { MatchMap, Ruleset } from "../planning/ruleset.ts";
 import { countDenial } from "./access-chains.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
@@ -52,7 +52,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     {
       name: "exit_masqueraded",
       // The mark tells the host across the veth. The label does so if this part runs in the host's namespace.
-      rules: [`${IS_FIRST} ct label set ${MASQUERADE_LABEL}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
+      rules: [`${IS_FIRST} ct label set ${LABEL.masqueraded}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
     },
     {
       name: "exit_allowed",

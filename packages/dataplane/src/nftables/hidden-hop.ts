@@ -1,4 +1,4 @@
-import type { Chain } from "./nft-objects.ts";
+import { type Chain, PRIORITY } from "./nft-objects.ts";
 
 /** More than the 30 hops that traceroute tries. */
 const HIGHEST = 32;
@@ -17,8 +17,8 @@ export function hiddenHopChains(): Chain[] {
     })),
     {
       name: "hidden_hop",
+      hook: { hook: "prerouting", type: "filter", priority: PRIORITY.filter },
       rules: [
-        "type filter hook prerouting priority filter; policy accept;",
         // Pegasus takes TCP, and passes its hop limit on unchanged.
         "meta l4proto tcp ct state untracked return",
         "meta l4proto tcp ct mark 0 return",

@@ -1,7 +1,7 @@
 import { type Cidr, formatAddress, formatCidr } from "../addresses/cidr.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
-import { type Chain, FAMILY } from "./nft-objects.ts";
+import { type Chain, FAMILY, PRIORITY } from "./nft-objects.ts";
 
 /**
  * Maps the addresses of this site's networks one to one, where packets enter and leave the tunnels. Pegasus does the same for
@@ -15,16 +15,15 @@ export function mappingChains({ mapped, countedMarks }: Ruleset): Chain[] {
       return `${link} "${VXLAN_PREFIX}*" ${ip} ${side} ${formatCidr(network[from])} ${nat}`;
     });
   // With a chain of this type, the kernel also changes a client's port if a client of another site has the same address and port.
-  const leaving = {
+  const leaving: Chain = {
     name: "map_source",
-    rules: [
-      "type nat hook postrouting priority srcnat; policy accept;",
-      ...rules("ct mark @mapping oifname", "saddr", "real", "seen"),
-    ],
+    hook: { hook: "postrouting", type: "nat", priority: PRIORITY.srcnat },
+    rules: rules("ct mark @mapping oifname", "saddr", "real", "seen"),
   };
-  const arriving = {
+  const arriving: Chain = {
     name: "map_destination",
-    rules: ["type nat hook prerouting priority dstnat; policy accept;", ...rules("iifname", "daddr", "seen", "real")],
+    hook: { hook: "prerouting", type: "nat", priority: PRIORITY.dstnat },
+    rules: rules("iifname", "daddr", "seen", "real"),
   };
   return countedMarks.length === 0 ? [] : mapped.length === 0 ? [leaving] : [leaving, arriving];
 }

@@ -9,7 +9,7 @@ import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
 import { mappingChains } from "./mapping-chains.ts";
-import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6 } from "./nft-objects.ts";
+import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./nft-objects.ts";
 import {
   connectedChain,
   connectResultRules,
@@ -96,8 +96,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
   return [
     {
       name: "peer_zone",
+      hook: { hook: "prerouting", type: "filter", priority: PRIORITY.raw },
       rules: [
-        "type filter hook prerouting priority raw; policy accept;",
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
         `iifname "${ruleset.tunnelInterface}" notrack accept`,
         `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
@@ -120,8 +120,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
     {
       // The tunnel's own packets pass here twice for each inner packet, so they leave before the lookups.
       name: "capture",
+      hook: { hook: "prerouting", type: "filter", priority: PRIORITY.mangle },
       rules: [
-        "type filter hook prerouting priority mangle; policy accept;",
         `iifname "${ruleset.tunnelInterface}" return`,
         `iifname ${VXLAN_LINKS} goto from_tunnel`,
         TAKE_OPEN_CONNECTIONS,
@@ -152,8 +152,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
   return [
     {
       name: "untracked",
+      hook: { hook: "output", type: "filter", priority: PRIORITY.raw },
       rules: [
-        "type filter hook output priority raw; policy accept;",
         `oifname ${TO_HOST} meta l4proto tcp notrack`,
         `oifname "${tunnelInterface}" notrack`,
         ...untrackedRules(ruleset),
@@ -179,8 +179,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     {
       name: "input",
+      hook: { hook: "input", type: "filter", priority: PRIORITY.filter - 1 },
       rules: [
-        "type filter hook input priority filter - 1; policy accept;",
         `iifname "${tunnelInterface}" goto from_wireguard`,
         `iifname ${VXLAN_LINKS} goto tunnel_input`,
         `ip6 daddr ${OVERLAY_NETWORK} iifname != "lo" drop`,
@@ -205,8 +205,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     {
       name: "forward",
+      hook: { hook: "forward", type: "filter", priority: PRIORITY.mangle },
       rules: [
-        "type filter hook forward priority mangle; policy accept;",
         `iifname "${tunnelInterface}" drop`,
         `oifname "${tunnelInterface}" drop`,
         `iifname ${VXLAN_LINKS} goto leaves_tunnel`,
@@ -225,8 +225,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     {
       name: "output",
+      hook: { hook: "output", type: "route", priority: PRIORITY.mangle },
       rules: [
-        "type route hook output priority mangle; policy accept;",
         TAKE_EXCESS_SIGNALS,
         ...connectResultRules(ruleset),
         ...FAMILIES.map((family) => {

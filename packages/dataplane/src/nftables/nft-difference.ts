@@ -1,6 +1,6 @@
 import { NFT_TABLE } from "../planning/names.ts";
 import type { TableParts } from "./nft.ts";
-import { type Chain, elementsText, type NftElement, type NftSet, setText } from "./nft-objects.ts";
+import { type Chain, elementsText, hookText, type NftElement, type NftSet, setBody } from "./nft-objects.ts";
 
 /**
  * Builds one transaction for `nft -f -` that changes only what differs between two tables. Returns an empty text if nothing
@@ -20,7 +20,7 @@ export function nftDifference(before: TableParts, after: TableParts): string {
     ...chains.gone.map(({ name }) => `delete chain inet ${NFT_TABLE} ${name}`),
     ...sets.gone.map(({ kind, name }) => `delete ${kind} inet ${NFT_TABLE} ${name}`),
     ...elements.flatMap(({ removed }) => removed),
-    ...sets.added.map((set) => `add ${setText(set).replace(" ", ` inet ${NFT_TABLE} `)}`),
+    ...sets.added.map((set) => `add ${set.kind} inet ${NFT_TABLE} ${set.name} ${setBody(set)}`),
     ...elements.flatMap(({ added }) => added),
     // Chains are created before rules that jump to them.
     ...chains.added.map((chain) => `add chain inet ${NFT_TABLE} ${chain.name}${hookOf(chain)}`),
@@ -69,14 +69,8 @@ function elementChanges(was: NftSet, is: NftSet): { removed: string[]; added: st
   return { removed: line("delete", gone), added: line("add", added) };
 }
 
-/** A base chain's first line declares its hook. It is set when the chain is created and never changes. */
-const isHook = (line: string): boolean => line.startsWith("type ");
-
-function hookOf({ rules }: Chain): string {
-  const hook = rules.find(isHook);
-  return hook === undefined ? "" : ` { ${hook} }`;
-}
+const hookOf = ({ hook }: Chain): string => (hook === undefined ? "" : ` { ${hookText(hook)}; }`);
 
 function chainRules({ name, rules }: Chain): string[] {
-  return rules.filter((rule) => !isHook(rule)).map((rule) => `add rule inet ${NFT_TABLE} ${name} ${rule}`);
+  return rules.map((rule) => `add rule inet ${NFT_TABLE} ${name} ${rule}`);
 }

@@ -13,8 +13,24 @@ export const FAMILIES = [4, 6] as const;
 /** A chain of the table, with its rules in nft's language. */
 export interface Chain {
   readonly name: string;
+  /** Present for a base chain. */
+  readonly hook?: Hook;
   readonly rules: readonly string[];
 }
+
+/** Where the kernel calls a base chain. Lower priorities come first. */
+export interface Hook {
+  readonly hook: "prerouting" | "input" | "forward" | "output" | "postrouting";
+  readonly type: "filter" | "nat" | "route";
+  readonly priority: number;
+}
+
+/** The kernel's own priorities, from linux/netfilter_ipv4.h. */
+export const PRIORITY = { raw: -300, conntrack: -200, mangle: -150, dstnat: -100, filter: 0, srcnat: 100 } as const;
+
+/** The declaration of a base chain, without the last semicolon. */
+export const hookText = ({ hook, type, priority }: Hook): string =>
+  `type ${type} hook ${hook} priority ${priority}; policy accept`;
 
 /** A named set or map. */
 export interface NftSet {
@@ -125,8 +141,11 @@ export function exitMapsWithPrefix(maps: readonly MatchMap[]): { map: MatchMap; 
 }
 
 /** The declaration of a set or map with its elements. */
-export function setText({ kind, name, type, elements }: NftSet): string {
-  return `${kind} ${name} { ${type};${elements.length === 0 ? "" : ` elements = { ${elementsText(elements)} };`} }`;
+export const setText = (set: NftSet): string => `${set.kind} ${set.name} ${setBody(set)}`;
+
+/** The part of that declaration that follows the name. */
+export function setBody({ type, elements }: NftSet): string {
+  return `{ ${type};${elements.length === 0 ? "" : ` elements = { ${elementsText(elements)} };`} }`;
 }
 
 export function elementsText(elements: readonly NftElement[]): string {

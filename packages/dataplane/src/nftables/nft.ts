@@ -9,6 +9,7 @@ import {
   exitMapsWithPrefix,
   FAMILIES,
   FAMILY,
+  hookText,
   intervalSet,
   matchMap,
   type NftElement,
@@ -71,6 +72,12 @@ export interface TableParts {
   readonly chains: readonly Chain[];
 }
 
+/** Puts parts into one table. Several parts may declare the same set. */
+export function joinedParts(parts: readonly TableParts[]): TableParts {
+  const setByName = new Map(parts.flatMap(({ sets }) => sets).map((one) => [one.name, one]));
+  return { sets: [...setByName.values()], chains: parts.flatMap((part) => part.chains) };
+}
+
 /** The counters start with `counts`, or at zero. */
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
   const access = accessParts(ruleset);
@@ -82,7 +89,12 @@ export function nftTable(parts: TableParts): string {
   return [
     `table inet ${NFT_TABLE} {`,
     ...parts.sets.map((set) => `  ${setText(set)}`),
-    ...parts.chains.flatMap(({ name, rules }) => [`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), "  }"]),
+    ...parts.chains.flatMap(({ name, hook, rules }) => [
+      `  chain ${name} {`,
+      ...(hook === undefined ? [] : [`    ${hookText(hook)};`]),
+      ...rules.map((rule) => `    ${rule}`),
+      "  }",
+    ]),
     "}",
   ].join("\n");
 }

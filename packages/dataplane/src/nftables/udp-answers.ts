@@ -1,6 +1,6 @@
 import { ENTRY_ROLE, markText } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
-import { type Chain, expiring, type NftSet } from "./nft-objects.ts";
+import { type Chain, expiring, type NftSet, PRIORITY } from "./nft-objects.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.
@@ -50,8 +50,8 @@ export const ANSWER_CHAINS: readonly Chain[] = [
   {
     // Records requests with the address and the port that they leave with.
     name: "record_udp_requests",
+    hook: { hook: "postrouting", type: "filter", priority: PRIORITY.srcnat + 1 },
     rules: [
-      "type filter hook postrouting priority srcnat + 1; policy accept;",
       "meta l4proto != udp return",
       "ct state != new return",
       `oifname != "${VXLAN_PREFIX}*" ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,

@@ -1,3 +1,5 @@
+/** The registry of Arctic's packet marks, conntrack labels and conntrack zones, in both namespaces. */
+
 /**
  * The packet and connection mark in the inner namespace, 32 bits:
  *
@@ -5,7 +7,7 @@
  *     service index     peer index   role
  *
  * The role is one bit: 1 goes to Pegasus (all other bits are zero), 2 was captured at an entry, 4 may leave at an exit,
- * 8 is refused. The routing rules use only the peer index.
+ * 8 is refused. The routing rules use only the peer index. That index is also the conntrack zone of a service's flows from the peer.
  */
 
 export const TPROXY_MARK = 0x1;
@@ -14,8 +16,6 @@ export const EXIT_ROLE = 0x4;
 export const REFUSE_ROLE = 0x8;
 /** The exit role without a peer: the host gives the connection its own address. */
 export const MASQUERADE_MARK = 0x4;
-/** The bit of conntrack's labels that says the same in the host's namespace. */
-export const MASQUERADE_LABEL = 121;
 export const PEER_MASK = 0x0000fff0;
 
 export const MAX_PEER_INDEX = 0xfff;
@@ -31,5 +31,47 @@ export const REFUSED_MARK = serviceMark(MAX_SERVICE_INDEX, 0, TPROXY_MARK);
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 
 export const peerMark = (peerIndex: number): number => peerIndex * 0x10;
+
+/**
+ * The bits of a mark that Arctic uses in the host's namespace, from the first hook until the packet is routed. Other programs use
+ * marks, too, so a connection's mark is never changed there. Cilium keeps a pod's identity in the upper half, and allocates none
+ * below 256. So the highest byte of ours is zero.
+ */
+export const HOST_MARK_MASK = 0xfff00000;
+
+export const HOST_MARK = {
+  /** Lets the packet find the routes of devices. The mark proves that the chains which enforce the rules exist. */
+  device: 0x00c00000,
+  /**
+   * Routes the packet into the veth, unless it came from there. Packets from the veth have it, too: a reverse path filter then
+   * finds that their source is behind the veth.
+   */
+  veth: 0x00d00000,
+  /** Routes the packet into the veth, even if it came from there. */
+  hairpin: 0x00e00000,
+  /** Leaves the packet to the host's own routes. */
+  ordinary: 0x00f00000,
+} as const;
+
+/** Bits of conntrack's 128 labels. Entries outlive an upgrade, so a bit keeps its meaning. */
+export const LABEL = {
+  /** The connection came out of the veth, so its replies go back there. */
+  fromVeth: 120,
+  /** The host gives the connection its own address. */
+  masqueraded: 121,
+  /** A server answers a client of an exit from another port. The first packet goes into the veth. */
+  toVeth: 122,
+  /** The connection came from a service's destination by another interface, so its replies take the ordinary routes. */
+  outside: 123,
+  /** The connection's first packet went into the veth. */
+  captured: 124,
+  /** That packet came from a service's own interface. */
+  ofInterface: 125,
+  /** A trace's ping in a client's name. */
+  traced: 126,
+} as const;
+
+/** The host's conntrack zone for connections that come out of the veth. */
+export const VETH_ZONE = 0x6161;
 
 export const markText = (mark: number): string => `0x${mark.toString(16).padStart(8, "0")}`;

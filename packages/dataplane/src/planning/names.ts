@@ -3,8 +3,7 @@
 /** The nftables table, of the family `inet`. */
 export const NFT_TABLE = "arctic";
 
-/** The table that `nft flush ruleset` spares. */
-/** The table outlives an upgrade, so it keeps its released name. */
+/** The table that `nft flush ruleset` spares. It outlives an upgrade, so it keeps its released name. */
 export const RETURN_PATH_TABLE = "arctic_way_back";
 
 /** The table that moves the tunnel between uplinks. */
@@ -78,6 +77,12 @@ export function connectedListener(packetLogGroup: number): Readonly<Record<4 | 6
   const number = packetLogGroup - PACKET_LOG_GROUPS.first + 2;
   return { 4: `127.0.0.${number}`, 6: `::${number}` };
 }
+
+/** The payload of a trace's ping in a client's name, as hexadecimal digits. */
+export const TRACE_PAYLOAD = "4172637469635472";
+
+/** The first bytes of the STUN transaction id of an uplink's probe, and so of its answer, as hexadecimal digits. */
+export const LINE_PROBE_PREFIX = "6c696e65";
 
 /** The user id of Pegasus' workers. It is below systemd's dynamic range, and no distribution assigns it. */
 export const WORKER_UID = 60961;

@@ -2,7 +2,7 @@ import type { ExitReports } from "../contract/exit-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { type DesiredNamespace, type DesiredState, desiredState } from "../gateway/desired-state.ts";
-import { ANSWER_SETS } from "../gateway/host-table.ts";
+import { ANSWER_SETS } from "../gateway/ruleset/udp-answers.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { InnerNamespace } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";

@@ -3,7 +3,7 @@ import { closeSync, writeSync } from "node:fs";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
 import { openPipe } from "../linux/runner.ts";
 import type { TableParts } from "../nftables/nft.ts";
-import { setText } from "../nftables/nft-objects.ts";
+import { hookText, setText } from "../nftables/nft-objects.ts";
 import { RETURN_PATH_TABLE } from "../planning/names.ts";
 
 /**
@@ -37,7 +37,10 @@ export function returnPathKeeper(): ReturnPathKeeper {
 function commandFor({ sets, chains }: TableParts): string {
   const texts = [
     ...sets.map((set) => `${setText(set)};`),
-    ...chains.map(({ name, rules }) => `chain ${name} { ${rules.map((rule) => rule.replace(/;?$/, ";")).join(" ")} };`),
+    ...chains.map(({ name, hook, rules }) => {
+      const statements = hook === undefined ? rules : [hookText(hook), ...rules];
+      return `chain ${name} { ${statements.join("; ")}; };`;
+    }),
   ];
   return `table inet ${RETURN_PATH_TABLE} { flags owner; ${texts.join(" ")} }\n`;
 }

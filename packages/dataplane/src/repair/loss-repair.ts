@@ -2,7 +2,7 @@ import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { hook } from "../gateway/return-path.ts";
+import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
 import type { Within } from "../linux/namespace.ts";
 import { openPacketLog, type PacketLog, receivePackets } from "../linux/netlink/packet-log.ts";
 import type { HostConfig } from "../planning/host-info.ts";
@@ -55,8 +55,6 @@ const SURVEY_MS_PER_LINK = 5;
 const FORGET_AFTER_MS = 600_000;
 /** A copy follows after a tenth of the round trip, at most this. TCP waits a quarter of a round trip for a missing segment. */
 const LONGEST_DELAY_MS = 10;
-/** After the tunnel's steering, and before the host's connection tracking and NAT, which then treat a copy like its original. */
-const HOOK = hook("filter", "output", -305);
 
 export class LossRepair {
   readonly #options: LossRepairOptions;
@@ -74,7 +72,7 @@ export class LossRepair {
 
   constructor(options: LossRepairOptions) {
     this.#options = options;
-    this.#table = new QuickTable(options, REPAIR_TABLE, HOOK);
+    this.#table = new QuickTable(options, REPAIR_TABLE, REPAIR_HOOK);
     options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerAt(from))?.packetsIn ?? 0);
   }
 

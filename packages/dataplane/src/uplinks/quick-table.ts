@@ -1,6 +1,7 @@
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
+import { type Hook, hookText } from "../nftables/nft-objects.ts";
 
 export interface QuickTableAccess {
   readonly runner: Runner;
@@ -17,13 +18,13 @@ export async function removeTable({ runner, generation }: QuickTableAccess, name
 export class QuickTable {
   readonly #access: QuickTableAccess;
   readonly #name: string;
-  readonly #hook: string;
+  readonly #hook: Hook;
   #wanted = "";
   #written = "";
   #generation: number | undefined;
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(access: QuickTableAccess, name: string, hook: string) {
+  constructor(access: QuickTableAccess, name: string, hook: Hook) {
     this.#access = access;
     this.#name = name;
     this.#hook = hook;
@@ -33,7 +34,12 @@ export class QuickTable {
   set(rules: readonly string[], written = (): void => {}): void {
     const [table, chain] = [`inet ${this.#name}`, `inet ${this.#name} sent`];
     const lines = rules.map((rule) => `add rule ${chain} ${rule}`);
-    const text = [`add table ${table}`, `flush table ${table}`, `add chain ${chain} { ${this.#hook} }`, ...lines];
+    const text = [
+      `add table ${table}`,
+      `flush table ${table}`,
+      `add chain ${chain} { ${hookText(this.#hook)}; }`,
+      ...lines,
+    ];
     if (this.#wanted === text.join("\n")) return;
     this.#wanted = text.join("\n");
     this.#writing = this.#writing.then(() => this.#write()).then(written);

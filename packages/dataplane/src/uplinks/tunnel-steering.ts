@@ -1,4 +1,3 @@
-import { hook } from "../gateway/return-path.ts";
 import { familyOf } from "../gateway/uplink-routing.ts";
 import { FAMILY } from "../nftables/nft-objects.ts";
 import { STUN_PORT } from "../planning/allocation.ts";
@@ -33,6 +32,3 @@ export function steeringRules({ tunnelPort, uplinks, sources, evictions }: Steer
     ...evictions.map(({ address, to }) => rule(to, `saddr ${address}`)),
   ];
 }
-
-/** Before connection tracking, and before STUN and the probes get the tunnel's port. */
-export const STEERING_HOOK = hook("route", "output", -310);

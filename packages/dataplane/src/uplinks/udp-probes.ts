@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { LINE_PROBE_PREFIX } from "../gateway/uplink-routing.ts";
 import { decodeStun, encodeStun, type ProbeCounts } from "../pegasus/paths/stun.ts";
 import { UdpPort } from "../pegasus/paths/udp-port.ts";
 import { LINE_PROBE_PORT } from "../planning/allocation.ts";
+import { LINE_PROBE_PREFIX } from "../planning/names.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
 /**

@@ -1,6 +1,7 @@
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
+import { STEERING_HOOK } from "../gateway/ruleset/stages.ts";
 import { routesBy, routeTo } from "../gateway/uplink-routing.ts";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
@@ -15,7 +16,7 @@ import { LineSelector } from "./line-selector.ts";
 import { LinkTraffic } from "./link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "./quick-table.ts";
 import { askByTcp } from "./tcp-probe.ts";
-import { STEERING_HOOK, type Steering, steeringRules } from "./tunnel-steering.ts";
+import { type Steering, steeringRules } from "./tunnel-steering.ts";
 import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
 
 export interface UplinksOptions extends QuickTableAccess {

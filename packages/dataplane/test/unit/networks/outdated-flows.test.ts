@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
-import { LABEL } from "../../../src/gateway/host-marks.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
-import { MASQUERADE_LABEL } from "../../../src/planning/mark.ts";
+import { LABEL } from "../../../src/planning/mark.ts";
 import { gatewayPlan, IN, ip, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
@@ -53,7 +52,7 @@ test.each([
   ["a flow out of the veth", entry("10.2.0.9 10.1.0.7", [LABEL.fromVeth]), "LAN MAPPED"],
   [
     "a masqueraded one",
-    entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, MASQUERADE_LABEL]),
+    entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, LABEL.masqueraded]),
     "MASQUERADED",
   ],
   ["an answer from another port", entry("10.1.0.7 10.2.0.9", [LABEL.toVeth]), "LAN MAPPED"],
@@ -67,7 +66,7 @@ test.each([
   ["a flow into the tunnel", OUT, entry("10.1.0.7 10.2.0.9"), "LAN MASQUERADED"],
   ["a mapped one", OUT, entry("10.1.0.7 10.2.0.9 10.2.0.9 10.201.0.7"), "MAPPED"],
   ["a flow out of the tunnel", IN, entry("10.2.0.9 10.1.0.7"), "LAN"],
-  ["a masqueraded one", IN, entry("10.2.0.9 10.1.0.7", [MASQUERADE_LABEL]), "MASQUERADED"],
+  ["a masqueraded one", IN, entry("10.2.0.9 10.1.0.7", [LABEL.masqueraded]), "MASQUERADED"],
   ["a mapped one", IN, entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9"), "MAPPED"],
   ["one in the zone of its peer, as 0.3 has it", IN, entry("10.2.0.9 10.1.0.7", [], { zone: 1 }), ""],
 ])("the inner namespace keeps %s only under the plans that would treat it the same", (_, id, flow, expected) => {

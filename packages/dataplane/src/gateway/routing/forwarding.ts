@@ -1,6 +1,6 @@
-import type { DesiredSysctl } from "../planning/desired.ts";
-import type { HostInfo } from "../planning/host-info.ts";
-import { type HostLink, isForeignLink, mayBringTraffic } from "../planning/host-links.ts";
+import type { DesiredSysctl } from "../../planning/desired.ts";
+import type { HostInfo } from "../../planning/host-info.ts";
+import { type HostLink, isForeignLink, mayBringTraffic } from "../../planning/host-links.ts";
 
 /** The host's forwarding settings. A host that does not forward by itself goes on forwarding nothing but its services' traffic. */
 

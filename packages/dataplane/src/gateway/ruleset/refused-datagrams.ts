@@ -1,14 +1,14 @@
 import { type Match, overlaps, PROTOCOLS } from "@arctic/core/match";
-import { everything } from "../addresses/cidr.ts";
-import { realRules } from "../contract/mapped-addresses.ts";
-import type { RouteTable } from "../contract/route-table.ts";
-import { AddressSets, DENIAL_SET, denialRules, TO_SERVER } from "../nftables/access-chains.ts";
-import type { TableParts } from "../nftables/nft.ts";
-import { FAMILIES, ICMPV6 } from "../nftables/nft-objects.ts";
-import { SERVICE_LINK_PREFIX } from "../planning/names.ts";
-import { LABEL } from "./host-marks.ts";
-import { betweenSites } from "./own-networks.ts";
-import { hook, LAST, VETH_NAME } from "./return-path.ts";
+import { everything } from "../../addresses/cidr.ts";
+import { realRules } from "../../contract/mapped-addresses.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
+import { AddressSets, DENIAL_SET, denialRules, TO_SERVER } from "../../nftables/access-chains.ts";
+import type { TableParts } from "../../nftables/nft.ts";
+import { FAMILIES, ICMPV6 } from "../../nftables/nft-objects.ts";
+import { LABEL } from "../../planning/mark.ts";
+import { SERVICE_LINK_PREFIX } from "../../planning/names.ts";
+import { betweenSites, VETH_NAME } from "./expressions.ts";
+import { step } from "./stages.ts";
 
 /**
  * Refuses a datagram to another site that no rule allows, before the host tracks its flow. If only the inner namespace refused it,
@@ -32,10 +32,7 @@ export function refusedDatagramParts(table: RouteTable, logGroup: number | undef
   const isNew = (family: 4 | 6) => `ct state new oifname ${VETH_NAME} ${betweenSites(family)} goto new_datagram`;
   return {
     sets: [...sets.all, DENIAL_SET],
-    chains: [
-      { name: "new_datagram", rules },
-      { name: "datagrams", rules: [hook("filter", "forward", LAST), ...FAMILIES.map(isNew)] },
-    ],
+    chains: [{ name: "new_datagram", rules }, step("datagrams", FAMILIES.map(isNew))],
   };
 }
 

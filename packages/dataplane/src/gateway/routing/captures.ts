@@ -10,15 +10,15 @@ import {
   parseAddress,
   parseCidr,
   single,
-} from "../addresses/cidr.ts";
-import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
-import type { NetworkPlan } from "../contract/plan.ts";
-import type { RouteTable } from "../contract/route-table.ts";
-import type { Tuple } from "../linux/netlink/conntrack.ts";
-import { LINE_PROBE_PORT, STUN_PORT } from "../planning/allocation.ts";
-import type { HostConfig, HostInfo, HostRoute } from "../planning/host-info.ts";
-import { connectedNetworksOf } from "../planning/host-links.ts";
-import { leadsOutward, outwardLinks } from "../planning/site.ts";
+} from "../../addresses/cidr.ts";
+import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import type { NetworkPlan } from "../../contract/plan.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
+import type { Tuple } from "../../linux/netlink/conntrack.ts";
+import { LINE_PROBE_PORT, STUN_PORT } from "../../planning/allocation.ts";
+import type { HostConfig, HostInfo, HostRoute } from "../../planning/host-info.ts";
+import { connectedNetworksOf } from "../../planning/host-links.ts";
+import { leadsOutward, outwardLinks } from "../../planning/site.ts";
 
 /**
  * Which of the host's packets must go into the veth, and nowhere else. The inner namespace chooses their route or refuses them.

@@ -1,7 +1,8 @@
-import { formatCidr, parseCidr } from "../addresses/cidr.ts";
-import type { Leg } from "../contract/legs.ts";
-import { type Chain, FAMILY } from "../nftables/nft-objects.ts";
-import { FIRST, hook, VETH_NAME } from "./return-path.ts";
+import { formatCidr, parseCidr } from "../../addresses/cidr.ts";
+import type { Leg } from "../../contract/legs.ts";
+import { type Chain, FAMILY } from "../../nftables/nft-objects.ts";
+import { linkSet, VETH_NAME } from "./expressions.ts";
+import { step } from "./stages.ts";
 
 /**
  * The return path into the veth relies on connection tracking. A reply without an entry there would take the default route with
@@ -18,15 +19,11 @@ export function untrackedReplyChains(legs: readonly Leg[], uplinks: ReadonlySet<
   if (replies.length === 0 || uplinks.size === 0) return [];
   return [
     { name: "untracked_reply", rules: [...new Set(replies)].map((match) => `${match} drop`) },
-    {
-      name: "untracked_replies",
-      rules: [
-        hook("filter", "forward", FIRST + 2),
-        `oifname != { ${[...uplinks].map((link) => `"${link}"`).join(", ")} } return`,
-        "ct state invalid goto untracked_reply",
-        "ct state new tcp flags & syn == 0 goto untracked_reply",
-      ],
-    },
+    step("untracked_replies", [
+      `oifname != ${linkSet(uplinks)} return`,
+      "ct state invalid goto untracked_reply",
+      "ct state new tcp flags & syn == 0 goto untracked_reply",
+    ]),
   ];
 }
 

@@ -1,19 +1,19 @@
 import { createHash } from "node:crypto";
-import { type Cidr, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
+import { type Cidr, formatCidr, Prefixes, parseCidr } from "../../addresses/cidr.ts";
 import type {
   DesiredNeighbour,
   DesiredObjects,
   DesiredRoute,
   DesiredRule,
   ServiceInterface,
-} from "../planning/desired.ts";
-import { familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
-import { vrfsOf } from "../planning/host-links.ts";
-import { DEVICE_TABLES, LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../planning/names.ts";
-import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../planning/veth.ts";
+} from "../../planning/desired.ts";
+import { familiesOf, type HostConfig, type HostInfo } from "../../planning/host-info.ts";
+import { vrfsOf } from "../../planning/host-links.ts";
+import { HOST_MARK, HOST_MARK_MASK } from "../../planning/mark.ts";
+import { DEVICE_TABLES, LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../../planning/names.ts";
+import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../../planning/veth.ts";
 import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
-import { HOST_MARK, HOST_MARK_MASK } from "./host-marks.ts";
 
 /**
  * The host's routing rules and tables that lead into the veth. Each source network has a table of its destinations. A `throw`

@@ -1,25 +1,20 @@
-import { type Cidr, everything, formatAddress, type IpAddress, isInCidr, single } from "../addresses/cidr.ts";
-import { realRules } from "../contract/mapped-addresses.ts";
-import type { ExitPolicy } from "../contract/plan.ts";
-import type { RouteTable } from "../contract/route-table.ts";
-import { AddressSets, TO_SERVER } from "../nftables/access-chains.ts";
-import { allowedHostMatches } from "../nftables/exit-chains.ts";
-import type { TableParts } from "../nftables/nft.ts";
-import { addressIn, FAMILIES, FAMILY, intervalSet } from "../nftables/nft-objects.ts";
-import { addressesOn, type HostLink } from "../planning/host-links.ts";
-import type { Captures } from "./captures.ts";
-import { hook, LAST, VETH_NAME } from "./return-path.ts";
+import { type Cidr, everything, formatAddress, type IpAddress, isInCidr, single } from "../../addresses/cidr.ts";
+import { realRules } from "../../contract/mapped-addresses.ts";
+import type { ExitPolicy } from "../../contract/plan.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
+import { AddressSets, TO_SERVER } from "../../nftables/access-chains.ts";
+import { allowedHostMatches } from "../../nftables/exit-chains.ts";
+import type { TableParts } from "../../nftables/nft.ts";
+import { addressIn, FAMILIES, FAMILY, intervalSet } from "../../nftables/nft-objects.ts";
+import { addressesOn, type HostLink } from "../../planning/host-links.ts";
+import type { Captures } from "../routing/captures.ts";
+import { betweenSites, keepSource, VETH_NAME } from "./expressions.ts";
+import { step } from "./stages.ts";
 
 /** The host's chains for the networks whose gateway it is. Rules need a client's real address, so this NAT precedes that of other programs. */
 
 /** The gateway's own programs choose among this many of its addresses. */
 const MAX_OWN_SOURCES = 16;
-
-export const keepSource = (family: 4 | 6): string => `snat ${FAMILY[family].ip} to ${FAMILY[family].ip} saddr`;
-
-/** Matches a packet from one of the host's networks to another site's. `from` is the packet's field for the first. */
-export const betweenSites = (family: 4 | 6, from: "saddr" | "daddr" = "saddr"): string =>
-  `${FAMILY[family].ip} ${from} @own${family} ${FAMILY[family].ip} ${from === "saddr" ? "daddr" : "saddr"} @networks${family}`;
 
 interface OwnNetworksInput {
   readonly table: RouteTable;
@@ -43,27 +38,19 @@ export function ownNetworkParts({ table, captures, links, portForwards, exitPoli
   ]);
   const chains = [
     { name: "own_source", rules: ownSources },
-    {
-      name: "network_source",
-      rules: [
-        hook("nat", "postrouting", 89),
-        `oifname != ${VETH_NAME} return`,
-        ...FAMILIES.flatMap((family) => [
-          `${FAMILY[family].ip} daddr @networks${family} fib saddr type local jump own_source`,
-          `${betweenSites(family)} ${keepSource(family)}`,
-        ]),
-      ],
-    },
-    {
-      // A hub's NAT must not give a service's packet an address that rules allow.
-      name: "network_transit",
-      rules: [
-        hook("filter", "postrouting", LAST),
-        ...FAMILIES.map(
-          (family) => `iifname ${VETH_NAME} oifname ${VETH_NAME} ct direction original ${betweenSites(family)} drop`,
-        ),
-      ],
-    },
+    step("network_source", [
+      `oifname != ${VETH_NAME} return`,
+      ...FAMILIES.flatMap((family) => [
+        `${FAMILY[family].ip} daddr @networks${family} fib saddr type local jump own_source`,
+        `${betweenSites(family)} ${keepSource(family)}`,
+      ]),
+    ]),
+    // A hub's NAT must not give a service's packet an address that rules allow.
+    step("network_transit", [
+      ...FAMILIES.map(
+        (family) => `iifname ${VETH_NAME} oifname ${VETH_NAME} ct direction original ${betweenSites(family)} drop`,
+      ),
+    ]),
     {
       name: "not_forwarded",
       rules: [
@@ -72,17 +59,13 @@ export function ownNetworkParts({ table, captures, links, portForwards, exitPoli
         "reject with icmpx type admin-prohibited",
       ],
     },
-    {
-      // Clients of the internet reach the uplink's port forwards, but not the host's own programs.
-      name: "port_forwards",
-      rules: [
-        hook("filter", "input", -10),
-        `iifname != ${VETH_NAME} return`,
-        "ct direction reply return",
-        "ct status dnat return",
-        ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
-      ],
-    },
+    // Clients of the internet reach the uplink's port forwards, but not the host's own programs.
+    step("port_forwards", [
+      `iifname != ${VETH_NAME} return`,
+      "ct direction reply return",
+      "ct status dnat return",
+      ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
+    ]),
   ];
   return { sets: [...sets, ...addressSets.all], chains: own.length + portForwards.length === 0 ? [] : chains };
 }

@@ -1,0 +1,96 @@
+import { contains } from "@arctic/core/match";
+import { type Cidr, formatAddress, Prefixes } from "../../addresses/cidr.ts";
+import type { TableParts } from "../../nftables/nft.ts";
+import { addressIn, FAMILIES, FAMILY, keyExpression, setOf } from "../../nftables/nft-objects.ts";
+import type { HostRoute } from "../../planning/host-info.ts";
+import type { OpenedLinks } from "../routing/forwarding.ts";
+import { DEVICE_NAME, linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
+import { longestFirst, returnBy } from "./route-lookups.ts";
+import { step } from "./stages.ts";
+
+/**
+ * Refuses three kinds of forwarded packets: those in a routing loop, those to a LAN that the host has lost, and those that the
+ * host forwards only because Arctic has switched forwarding on.
+ */
+
+export interface ForwardChecks {
+  /** The interfaces of services. */
+  readonly serviceLinks: readonly string[];
+  readonly openedLinks: OpenedLinks;
+  /** The host's networks that exits lead into. */
+  readonly exitNetworks: readonly Cidr[];
+  readonly routes: readonly HostRoute[];
+  /** The networks of the interfaces without a peer on them. */
+  readonly lans: readonly Cidr[];
+}
+
+/** The set of the destinations whose packets have lately been in a routing loop. */
+export const routingLoopSet = (family: 4 | 6): string => `routing_loop${family}`;
+
+export function forwardCheckParts({
+  serviceLinks,
+  openedLinks,
+  exitNetworks,
+  routes,
+  lans,
+}: ForwardChecks): TableParts {
+  const remembered = new Prefixes(exitNetworks);
+  const inside = routes.filter(
+    ({ network, selectors }) => selectors?.length !== 0 && remembered.longestAround(network) !== undefined,
+  );
+  const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);
+  const refusals = [...byLength.values()].map((networks) => ({
+    rank: networks[0]?.prefix ?? 0,
+    rule: `${addressIn("daddr", networks).join()} goto lost_network`,
+  }));
+  const closed = FAMILIES.flatMap((family) => {
+    const isAll = family === 6 && openedLinks.areAll6;
+    const links = isAll ? `!= ${OUR_LINKS}` : linkSet(openedLinks[family]);
+    return isAll || openedLinks[family].length > 0 ? [`meta nfproto ${FAMILY[family].nf} iifname ${links} drop`] : [];
+  });
+  const chains = [
+    {
+      name: "routing_loop",
+      rules: [
+        ...FAMILIES.map((family) => `update @${routingLoopSet(family)} { ${FAMILY[family].ip} daddr }`),
+        "meta l4proto tcp reject with tcp reset",
+        "reject with icmpx type host-unreachable",
+      ],
+    },
+    {
+      // A packet of the host's own LAN that returns from a service and would enter one again is in a routing loop.
+      name: "loop_check",
+      rules: addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
+    },
+    // An error to a server in that network would follow the default route, too, and quotes the packet.
+    { name: "lost_network", rules: [`iifname ${OUR_LINKS} reject with icmpx type host-unreachable`, "drop"] },
+    {
+      name: "to_exit_networks",
+      rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
+    },
+    step("forwarded", [
+      `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto loop_check`,
+      `oifname ${OUR_LINKS} return`,
+      `iifname ${OUR_LINKS} goto to_exit_networks`,
+      ...(serviceLinks.length === 0 ? [] : [`iifname ${linkSet(serviceLinks)} drop`]),
+      // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
+      ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),
+      ...(closed.length === 0 ? [] : [`oifname ${DEVICE_NAME} return`]),
+      ...closed,
+    ]),
+  ];
+  const sets = FAMILIES.map((family) =>
+    setOf(routingLoopSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),
+  );
+  return { sets, chains };
+}
+
+/** Matches packets whose source and destination lie in the same network. A network around one of the LANs does not count. */
+function withinOne(networks: readonly Cidr[], lans: readonly Cidr[]): string[] {
+  const innermost = networks.filter((one) => !lans.some((lan) => one.prefix < lan.prefix && contains(one, lan)));
+  return [...Map.groupBy(innermost, ({ family, prefix }) => `${family} ${prefix}`).values()].flatMap((alike) => {
+    const [{ family, prefix } = { family: 4, prefix: 0 } as const] = alike;
+    const pairs = alike.map(({ network }) => formatAddress({ family, value: network })).map((one) => `${one} . ${one}`);
+    return `${keyExpression({ family, sourceLength: prefix, destinationLength: prefix })} { ${pairs.join(", ")} }`;
+  });
+}

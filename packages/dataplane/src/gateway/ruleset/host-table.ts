@@ -1,0 +1,80 @@
+import type { Site } from "../../contract/gateway-report.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
+import { joinedParts, type TableParts } from "../../nftables/nft.ts";
+import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
+import { type HostConfig, type HostInfo, uplinksOf } from "../../planning/host-info.ts";
+import type { Ruleset } from "../../planning/ruleset.ts";
+import type { Captures } from "../routing/captures.ts";
+import { bystanderExemptions } from "./bystanders.ts";
+import { deviceParts } from "./devices.ts";
+import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { leakGuard } from "./leak-guard.ts";
+import { ownNetworkParts } from "./own-networks.ts";
+import { refusedDatagramParts } from "./refused-datagrams.ts";
+import { RETURN_PATH } from "./return-path.ts";
+import { lookupsFrom } from "./route-lookups.ts";
+import { type Exemptions, step, withStages } from "./stages.ts";
+import { stunSteps } from "./stun.ts";
+import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
+import { untrackedReplyChains } from "./untracked-replies.ts";
+import { vethTrafficParts } from "./veth-traffic.ts";
+
+/**
+ * Assembles the host's nftables tables from the steps of each feature. stages.ts has their order. The tables accept nothing that
+ * the host's firewall drops, and they drop the packets that would leave for another site in the clear. All functions are pure.
+ */
+
+export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
+  readonly table: RouteTable;
+  readonly site: Site;
+  /** The contents of the inner namespace's table. */
+  readonly inner: Ruleset;
+  readonly captures: Captures;
+  readonly hasExits: boolean;
+  readonly hasDevices: boolean;
+  readonly hostInfo: HostInfo;
+  readonly config: HostConfig;
+}
+
+/** The table of a host that carries or refuses traffic. */
+export function hostTable(ruleset: HostRuleset): TableParts {
+  const { table, site, inner, captures, hasExits, hasDevices, hostInfo, config } = ruleset;
+  const { links, routes } = hostInfo;
+  const { exitPolicy } = inner;
+  const lookups = lookupsFrom(captures.routes);
+  const parts: TableParts[] = [
+    { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
+    RETURN_PATH,
+    vethTrafficParts(captures, lookups, ruleset.serviceLinks),
+    forwardCheckParts({ ...ruleset, routes }),
+    { sets: [], chains: stunSteps(config) },
+    ownNetworkParts({ table, captures, links, portForwards: inner.access?.portForwards ?? [], exitPolicy }),
+  ];
+  if (hasExits) parts.push(UDP_ANSWERS, { sets: [], chains: untrackedReplyChains(table.legs, uplinksOf(hostInfo)) });
+  if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
+  if (hasDevices) parts.push(deviceParts(table, site, exitPolicy));
+  if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
+  return staged(parts, bystanderExemptions(links));
+}
+
+/** The table of a relay that carries no traffic of its own. */
+export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }]);
+
+/**
+ * The table that an exit keeps across a firewall's reload. Undefined if the host is no exit. Only services get the answer guard,
+ * which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the clients of
+ * rules anyway.
+ */
+export function keptTable({ legs }: RouteTable): TableParts | undefined {
+  const exits = legs.filter(({ role }) => role === "exit");
+  if (exits.length === 0) return undefined;
+  return staged(exits.every(({ byRules }) => byRules) ? [RETURN_PATH] : [RETURN_PATH, ANSWER_GUARD]);
+}
+
+/** Keeps the open connections of former workers that run in the host's namespace. */
+const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };
+
+function staged(parts: readonly TableParts[], exemptions?: Exemptions): TableParts {
+  const { sets, chains } = joinedParts(parts);
+  return { sets, chains: withStages(chains, exemptions) };
+}

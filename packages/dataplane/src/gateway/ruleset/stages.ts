@@ -1,0 +1,153 @@
+import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
+
+/**
+ * The base chains of the host's table. Each is a stage: it does nothing but jump to its steps, in the order of this table. A step
+ * is a regular chain that one feature contributes. docs/host-ruleset.md explains each stage and step.
+ *
+ * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because that skips the later ones.
+ */
+
+/** Stands among a stage's steps. Bridged frames and the packets of a VRF skip the steps that follow it. */
+export const BYSTANDERS = "bystanders";
+
+/** Before the chains of all other programs. */
+const FIRST = -450;
+/** After the chains of all other programs. */
+const LAST = 450;
+
+interface Stage extends Hook {
+  readonly name: string;
+  readonly steps: readonly string[];
+}
+
+/** In the order in which packets meet them. No two stages of a hook have the same priority. */
+export const STAGES = [
+  { name: "prerouting_first", hook: "prerouting", type: "filter", priority: FIRST, steps: ["veth_arrived"] },
+  // These are two stages so that the exceptions of both tables with a return path come before the zone of either.
+  {
+    name: "prerouting_no_zone",
+    hook: "prerouting",
+    type: "filter",
+    priority: PRIORITY.conntrack - 2,
+    steps: ["veth_zoneless"],
+  },
+  {
+    name: "prerouting_zone",
+    hook: "prerouting",
+    type: "filter",
+    priority: PRIORITY.conntrack - 1,
+    steps: ["veth_zone"],
+  },
+  {
+    name: "prerouting_tracked",
+    hook: "prerouting",
+    type: "filter",
+    priority: PRIORITY.conntrack + 10,
+    steps: ["own_source_forged", "tcp_answers"],
+  },
+  {
+    name: "prerouting_draining",
+    hook: "prerouting",
+    type: "filter",
+    priority: PRIORITY.mangle,
+    steps: ["former_workers"],
+  },
+  { name: "prerouting_nat", hook: "prerouting", type: "nat", priority: PRIORITY.dstnat + 10, steps: ["udp_answered"] },
+  {
+    name: "prerouting_last",
+    hook: "prerouting",
+    type: "filter",
+    priority: LAST,
+    steps: ["outside", "veth_return", "device_marks"],
+  },
+  {
+    name: "input_first",
+    hook: "input",
+    type: "filter",
+    priority: FIRST,
+    steps: ["clear_marks", "port_forwards", "device_input"],
+  },
+  { name: "input_filtered", hook: "input", type: "filter", priority: PRIORITY.filter + 50, steps: ["stun_in"] },
+  { name: "input_nat", hook: "input", type: "nat", priority: PRIORITY.srcnat + 10, steps: ["veth_to_host"] },
+  {
+    name: "forward_first",
+    hook: "forward",
+    type: "filter",
+    priority: FIRST,
+    steps: ["clear_marks", BYSTANDERS, "forwarded", "untracked_replies", "passing", "device_forward"],
+  },
+  { name: "forward_last", hook: "forward", type: "filter", priority: LAST, steps: [BYSTANDERS, "datagrams"] },
+  { name: "output_raw", hook: "output", type: "filter", priority: PRIORITY.raw, steps: ["stun_out"] },
+  // NAT routes the packet anew, and drops it if the host has no route to the client. So the return path also comes before it.
+  {
+    name: "output_tracked",
+    hook: "output",
+    type: "route",
+    priority: PRIORITY.dstnat - 10,
+    steps: ["trace_sent", BYSTANDERS, "veth_own_return"],
+  },
+  {
+    name: "output_last",
+    hook: "output",
+    type: "route",
+    priority: LAST,
+    steps: [BYSTANDERS, "own_outside", "own_sent", "veth_own_return"],
+  },
+  {
+    name: "postrouting_first",
+    hook: "postrouting",
+    type: "filter",
+    priority: FIRST,
+    steps: ["clear_marks", "veth_routed", "trace_answered", BYSTANDERS, "leaving"],
+  },
+  // The first NAT rule that matches decides. So this stage wins against the host's own source NAT, and the next one loses.
+  {
+    name: "postrouting_nat_before",
+    hook: "postrouting",
+    type: "nat",
+    priority: PRIORITY.srcnat - 11,
+    steps: ["network_source", "device_own_source", "keep_source"],
+  },
+  {
+    name: "postrouting_nat_after",
+    hook: "postrouting",
+    type: "nat",
+    priority: PRIORITY.srcnat + 10,
+    steps: ["veth_masquerade"],
+  },
+  {
+    name: "postrouting_last",
+    hook: "postrouting",
+    type: "filter",
+    priority: LAST,
+    steps: [BYSTANDERS, "network_transit", "entering_veth", "udp_asked", "answer_guard", "device_own"],
+  },
+] as const satisfies readonly Stage[];
+
+/** The chain of the table `arctic_uplinks`. It comes before connection tracking, and before STUN gets the tunnel's port. */
+export const STEERING_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 10 };
+
+/** The chain of the table `arctic_repair`. Connection tracking and NAT follow it, and treat a duplicate like its original. */
+export const REPAIR_HOOK: Hook = { hook: "output", type: "filter", priority: PRIORITY.raw - 5 };
+
+export type StepName = Exclude<(typeof STAGES)[number]["steps"][number], typeof BYSTANDERS>;
+
+/** The chain of a step. The stages that list its name jump to it. */
+export const step = (name: StepName, rules: readonly string[]): Chain => ({ name, rules });
+
+/** The rules by which bystanders leave a stage, for each hook. */
+export type Exemptions = Readonly<Partial<Record<Hook["hook"], readonly string[]>>>;
+
+/** Returns the base chains for the steps among these chains, followed by the chains. A stage without a step is left out. */
+export function withStages(chains: readonly Chain[], exemptions: Exemptions = {}): Chain[] {
+  const present = new Set(chains.map(({ name }) => name));
+  const stages = STAGES.flatMap(({ name, steps, ...hook }: Stage): Chain[] => {
+    const used = steps.slice(0, steps.findLastIndex((one) => present.has(one)) + 1);
+    const rules = used.flatMap((one) => {
+      if (one === BYSTANDERS) return exemptions[hook.hook] ?? [];
+      return present.has(one) ? [`jump ${one}`] : [];
+    });
+    return rules.length === 0 ? [] : [{ name, hook, rules }];
+  });
+  return [...stages, ...chains];
+}

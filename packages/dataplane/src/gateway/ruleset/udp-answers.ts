@@ -1,0 +1,50 @@
+import type { TableParts } from "../../nftables/nft.ts";
+import { type NftSet, setOf } from "../../nftables/nft-objects.ts";
+import { ANSWER_KEY, REQUEST_EXPIRY, REQUEST_KEY, REQUEST_TYPE, requestMap } from "../../nftables/udp-answers.ts";
+import { LABEL } from "../../planning/mark.ts";
+import { DEVICE_NAME, VETH_NAME } from "./expressions.ts";
+import { step } from "./stages.ts";
+
+/** Sends a server's answer from another port into the veth, to the client that asked. nftables/udp-answers.ts explains why. */
+
+/** The map that leads the answer to its client. */
+const HOST_CLIENTS = "host_clients";
+/** The keys of that map. Older kernels refuse a rule that only tests whether a map has a key. */
+const HOST_REQUESTS = "host_requests";
+
+export const ANSWER_SETS: readonly NftSet[] = [
+  requestMap(HOST_CLIENTS, "ipv4_addr"),
+  setOf(HOST_REQUESTS, `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, []),
+];
+
+export const UDP_ANSWERS: TableParts = {
+  sets: ANSWER_SETS,
+  chains: [
+    step("udp_asked", [
+      `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @${HOST_CLIENTS} { ${REQUEST_KEY} : ct original ip saddr } update @${HOST_REQUESTS} { ${REQUEST_KEY} }`,
+    ]),
+    step("udp_answered", [
+      `iifname ${VETH_NAME} return`,
+      // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
+      "meta l4proto udp fib daddr type local socket transparent 0 return",
+      `meta l4proto udp ${ANSWER_KEY} @${HOST_REQUESTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
+    ]),
+  ],
+};
+
+/**
+ * For the table that outlasts a flush. If the host's table was flushed after a request, the answer would take the default route.
+ * This step drops such an answer, and the client asks again.
+ */
+export const ANSWER_GUARD: TableParts = {
+  sets: [setOf("requests", `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, [])],
+  chains: [
+    step("answer_guard", [
+      `oifname { ${VETH_NAME}, "lo" } return`,
+      `iifname ${DEVICE_NAME} return`,
+      "ct state != new return",
+      `meta l4proto udp ct label ${LABEL.fromVeth} update @requests { ${REQUEST_KEY} } return`,
+      `meta l4proto udp ${ANSWER_KEY} @requests drop`,
+    ]),
+  ],
+};
