@@ -41,6 +41,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   leave: true,
   decide: true,
   move: true,
+  merge: false,
   open: false,
   call: false,
   answer: false,

@@ -165,6 +165,9 @@ export class Node implements ClusterNode {
         return written(this.#own.write(input.kind, input.id, input.body, input));
       case "delete":
         return written(this.#own.delete(input.kind, input.id, input));
+      case "merge":
+        this.#apply.applyAll(input.records, undefined, input.records.length);
+        return {};
       case "join":
         return rejected(this.#join(input));
       case "decide":

@@ -40,6 +40,11 @@ export type Input =
   /** A local write: the node signs it as the owner, with the next version. */
   | ({ readonly type: "write"; readonly kind: string; readonly id: string; readonly body: JsonObject } & Authored)
   | ({ readonly type: "delete"; readonly kind: string; readonly id: string } & Authored)
+  /**
+   * Records that came without a link: from an invite, or from another process that shares this peer's store. Each is checked and merged as
+   * if a member had sent it, and the node passes it on. Refused records are skipped.
+   */
+  | { readonly type: "merge"; readonly records: readonly SignedRecord[] }
   /** Decisions that an operator signed. */
   | { readonly type: "decide"; readonly records: readonly SignedRecord[] }
   /**

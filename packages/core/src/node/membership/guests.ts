@@ -1,4 +1,4 @@
-import { isJsonObject } from "../../encoding/json.ts";
+import { isJsonObject, type JsonObject } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import { pagesOf } from "../../gossip/pages.ts";
 import type { OperatorKeyId } from "../../identity/id.ts";
@@ -51,17 +51,24 @@ export class Guests {
   }
 
   /**
-   * Sends all decisions to a stranger that shows an admission by a key of this cluster which had ended by then. Such a
-   * peer belonged to another part of the cluster, and learns what ended its membership.
+   * Sends all decisions to a stranger that shows an admission by a key of this cluster which had ended by then, or by a key that such a
+   * key has tried to hand over to. The stranger belonged to another part of the cluster, or has an invite that was used or withdrawn.
+   * It learns what ended the key.
    */
   handleRecords(link: Link, records: readonly unknown[]): void {
     const { authority, crypto, registry } = this.#state;
     if (this.#shown.of(link).has("decisions") || this.#state.standingOf(link.peer) !== undefined) return;
-    const showsAdmission = records.some((record) => {
-      if (!isJsonObject(record) || record.kind !== "admission" || record.id !== link.peer) return false;
-      if (authority.clients.key(record.owner as OperatorKeyId) === undefined) return false;
+    const isKnown = (keyId: unknown) => authority.clients.key(keyId as OperatorKeyId) !== undefined;
+    const isProven = (record: JsonObject) => {
       const shaped = checkRecordShape(record);
       return shaped.ok && checkRecordProof(crypto, shaped.value).ok;
+    };
+    const objects = records.filter(isJsonObject);
+    const showsAdmission = objects.some((admission) => {
+      if (admission.kind !== "admission" || admission.id !== link.peer) return false;
+      if (isKnown(admission.owner)) return isProven(admission);
+      const rotation = objects.find(({ kind, id }) => kind === "rotation" && id === admission.owner);
+      return rotation !== undefined && isKnown(rotation.owner) && isProven(rotation) && isProven(admission);
     });
     if (!showsAdmission) return;
     this.#shown.of(link).add("decisions");
