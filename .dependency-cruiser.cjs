@@ -55,10 +55,10 @@ module.exports = {
       to: { path: "node_modules/@(noble|stablelib)" },
     },
     {
-      name: "team-uses-core-from-outside",
-      comment: "The package for applications knows core by what it exports, and nothing of the agent.",
+      name: "host-and-team-use-core-from-outside",
+      comment: "The packages for applications know core by what it exports, and nothing of the agent.",
       severity: "error",
-      from: { path: "^packages/team/src" },
+      from: { path: "^packages/(host|team)/src" },
       to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|channel\\.))" },
     },
     {
@@ -96,7 +96,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|internal\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -51,7 +51,7 @@ function checks() {
           ]
         : []),
     ]),
-    ...["core", "team"].map((name) => ({
+    ...["core", "host", "team"].map((name) => ({
       message: `${name}'s reference from its comments (typedoc)`,
       find: tool("typedoc/bin/typedoc", "--options", `packages/${name}/typedoc.json`, "--emit", "none"),
     })),

@@ -2,10 +2,10 @@ import { main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run reference`: makes pages about the exports of team and core from their comments. */
+/** `npm run reference`: makes pages about the exports of team, host and core from their comments. */
 await main(async () => {
   await setup({ build: false });
-  for (const name of ["team", "core"]) {
+  for (const name of ["team", "host", "core"]) {
     const code = await runPinnedNode([
       "node_modules/typedoc/bin/typedoc",
       "--options",
@@ -13,6 +13,6 @@ await main(async () => {
     ]);
     if (code !== 0) return code;
   }
-  note("open build/reference/team/index.html or build/reference/core/index.html");
+  note("open index.html in build/reference/team, host or core");
   return 0;
 });

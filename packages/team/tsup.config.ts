@@ -5,9 +5,6 @@ export default defineConfig({
   format: "esm",
   target: "es2023",
   platform: "neutral",
-  // node:sqlite has no name without its prefix.
-  removeNodeProtocol: false,
-  external: [/^node:/, "bun:sqlite"],
   dts: true,
   sourcemap: true,
   clean: true,

@@ -30,7 +30,7 @@ await main(async () => {
 });
 
 async function install(folder) {
-  const workspaces = ["core", "team"].map((name) => `--workspace=packages/${name}`);
+  const workspaces = ["core", "host", "team"].map((name) => `--workspace=packages/${name}`);
   await runOrFail("npm", ["pack", ...workspaces, `--pack-destination=${folder}`]);
   const tarballs = readdirSync(folder).map((name) => `./${name}`);
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');

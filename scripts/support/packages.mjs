@@ -8,7 +8,8 @@ import { pathOfPinnedNode, runOrFail } from "./run.mjs";
 /** In build order. A package is rebuilt if it, a package that it uses, or the lock file has changed. */
 const packages = [
   { name: "core", on: [] },
-  { name: "team", on: ["core"] },
+  { name: "host", on: ["core"] },
+  { name: "team", on: ["core", "host"] },
   { name: "dataplane", on: ["core"] },
   { name: "client", on: ["core"] },
   { name: "dashboard", on: ["client"] },

@@ -32,7 +32,7 @@ describe("core", () => {
 describe("restricted APIs", () => {
   it("sockets are opened by the transports, the API's server and client, Pegasus, the control socket, the tunnel, the probes of uplinks and a store's lock", () => {
     const places =
-      /^packages\/(agent\/src\/(transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|control\/|tempest\/|uplinks\/)|team\/src\/store\/file-lock\.ts)/;
+      /^packages\/(agent\/src\/(transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|control\/|tempest\/|uplinks\/)|host\/src\/store\/file-lock\.ts)/;
     const opening =
       /import \{[^}]*\b(connect|createConnection|createServer|createSocket|Server|Socket)\b[^}]*\} from "node:(net|tls|dgram)"/;
     const opened = PACKAGES.flatMap((name) => filesUsing(name, opening));
@@ -77,7 +77,7 @@ describe("restricted APIs", () => {
   });
 });
 
-const PACKAGES = ["core", "team", "client", "agent", "dataplane", "cli"];
+const PACKAGES = ["core", "host", "team", "client", "agent", "dataplane", "cli"];
 
 /** Source files of a package that match outside of their comments, by path from the root. */
 function filesUsing(name: string, pattern: RegExp): string[] {

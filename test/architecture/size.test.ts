@@ -30,8 +30,8 @@ describe("in a browser", () => {
     const { bytes } = await bundled("core/src/index");
     expect(bytes).toBeLessThanOrEqual(50_000);
   });
-  it("a team is at most 66 kB, with core and its channel", async () => {
+  it("a team is at most 72 kB, with its host, core and the channel", async () => {
     const { bytes } = await bundled("team/src/browser");
-    expect(bytes).toBeLessThanOrEqual(66_000);
+    expect(bytes).toBeLessThanOrEqual(72_000);
   });
 });

@@ -1,11 +1,12 @@
 /** Runs the real `@arctic/team` in virtual time, on simulated clocks, disks and connections. */
+import { existsSync } from "node:fs";
 import { registerHooks } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import type { clock, Platform } from "@arctic/host/internal";
 import type { Backend } from "@arctic/team";
+import type { Pipe } from "../../../packages/host/src/transport/pipe.ts";
 import type { openTeamOn } from "../../../packages/team/src/team/open-team.ts";
-import type { clock, Platform } from "../../../packages/team/src/team/platform.ts";
-import type { Pipe } from "../../../packages/team/src/transport/pipe.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
 import type { Random } from "../random.ts";
 
@@ -47,8 +48,10 @@ const STARTS_AT = Date.UTC(2030, 0, 1);
 export async function loadLibrary(checkout: string): Promise<Library> {
   const channel = new URL("plain-channel.ts", import.meta.url).href;
   registerHooks({ resolve: (name, context, next) => next(name === "@arctic/core/channel" ? channel : name, context) });
-  const load = (file: string) => import(pathToFileURL(join(checkout, "packages/team/src/team", file)).href);
-  return { ...(await load("open-team.ts")), ...(await load("platform.ts")) };
+  const load = (file: string) => import(pathToFileURL(join(checkout, "packages", file)).href);
+  const hasHost = existsSync(join(checkout, "packages/host"));
+  const clockFile = hasHost ? "host/src/base/clock.ts" : "team/src/team/platform.ts";
+  return { ...(await load("team/src/team/open-team.ts")), ...(await load(clockFile)) };
 }
 
 export class World {
@@ -103,7 +106,9 @@ export class World {
         this.#schedule(listener.process, 0, () => listener.accept(far, process.computer.name));
         return near;
       },
-      listen: async (_, accept) => {
+      listen: async (_, acceptor) => {
+        // Version 0.4 passes the function itself.
+        const accept = acceptor.accept ?? acceptor;
         const address = `${process.computer.name}:1`;
         this.#listenerByAddress.set(address, { process, accept });
         return { addresses: [address], close: async () => void this.#listenerByAddress.delete(address) };

@@ -1,52 +1,36 @@
-import type { Rejection, RejectionCode } from "@arctic/core";
+import { HostError, type HostErrorCode } from "@arctic/host/internal";
 
-/** The reason of a `TeamError`. The other codes are core's. */
-export type TeamErrorCode =
-  | RejectionCode
-  /** A value does not fit the schema of its collection. */
-  | "value_refused"
-  | "invite_invalid"
-  /** Nobody answered, or the invite was used before. */
-  | "not_admitted"
-  | "store_in_use"
-  | "store_failed"
-  | "closed"
-  | "option_invalid";
+/** What kind of failure a `TeamError` reports. */
+export type TeamErrorCode = HostErrorCode;
 
 /** What went wrong, and what to do next. Nothing was changed, unless the message says so. */
-export class TeamError extends Error {
+export class TeamError extends HostError {
   override readonly name = "TeamError";
-  readonly code: TeamErrorCode;
-
-  constructor(code: TeamErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
 }
 
-export function errorFrom({ code, message }: Rejection): TeamError {
-  return new TeamError(code, message);
+/**
+ * The host's error as a TeamError. Other errors stay as they are.
+ * @param subject what the error is about, for the beginning of its message
+ */
+export function asTeamError(error: unknown, subject?: string): unknown {
+  if (!(error instanceof HostError)) return error;
+  const message = subject === undefined ? error.message : `${subject}: ${error.message}`;
+  return new TeamError(error.code, message, error.reason);
 }
 
-/** The error of a device that was removed. */
-export function removedError(reason = ""): TeamError {
-  const why = reason === "" ? "" : ` (${reason})`;
-  return new TeamError("peer_revoked", `this device was removed from the team${why}: an admin can invite it again`);
-}
-
-/** The error for a store that cannot be used as it is. */
-export function damagedError(store: string, reason: string): TeamError {
-  return new TeamError(
-    "store_failed",
-    `${store} is damaged or incomplete (${reason}), and was left as it is. Restore a backup, or move it away and join by a new invite`,
-  );
-}
-
-/** The error for a change that did not reach the store. */
-export function unsavedError(store: string, cause: unknown): TeamError {
-  return new TeamError("store_failed", `nothing could be saved in ${store}: ${reasonOf(cause)}`);
-}
-
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message || error.name : String(error);
+/** Wraps a function of the host, so that it throws or rejects with TeamError. */
+export function withTeamErrors<Args extends unknown[], Result>(
+  call: (...args: Args) => Result,
+): (...args: Args) => Result {
+  const rethrow = (error: unknown): never => {
+    throw asTeamError(error);
+  };
+  return (...args) => {
+    try {
+      const result = call(...args);
+      return result instanceof Promise ? (result.catch(rethrow) as Result) : result;
+    } catch (error) {
+      return rethrow(error);
+    }
+  };
 }

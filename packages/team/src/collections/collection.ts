@@ -1,9 +1,9 @@
 import type { JsonValue, LiveRecord, PeerId } from "@arctic/core";
-import { callAll } from "../base/call-all.ts";
-import { TeamError } from "../base/team-error.ts";
+import { checkedJson, Listeners } from "@arctic/host/internal";
+import { asTeamError, TeamError } from "../base/team-error.ts";
 import { kindsOf } from "./item-record.ts";
-import { type InvalidItem, type Item, Items } from "./items.ts";
-import { type CollectionOptions, jsonOf, validate } from "./schema.ts";
+import { hasValue, type InvalidItem, type Item, Items } from "./items.ts";
+import type { CollectionOptions } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
 /**
@@ -12,13 +12,26 @@ import { Writer, type WriterHost } from "./writer.ts";
  */
 export interface Collection<Input, Output> extends AsyncIterable<readonly Item<Output>[]> {
   /**
-   * Adds or replaces an item, and keeps its fields that the schema does not know. Resolves once it is saved here. Others get it as soon
-   * as they are connected.
+   * Adds or replaces an item, and keeps its fields that the schema does not know. `get` and `list` show the change at once. Resolves
+   * once it is saved here, and otherwise takes it back and rejects with TeamError. Others get it as soon as they are connected.
+   * @example
+   * ```ts
+   * await team.items.put("drill", { name: "Drill", count: 2 });
+   * ```
    */
   readonly put: (id: string, value: Input) => Promise<void>;
-  /** The value of an item. With `writers: "author"` the one of `member`, and without `member` your own. */
+  /**
+   * The value of an item. With `writers: "author"` the one of `member`, and without `member` your own. Returns the same copy until the
+   * item changes, or you change the copy.
+   */
   readonly get: (id: string, member?: string) => Output | undefined;
-  /** All items in the order of their ids. Returns the same list until something changes. */
+  /**
+   * All items in the order of their ids, frozen. Returns the same list, in constant time, until something changes.
+   * @example
+   * ```ts
+   * const items = useSyncExternalStore(team.items.subscribe, team.items.list);
+   * ```
+   */
   readonly list: () => readonly Item<Output>[];
   /** The items that the schema refuses, as another version of the application may write them. `put` and `delete` work on them. */
   readonly invalid: () => readonly InvalidItem[];
@@ -38,7 +51,7 @@ export interface CollectionHost extends WriterHost {
   records(kind: string): readonly LiveRecord[];
   /** Whether the node holds this very record. */
   isHeld(record: LiveRecord): boolean;
-  /** Resolves once all signed records are saved. Rejects with TeamError. */
+  /** Resolves once all signed records are saved. Rejects with HostError. */
   saved(): Promise<void>;
 }
 
@@ -56,7 +69,7 @@ export interface OpenCollection {
 export function openCollection(name: string, options: CollectionOptions, host: CollectionHost): OpenCollection {
   const { schema, writers = "everyone" } = options;
   const kinds = kindsOf(name).map((kind) => kind.name);
-  const listeners = new Set<() => void>();
+  const listeners = new Listeners();
   const iterators: Iterators = { isClosed: false, wakes: new Set() };
   const mayWrite = (member: string) => writers !== "admins" || host.isAdmin(member);
   const { memberOf, isHeld } = host;
@@ -71,46 +84,35 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     for (const record of mine) writer.note(record);
     const hasChanged = mine.map((record) => items.apply(record)).includes(true);
     for (const change of lost) writer.repeat(change, items.entriesOf(change.id, host.me));
-    if (hasChanged) callAll(listeners);
+    if (hasChanged) listeners.call();
   };
   const reload = () => {
     const records = kinds.flatMap((kind) => host.records(kind));
     for (const record of records) writer.note(record);
-    if (items.reload(records)) callAll(listeners);
+    if (items.reload(records)) listeners.call();
   };
-  const write = async (id: string, value: JsonValue | undefined) => {
-    const entries = items.entriesOf(id, host.me);
-    if (value === undefined && !writer.exists(id, entries)) return;
-    if (!mayWrite(host.me)) throw new TeamError("write_refused", `${name}: only admins may change it`);
+  const write = async (id: string, readValue: () => JsonValue | undefined) => {
     try {
-      const records = writer.write(id, entries, value);
+      const value = readValue();
+      const entries = items.entriesOf(id, host.me);
+      if (value !== undefined || hasValue(entries)) {
+        if (!mayWrite(host.me)) throw new TeamError("write_refused", "only admins may change it");
+        // The change shows at once. If it cannot be saved, the team reloads the collection.
+        apply(writer.write(id, entries, value));
+      }
       await host.saved();
-      apply(records);
     } catch (error) {
-      throw error instanceof TeamError ? new TeamError(error.code, `${name} ${id}: ${error.message}`) : error;
+      throw asTeamError(error, `${name} ${id}`);
     }
   };
-  const subscribe = (listener: () => void) => {
-    const own = () => listener();
-    listeners.add(own);
-    return () => void listeners.delete(own);
-  };
+  const subscribe = (listener: () => void) => listeners.add(listener);
   reload();
   const collection: Collection<unknown, unknown> = {
-    async put(id, input) {
-      const value = jsonOf(input);
-      const result = validate(schema, jsonOf(input));
-      if ("complaint" in result || value === undefined)
-        throw new TeamError(
-          "value_refused",
-          `${name} ${id}: ${"complaint" in result ? result.complaint : "the value is undefined"}`,
-        );
-      await write(id, value);
-    },
-    get: (id, member = host.me) => items.get(id, member)?.value,
+    put: (id, input) => write(id, () => checkedJson(schema, input)),
+    get: (id, member = host.me) => items.get(id, member),
     list: () => items.list(),
     invalid: () => items.invalid(),
-    delete: (id) => write(id, undefined),
+    delete: (id) => write(id, () => undefined),
     subscribe,
     async until(condition) {
       for await (const list of collection) if (condition(list)) return list;

@@ -6,6 +6,9 @@ const PLAIN = /^[A-Za-z0-9._-]+$/;
 /** The id of the record that keeps an item: characters that a record's id cannot have become `:` and their UTF-8 in hex. */
 export function recordIdOf(itemId: string): string {
   if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
+  // Half of a surrogate pair has no UTF-8, so other devices would show the item under another id.
+  if (typeof itemId === "string" && !itemId.isWellFormed())
+    throw new TeamError("value_refused", "an item's id is well-formed Unicode: it has half of a surrogate pair");
   const bytes = new TextEncoder().encode(itemId);
   const parts = [...bytes].map((byte) => {
     const character = String.fromCharCode(byte);

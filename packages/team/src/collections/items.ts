@@ -1,9 +1,9 @@
-import type { LiveRecord, PeerId } from "@arctic/core";
+import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
+import { compareTexts, frozen, SortedView, validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type Change, winnerOf } from "./change.ts";
 import { itemIdOf } from "./item-id.ts";
 import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
-import { validate } from "./schema.ts";
 import { Snapshot } from "./snapshot.ts";
 
 /** An item of a collection. */
@@ -26,8 +26,13 @@ export interface Entry extends Change {
   readonly id: string;
   readonly by: string;
   readonly record: LiveRecord;
-  /** The item as the application last got it. */
-  given?: Snapshot<Item<unknown> | InvalidItem>;
+  /** What the application was given of this change. A renewed record takes it over. */
+  readonly given: {
+    /** The frozen item in the lists. */
+    listed?: Item<unknown> | InvalidItem;
+    /** The copy that `get` has returned, which the application may change. */
+    copy?: Snapshot<{ readonly value: unknown } | { readonly complaint: string }>;
+  };
 }
 
 export interface ItemsOptions {
@@ -47,16 +52,22 @@ export interface ItemsOptions {
 export class Items {
   readonly #options: ItemsOptions;
   #entriesByItem = new Map<string, Entry[]>();
-  /** The entries that count and have a value, in the order of the list. */
-  #winners: readonly Entry[] | undefined;
-  #valid: readonly Item<unknown>[] = [];
-  #invalid: readonly InvalidItem[] = [];
+  /** The entries that count and have a value. */
+  readonly #winnerByItem = new Map<string, Entry>();
+  readonly #valid = new SortedView<Item<unknown>>((key) => {
+    const item = this.#listed(key);
+    return item && "complaint" in item ? undefined : item;
+  }, compareItems);
+  readonly #invalid = new SortedView<InvalidItem>((key) => {
+    const item = this.#listed(key);
+    return item && "complaint" in item ? item : undefined;
+  }, compareItems);
 
   constructor(options: ItemsOptions) {
     this.#options = options;
   }
 
-  /** Applies a record that became current. True if the items may have changed. */
+  /** Applies a record that became current. True if the items have changed. */
   apply(record: LiveRecord): boolean {
     const entry = this.#entryOf(record);
     if (entry === undefined) return false;
@@ -64,8 +75,8 @@ export class Items {
     // The news of a record may come after that of its successor.
     const isOutdated = before && (compareRanks(before.record, record) || before.version - entry.version) > 0;
     if (before?.record === record || (isOutdated && !this.#options.isHeld(record))) return false;
-    this.#add(entry);
-    return true;
+    this.#add(before !== undefined && isSameChange(before, entry) ? { ...entry, given: before.given } : entry);
+    return this.#elect(this.#keyOf(entry.id, entry.by));
   }
 
   /** The winner of an item, if this record has taken its place in the node. */
@@ -77,17 +88,16 @@ export class Items {
 
   /** Replaces all records. True if the items have changed. */
   reload(records: readonly LiveRecord[]): boolean {
-    const before = new Set(this.#winners ?? this.#unsortedWinners());
-    const known = new Map([...this.#entriesByItem.values()].flat().map((entry) => [entry.record, entry]));
+    const before = this.#entriesByItem;
     this.#entriesByItem = new Map();
-    this.#winners = undefined;
     for (const record of records) {
-      const same = known.get(record);
-      const entry = same?.by === this.#options.memberOf(record.owner as PeerId) ? same : this.#entryOf(record);
-      if (entry !== undefined) this.#add(entry);
+      const entry = this.#entryOf(record);
+      if (entry === undefined) continue;
+      const same = before.get(this.#keyOf(entry.id, entry.by))?.find((one) => isSameChange(one, entry));
+      this.#add(same === undefined ? entry : { ...entry, given: same.given });
     }
-    const after = this.#unsortedWinners();
-    return after.length !== before.size || after.some((entry) => !before.has(entry));
+    const keys = new Set([...before.keys(), ...this.#entriesByItem.keys()]);
+    return [...keys].map((key) => this.#elect(key)).includes(true);
   }
 
   /** The records of an item that count. */
@@ -95,47 +105,49 @@ export class Items {
     return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? []);
   }
 
-  get(id: string, member: string): Item<unknown> | undefined {
-    const winner = winnerOf(this.entriesOf(id, member));
-    const item = winner === undefined || isDeletion(winner.record) ? undefined : this.#itemOf(winner);
-    return item === undefined || "complaint" in item ? undefined : item;
+  /** An item's value, if it fits the schema. */
+  get(id: string, member: string): unknown {
+    const winner = this.#winnerByItem.get(this.#keyOf(id, member));
+    if (winner === undefined) return undefined;
+    const { given, record } = winner;
+    if (!given.copy?.isIntact) given.copy = new Snapshot(validate(this.#options.schema, valueIn(record)));
+    return "value" in given.copy.value ? given.copy.value.value : undefined;
   }
 
-  /** The items that fit the schema, in the order of their ids. Returns the same list until something changes. */
+  /** The items that fit the schema, in the order of their ids. Returns the same frozen list until something changes. */
   list(): readonly Item<unknown>[] {
-    const items = this.#all().filter((item) => !("complaint" in item));
-    if (!isSameList(items, this.#valid)) this.#valid = items;
-    return this.#valid;
+    return this.#valid.list();
   }
 
   /** As `list`, for the other items. */
   invalid(): readonly InvalidItem[] {
-    const items = this.#all().filter((item) => "complaint" in item);
-    if (!isSameList(items, this.#invalid)) this.#invalid = items;
-    return this.#invalid;
+    return this.#invalid.list();
   }
 
-  #all(): readonly (Item<unknown> | InvalidItem)[] {
-    this.#winners ??= this.#unsortedWinners().sort((a, b) => compare(a.id, b.id) || compare(a.by, b.by));
-    return this.#winners.map((entry) => this.#itemOf(entry));
+  /** Finds the winner of an item. True if the item has changed. */
+  #elect(key: string): boolean {
+    const before = this.#winnerByItem.get(key);
+    const winner = winnerOf(this.#counted(this.#entriesByItem.get(key) ?? []));
+    const after = winner === undefined || isDeletion(winner.record) ? undefined : winner;
+    if (after?.given === before?.given) return false;
+    if (after === undefined) this.#winnerByItem.delete(key);
+    else this.#winnerByItem.set(key, after);
+    this.#valid.invalidate(key);
+    this.#invalid.invalidate(key);
+    return true;
   }
 
-  #unsortedWinners(): Entry[] {
-    const winners: Entry[] = [];
-    for (const entries of this.#entriesByItem.values()) {
-      const winner = winnerOf(this.#counted(entries));
-      if (winner !== undefined && !isDeletion(winner.record)) winners.push(winner);
-    }
-    return winners;
-  }
-
-  #itemOf(entry: Entry): Item<unknown> | InvalidItem {
-    if (entry.given?.isIntact) return entry.given.value;
-    const { id, by, record } = entry;
+  #listed(key: string): Item<unknown> | InvalidItem | undefined {
+    const winner = this.#winnerByItem.get(key);
+    if (winner === undefined) return undefined;
+    const { id, by, record, given } = winner;
+    if (given.listed !== undefined) return given.listed;
     const result = validate(this.#options.schema, valueIn(record));
-    const item = { id, value: "value" in result ? result.value : valueIn(record), by, at: timeOf(record) };
-    entry.given = new Snapshot("value" in result ? item : { ...item, ...result });
-    return entry.given.value;
+    const at = timeOf(record);
+    given.listed = frozen(
+      "value" in result ? { id, value: result.value, by, at } : { id, value: valueIn(record), by, at, ...result },
+    );
+    return given.listed;
   }
 
   #entryOf(record: LiveRecord): Entry | undefined {
@@ -143,7 +155,7 @@ export class Items {
     const { owner: device, version } = record;
     const { count, at, era } = stampOf(record);
     if (id === undefined) return undefined;
-    return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, era, record };
+    return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, era, record, given: {} };
   }
 
   #entryAt(entry: Entry): Entry | undefined {
@@ -154,7 +166,6 @@ export class Items {
     const key = this.#keyOf(entry.id, entry.by);
     const others = this.#entriesByItem.get(key)?.filter((one) => !isSameKey(one, entry)) ?? [];
     this.#entriesByItem.set(key, [...others, entry]);
-    this.#winners = undefined;
   }
 
   #counted(entries: readonly Entry[]): readonly Entry[] {
@@ -170,10 +181,19 @@ function isSameKey(a: Entry, b: Entry): boolean {
   return a.device === b.device && a.record.kind === b.record.kind;
 }
 
-function isSameList(a: readonly unknown[], b: readonly unknown[]): boolean {
-  return a.length === b.length && a.every((item, at) => item === b[at]);
+/** True if two entries stand for one change. Their records differ if the device has renewed its record. */
+function isSameChange(a: Entry, b: Entry): boolean {
+  if (!isSameKey(a, b) || a.by !== b.by) return false;
+  if (a.record === b.record) return true;
+  return "at" in a.record.body && a.count === b.count && canonicalJson(a.record.body) === canonicalJson(b.record.body);
 }
 
-function compare(a: string, b: string): number {
-  return a === b ? 0 : a < b ? -1 : 1;
+function compareItems(a: Item<unknown>, b: Item<unknown>): number {
+  return compareTexts(a.id, b.id) || compareTexts(a.by, b.by);
+}
+
+/** True if the item with these entries is not deleted. */
+export function hasValue(entries: readonly Entry[]): boolean {
+  const winner = winnerOf(entries);
+  return winner !== undefined && !isDeletion(winner.record);
 }

@@ -1,4 +1,3 @@
-import type { JsonValue } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TeamError } from "../base/team-error.ts";
 import { kindNameOf } from "./item-record.ts";
@@ -11,13 +10,13 @@ export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSch
    * Who may change an item. `everyone` (default): all members share the items, and the latest change counts. `author`: each
    * member has items of its own, which only its devices change. `admins`: only those who may invite and remove others.
    */
-  readonly writers?: "everyone" | "author" | "admins";
+  readonly writers?: "everyone" | "author" | "admins" | undefined;
   /** Items vanish 30 days after the device that wrote them was last in use, and when it is removed. By default they stay. */
-  readonly expires?: boolean;
+  readonly expires?: boolean | undefined;
   /** The longest value that this device writes, as JSON in bytes: at most 500,000. Default: 7,000. */
-  readonly maxBytes?: number;
+  readonly maxBytes?: number | undefined;
   /** How many items this device may write, deleted ones included: at most 1,000,000. Default: 10,000. */
-  readonly maxItems?: number;
+  readonly maxItems?: number | undefined;
 }
 
 /** A team's collections by name. A device also stores and relays those that it does not list. */
@@ -48,38 +47,4 @@ export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }
 
 export function optionsOf(collection: StandardSchemaV1 | CollectionOptions): CollectionOptions {
   return "~standard" in collection ? { schema: collection } : collection;
-}
-
-/** The value as the schema returns it, or the reason why the schema refuses it. Never throws, because others choose the value. */
-export function validate(
-  schema: StandardSchemaV1,
-  value: unknown,
-): { readonly value: unknown } | { readonly complaint: string } {
-  let result: ReturnType<StandardSchemaV1["~standard"]["validate"]>;
-  try {
-    result = schema["~standard"].validate(value);
-  } catch (error) {
-    result = Promise.reject(error);
-  }
-  if (result instanceof Promise) {
-    result.catch(() => undefined);
-    return { complaint: "the schema threw an error, or did not answer at once: leave out its async checks" };
-  }
-  if (result.issues === undefined) return { value: result.value };
-  const complaints = result.issues.map(({ message, path = [] }) => {
-    const place = path.map((step) => String(typeof step === "object" ? step.key : step)).join(".");
-    return place === "" ? message : `${place}: ${message}`;
-  });
-  return { complaint: complaints.join("; ") };
-}
-
-/** The value as other devices will read it. Fields that are undefined are left out. */
-export function jsonOf(value: unknown): JsonValue | undefined {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch (error) {
-    throw new TeamError("value_refused", `the value is not JSON: ${error instanceof Error ? error.message : error}`);
-  }
-  return text === undefined ? undefined : (JSON.parse(text) as JsonValue);
 }

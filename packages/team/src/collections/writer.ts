@@ -44,7 +44,8 @@ export class Writer {
   note(record: LiveRecord): void {
     const id = record.owner === this.#host.device ? itemIdOf(record.id) : undefined;
     if (id === undefined) return;
-    const [stamp, before] = [rankOf(record), this.#stampById.get(id)];
+    const stamp = rankOf(record);
+    const before = this.#stampById.get(id);
     if (before === undefined || compareStamps(stamp, before) > 0) this.#stampById.set(id, stamp);
   }
 
@@ -68,13 +69,6 @@ export class Writer {
       // A device that cannot write shows what the others show.
       if (!(error instanceof TeamError)) throw error;
     }
-  }
-
-  /** True if an item with these entries has a value, or is about to have one. */
-  exists(id: string, entries: readonly Entry[]): boolean {
-    const [winner, own] = [winnerOf(entries), this.#stampById.get(id)];
-    const isBeingSaved = own !== undefined && entries.every(({ record }) => compareStamps(own, rankOf(record)) > 0);
-    return isBeingSaved || (winner !== undefined && !isDeletion(winner.record));
   }
 
   /**

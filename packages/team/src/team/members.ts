@@ -1,4 +1,5 @@
-import type { ClientId, ClusterNode, PeerBody, PeerId } from "@arctic/core";
+import type { ClusterNode, PeerId } from "@arctic/core";
+import { type Device, isAdmin, nameOf } from "@arctic/host/internal";
 
 /** A person or a program of the team. */
 export interface Member {
@@ -25,14 +26,11 @@ export function memberOf(node: ClusterNode, device: PeerId): string {
   return node.cluster.ownerOf(device) ?? device;
 }
 
-export function isAdmin(node: ClusterNode, member: string): boolean {
-  return node.cluster.clients.get(member as ClientId)?.scopes.includes("admin") === true;
-}
-
 /** The members in the order in which they joined, without those that were removed. */
-export function membersOf(node: ClusterNode, self: PeerId): readonly Member[] {
-  const mine = memberOf(node, self);
-  const devices = devicesOf(node, self);
+export function membersOf(self: Device): readonly Member[] {
+  const { node } = self;
+  const mine = memberOf(node, self.id);
+  const devices = devicesOf(self);
   const ids = [...new Set(devices.map(({ member }) => member))].sort();
   return ids.map((id) => {
     const own = devices.filter(({ member }) => member === id).map(({ device }) => device);
@@ -41,13 +39,13 @@ export function membersOf(node: ClusterNode, self: PeerId): readonly Member[] {
   });
 }
 
-function devicesOf(node: ClusterNode, self: PeerId): { readonly member: string; readonly device: TeamDevice }[] {
+function devicesOf(own: Device): { readonly member: string; readonly device: TeamDevice }[] {
+  const { node } = own;
   const others = node.peers.list().filter(({ standing }) => standing === "member");
-  const online = new Set<string>([self, ...others.flatMap(({ peerId, link }) => (link === undefined ? [] : [peerId]))]);
-  const all = [...(node.cluster.standing === "member" ? [self] : []), ...others.map(({ peerId }) => peerId)].sort();
-  return all.map((id) => {
-    const record = node.registry.get("peer", id, id);
-    const name = record !== undefined && "body" in record ? (record.body as PeerBody).name : "";
-    return { member: memberOf(node, id), device: { id, name, isConnected: online.has(id) } };
-  });
+  const connected = new Set([own.id, ...own.linked()]);
+  const all = [...(node.cluster.standing === "member" ? [own.id] : []), ...others.map(({ peerId }) => peerId)].sort();
+  return all.map((id) => ({
+    member: memberOf(node, id),
+    device: { id, name: nameOf(node, id), isConnected: connected.has(id) },
+  }));
 }

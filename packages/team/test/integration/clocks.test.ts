@@ -1,7 +1,7 @@
+import { clock } from "@arctic/host/internal";
 import { memoryBackend } from "@arctic/team";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import * as z from "zod";
-import { clock } from "../../src/team/platform.ts";
 import { LOOPBACK, openForTest } from "../support/teams.ts";
 
 const collections = { notes: z.string() };

@@ -11,7 +11,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as z from "zod";
 import { describeInBrowser, launchBrowser } from "../../../../test/support/browser.ts";
-import { backendContract } from "../support/backend-contract.ts";
+import { backendContract } from "../../../host/test/support/backend-contract.ts";
 import { createPackedProject, type PackedProject, programsIn } from "../support/packed-project.ts";
 
 const [quickStart = ""] = programsIn("packages/team/README.md");
@@ -137,7 +137,7 @@ describeInBrowser("in a page", () => {
 
   it("a store in IndexedDB keeps the contract of stores", async () => {
     const names = [...Object.keys(backendContract), "is open only once"];
-    script = await bundle(storeChecks, fileURLToPath(new URL("..", import.meta.url)));
+    script = await bundle(storeChecks, fileURLToPath(new URL("../../../host/test", import.meta.url)));
     await page.goto("http://localhost/");
     await expect.poll(lines).toEqual(names.map((name) => `${name}: yes`));
   });

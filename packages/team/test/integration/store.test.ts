@@ -34,7 +34,7 @@ describe("an open store", () => {
     fs.cpSync(folder, folderForTest(), { recursive: true });
     fs.rmSync(`${store}.lock`);
     const program = `
-      const { sqliteBackend } = await import("${new URL("../../src/store/sqlite.ts", import.meta.url)}");
+      const { sqliteBackend } = await import("${new URL("../../../host/src/store/sqlite.ts", import.meta.url)}");
       console.log(await sqliteBackend(process.argv[1]).then(() => "opened", (error) => error.code));`;
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program, store]);
     expect(stdout).toBe("store_in_use\n");

@@ -3,11 +3,11 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PeerId } from "@arctic/core";
+import { clock } from "@arctic/host/internal";
 import { type Backend, type ListenOptions, memoryBackend, openTeam, TeamError, type TeamOptions } from "@arctic/team";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import * as z from "zod";
-import { sqliteBackend } from "../../src/store/sqlite.ts";
-import { clock } from "../../src/team/platform.ts";
+import { sqliteBackend } from "../../../host/src/store/sqlite.ts";
 
 const collections = {
   items: z.object({ name: z.string(), count: z.number().int().min(0) }),
@@ -175,7 +175,7 @@ describe("a team of three", () => {
     expect(() => carl.invite()).toThrow("only admins invite others");
     await expect(open({ invite: invite.slice(9) })).rejects.toThrow("not a whole invite");
     const used = { invite, store: store("dora") };
-    await expect(open(used)).rejects.toThrow("used before");
+    await expect(open(used)).rejects.toMatchObject({ code: "not_admitted", reason: "used" });
     const dora = await open({ ...used, invite: anna.invite() });
     await until(() => expect(dora.items.get("drill")).toEqual(drill));
     await anna.remove(dora.me);
@@ -259,7 +259,8 @@ describe("an invite", () => {
     anna = await open({ listen: 0, name: "anna" });
   });
   afterAll(() => anna.close());
-  const isRefused = (invite: string) => expect(open({ invite })).rejects.toThrow("used before or removed");
+  const isRefused = (invite: string) =>
+    expect(open({ invite })).rejects.toMatchObject({ name: "TeamError", code: "not_admitted", reason: "withdrawn" });
 
   it("can be removed while it is unused, and its maker stays", async () => {
     const used = anna.invite();
@@ -267,6 +268,7 @@ describe("an invite", () => {
     const unused = [anna.invite(), ben.invite({ as: "device" })];
     for (const invite of unused) await vi.waitFor(() => anna.remove(invite));
     await Promise.all(unused.map(isRefused));
+    for (const invite of unused) await anna.remove(invite);
     await expect(anna.remove(used)).rejects.toThrow("knows no such unused invite");
     await ben.items.put("drill", drill);
     expect(anna.members().map(({ name }) => name)).toEqual(["anna", "ben"]);

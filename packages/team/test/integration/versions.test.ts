@@ -47,18 +47,19 @@ describe("a collection", () => {
     const changes: ((value: z.infer<typeof schema>) => unknown)[] = [
       (value) => value.due.setTime(0),
       (value) => value.more.tags.push("b"),
-      (value) => Reflect.deleteProperty(value, "more"),
+      (value) => delete value.more,
       (value) => Object.assign(value.more, { added: 1 }),
-      () => (tasks.list() as unknown[]).pop(),
-      () => tasks.list()[0]?.at.setTime(0),
     ];
     const whole = structuredClone(tasks.list());
     for (const change of changes) {
-      expect(tasks.get("t")).toBe(tasks.list()[0]?.value);
+      expect(tasks.get("t")).toBe(tasks.get("t"));
+      expect(() => change(tasks.list()[0]?.value ?? saved)).toThrow(TypeError);
       expect(tasks.list()).toBe(tasks.list());
       change(tasks.get("t") ?? saved);
       expect([tasks.get("t"), tasks.list()]).toEqual([saved, whole]);
     }
+    expect(() => (tasks.list() as unknown[]).pop()).toThrow(TypeError);
+    expect(() => tasks.list()[0]?.at.setTime(0)).toThrow(TypeError);
   });
 
   it("deletes an item whose put has not resolved yet", async () => {

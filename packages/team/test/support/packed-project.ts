@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
-const PACKAGES = ["--workspace=packages/core", "--workspace=packages/team"];
+const PACKAGES = ["core", "host", "team"].map((name) => `--workspace=packages/${name}`);
 /** The packages that a user or npm installs beside ours. */
 const LIBRARIES = [
   "@noble/curves",

@@ -1,0 +1,47 @@
+/** Makes snapshots read-only, so that a reader can return the same object again without checking it. */
+
+/**
+ * Freezes a value in place, with the arrays, plain objects, dates, maps and sets in it. Instances of other classes stay as they are,
+ * because their own methods may need to change them.
+ */
+export function frozen<T>(value: T): T {
+  const objects = new Set<unknown>([value]);
+  // The loop also visits the objects that it adds. A value may nest too deep for recursion.
+  for (const object of objects) {
+    if (typeof object !== "object" || object === null) continue;
+    const prototype: unknown = Object.getPrototypeOf(object);
+    const readOnly = READ_ONLY_BY_PROTOTYPE.get(prototype);
+    if (readOnly !== undefined) Object.setPrototypeOf(object, readOnly);
+    else if (!Array.isArray(object) && prototype !== Object.prototype && prototype !== null) continue;
+    Object.freeze(object);
+    const parts = object instanceof Map || object instanceof Set ? [...object.entries()].flat() : Object.values(object);
+    for (const part of parts) if (typeof part === "object") objects.add(part);
+  }
+  return value;
+}
+
+/** `Object.freeze` does not stop the methods of dates, maps and sets. These prototypes do. */
+const READ_ONLY_BY_PROTOTYPE = new Map<unknown, object>(
+  [Date.prototype, Map.prototype, Set.prototype].map((prototype) => [prototype, withoutMutators(prototype)]),
+);
+
+function withoutMutators(prototype: object): object {
+  const mutators = Object.getOwnPropertyNames(prototype).filter((name) =>
+    /^(set|add|delete|clear|getOrInsert)/.test(name),
+  );
+  return Object.create(prototype, Object.fromEntries(mutators.map((name) => [name, { value: refuseChange }])));
+}
+
+function refuseChange(): never {
+  throw new TypeError("this value is read-only: change a copy of it");
+}
+
+/** Wraps a reader of a small JSON value, so that it returns the same object as long as the contents are the same. */
+export function stable<T>(read: () => T): () => T {
+  let last: T | undefined;
+  return () => {
+    const present = read();
+    if (last === undefined || JSON.stringify(last) !== JSON.stringify(present)) last = present;
+    return last;
+  };
+}

@@ -1,0 +1,79 @@
+import type { Rejection, RejectionCode } from "@arctic/core";
+
+/** What kind of failure an error reports. The codes that are not listed here are core's. */
+export type HostErrorCode =
+  | RejectionCode
+  /** A value does not fit its schema, or its id is not allowed. */
+  | "value_refused"
+  | "invite_invalid"
+  /** A join failed. The error's `reason` says why. */
+  | "not_admitted"
+  | "store_in_use"
+  | "store_failed"
+  | "closed"
+  | "option_invalid";
+
+/** Why a join failed. */
+export type JoinFailure =
+  /** No member answered, or the connection broke. The same invite and store can try again. */
+  | "unreachable"
+  /** Somebody else has joined by the invite. */
+  | "used"
+  /** The invite was removed, or the member that made it was. */
+  | "withdrawn"
+  /** A member answered, but gave no reason. Members of version 0.4 and older never give one. */
+  | "refused";
+
+/** What went wrong, and what to do next. Nothing was changed, unless the message says so. */
+export class HostError extends Error {
+  override readonly name: string = "HostError";
+  readonly code: HostErrorCode;
+  /** Present if the code is `not_admitted`. */
+  declare readonly reason?: JoinFailure;
+
+  constructor(code: HostErrorCode, message: string, reason?: JoinFailure) {
+    super(message);
+    this.code = code;
+    if (reason !== undefined) this.reason = reason;
+  }
+}
+
+/** The words that a library's messages use. */
+export interface Terms {
+  /** The name of the package. */
+  readonly library: string;
+  /** One running node: "node" or "device". */
+  readonly device: string;
+  /** All nodes together: "cluster" or "team". */
+  readonly team: string;
+}
+
+export function errorFrom({ code, message }: Rejection): HostError {
+  return new HostError(code, message);
+}
+
+/** The error of a device that was removed. */
+export function removedError({ device, team }: Terms, reason = ""): HostError {
+  const why = reason === "" ? "" : ` (${reason})`;
+  return new HostError(
+    "peer_revoked",
+    `this ${device} was removed from the ${team}${why}: an admin can invite it again`,
+  );
+}
+
+/** The error for a store that cannot be used as it is. */
+export function damagedError(store: string, reason: string): HostError {
+  return new HostError(
+    "store_failed",
+    `${store} is damaged or incomplete (${reason}), and was left as it is. Restore a backup, or move it away and join by a new invite`,
+  );
+}
+
+/** The error for a change that did not reach the store. */
+export function unsavedError(store: string, cause: unknown): HostError {
+  return new HostError("store_failed", `nothing could be saved in ${store}: ${reasonOf(cause)}`);
+}
+
+export function reasonOf(error: unknown): string {
+  return error instanceof Error ? error.message || error.name : String(error);
+}

@@ -1,0 +1,21 @@
+import { HostError } from "./host-error.ts";
+
+/**
+ * Holds a Web Lock for this origin until the returned function is called or the page ends. `undefined` if another page
+ * holds it in a mode that excludes this one. Rejects with HostError if the browser has no locks.
+ */
+export async function lockPage(name: string, mode: LockMode = "exclusive"): Promise<(() => void) | undefined> {
+  // Browsers have them in secure contexts only.
+  if (navigator.locks === undefined)
+    throw new HostError(
+      "option_invalid",
+      "this page cannot keep a store, or listen: open it by https:, or from localhost",
+    );
+  return new Promise((resolve, reject) => {
+    const held = navigator.locks.request(name, { ifAvailable: true, mode }, (lock) => {
+      if (lock === null) return resolve(undefined);
+      return new Promise<void>((release) => resolve(release));
+    });
+    held.catch(reject);
+  });
+}

@@ -1,0 +1,11 @@
+import type { HostNode, Kinds, NodeOptions } from "./node/contract.ts";
+import { openNodeOn } from "./node/open-node.ts";
+import { pagePlatform } from "./platforms/page.ts";
+import type { ListenOptions } from "./transport/web-socket-server.ts";
+
+export * from "./types.ts";
+
+/** Opens a node in this page. `listen` accepts connections from other pages of this origin. */
+export function openNode<const K extends Kinds>(options: NodeOptions<K, number | ListenOptions>): Promise<HostNode<K>> {
+  return openNodeOn(pagePlatform, options);
+}

@@ -1,0 +1,63 @@
+/** Waits for the other members' answer to a device that brings an invite. */
+import { type Crypto, operatorKeyFrom } from "@arctic/core";
+import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
+import { endOfInvite } from "../membership/invite.ts";
+import type { Device } from "./device.ts";
+
+/** How long a newcomer waits until a member lets it in. */
+const ADMISSION_MS = 10_000;
+/** How long a member with a new invite waits to learn that it was removed. */
+const REMOVAL_NOTICE_MS = 2_000;
+const PING_EVERY_MS = 1_000;
+/** A link that was silent for this long is broken. */
+const SILENT_MS = 3_000;
+
+/** Resolves to `undefined` once a member has let the newcomer in, or to the reason why none has. */
+export async function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
+  const { member, invite = "" } = device.profile;
+  const inviteKey = operatorKeyFrom(crypto, invite, { clientId: member.clientId });
+  const ownKey = operatorKeyFrom(crypto, member.secret, { clientId: member.clientId });
+  const until = clock.elapsedMs() + ADMISSION_MS;
+  for (let polls = 1; clock.elapsedMs() <= until; polls += 1) {
+    if (device.node.cluster.standing === "revoked") return "withdrawn";
+    if (isGreeted(device)) return undefined;
+    const end = endOfInvite(device.node, inviteKey, ownKey.keyId);
+    if (end !== undefined) return end;
+    if (polls % (PING_EVERY_MS / POLL_MS) === 0) device.engine.tryFeed({ type: "sync" });
+    await sleep(POLL_MS);
+  }
+  if (isGreeted(device)) return undefined;
+  const isAnswered = device.node.peers
+    .list()
+    .some(
+      ({ link, rttMs, lastSeenAt = 0 }) =>
+        link !== undefined && rttMs !== undefined && lastSeenAt > clock.now() - SILENT_MS,
+    );
+  return isAnswered ? "refused" : "unreachable";
+}
+
+/** True if a device that was a member knows, or soon learns, that it was removed. */
+export async function isRemoved(device: Device): Promise<boolean> {
+  const until = clock.elapsedMs() + REMOVAL_NOTICE_MS;
+  while (device.node.cluster.standing !== "revoked") {
+    if (isGreeted(device) || clock.elapsedMs() > until) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
+}
+
+export function joinError({ device, team }: Terms, reason: JoinFailure): HostError {
+  const messages: Record<JoinFailure, string> = {
+    unreachable: `no member of the ${team} can be reached. Check that one is running and reachable, and try again`,
+    used: `the ${team} did not let this ${device} in: the invite was used before. Ask for a new one`,
+    withdrawn: `the ${team} did not let this ${device} in: the invite was withdrawn. Ask for a new one`,
+    refused: `the ${team} did not let this ${device} in: the invite was used before or removed. Ask for a new one`,
+  };
+  return new HostError("not_admitted", messages[reason], reason);
+}
+
+/** Members send their hashes only to members. */
+function isGreeted({ node }: Device): boolean {
+  return node.peers.list().some(({ hashes }) => hashes !== undefined);
+}

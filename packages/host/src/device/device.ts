@@ -1,0 +1,311 @@
+import { type ClusterNode, type Crypto, isId, type Notice, type PeerId, type SignedRecord } from "@arctic/core";
+import type { SignatureChecks } from "@arctic/core/host";
+import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { errorFrom, HostError, type Terms } from "../base/host-error.ts";
+import { invitationBy, removalBy } from "../membership/decisions.ts";
+import { type Invite, textOfInvite } from "../membership/invite.ts";
+import type { Signer } from "../membership/keys.ts";
+import { identityOf, type Profile } from "../membership/profile.ts";
+import type { Backend, Entries } from "../store/backend.ts";
+import { writeBackup } from "../store/backup.ts";
+import type { EntryStore } from "../store/entry-store.ts";
+import type { Tabs } from "../tabs/tabs.ts";
+import { ChannelTransport, GIVEN } from "../transport/channel-transport.ts";
+import { CheckedTransport } from "../transport/checked-transport.ts";
+import { type Connection, pipeOf } from "../transport/pipe.ts";
+import type { HostMethods, HostOptions, InviteOptions } from "./contract.ts";
+import { Engine, type RecordRules } from "./engine.ts";
+import type { Platform } from "./platform.ts";
+import { Warnings } from "./warnings.ts";
+
+export interface DeviceParts {
+  readonly crypto: Crypto;
+  /** Absent if signature checks take no time that a user notices. */
+  readonly checks: SignatureChecks | undefined;
+  readonly store: EntryStore;
+  /** Absent unless other tabs may share the store. */
+  readonly tabs: Tabs | undefined;
+  readonly profile: Profile;
+  readonly terms: Terms;
+  readonly rules: RecordRules;
+  readonly options: Pick<HostOptions, "name" | "connection" | "onWarning">;
+  readonly platform: Pick<Platform, "connect" | "onResume" | "openBackend">;
+  /** Ends the device and all that it uses. */
+  readonly close: () => Promise<void>;
+}
+
+/** The library that shows a device's records to the application. */
+export interface Observer {
+  /** These records became current, and are saved. */
+  onRecords(records: readonly SignedRecord[]): void;
+  /** Any record may have changed or gone: the members have changed, records were dropped, or the store has failed. */
+  onReset(): void;
+  /** The peers or their connections may have changed. */
+  onPeers(): void;
+  onStop(): void;
+}
+
+const SYNCED_WITHIN_MS = 30_000;
+/** How long to wait for a removal to reach the removed device. */
+const REMOVAL_DELIVERY_MS = 2_000;
+const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
+
+/** A running member of a cluster, without the meaning of its records. `openNode` and `openTeam` add that meaning. */
+export class Device {
+  readonly id: PeerId;
+  readonly profile: Profile;
+  readonly engine: Engine;
+  readonly transport: ChannelTransport;
+  readonly methods: HostMethods;
+  /** When this run began, by the monotonic clock. */
+  readonly startedAt = clock.elapsedMs();
+  readonly #parts: DeviceParts;
+  readonly #warnings: Warnings;
+  #observer: Observer | undefined;
+  #firstLinkedAt: number | undefined;
+  #isOnline = true;
+  #stopWatching: (() => void) | undefined;
+
+  constructor(parts: DeviceParts) {
+    const { crypto, checks, store, profile, terms, rules, options, platform } = parts;
+    this.#parts = parts;
+    this.profile = profile;
+    const identity = identityOf(crypto, profile);
+    this.id = identity.peerId;
+    this.#warnings = new Warnings({
+      terms,
+      storeName: store.name,
+      node: () => this.node,
+      onWarning: options.onWarning,
+    });
+    const transport = new ChannelTransport({
+      crypto,
+      clock,
+      connect: (address) => platform.connect(address, profile.cluster),
+    });
+    this.transport = transport;
+    const engine = new Engine({
+      crypto,
+      terms,
+      profile,
+      identity,
+      rules,
+      store,
+      transport: checks ? new CheckedTransport(transport, checks, (record) => this.holds(record)) : transport,
+      onNotice: (notice) => this.#onNotice(notice),
+      onStorage: (failure) => {
+        if (failure !== undefined) this.#warnings.warn("store_failed", failure.message);
+        // The node is about to forget what was not saved.
+        queueMicrotask(() => this.#reset());
+      },
+    });
+    this.engine = engine;
+    this.methods = {
+      invite: (invited) => this.#invite(invited),
+      remove: (id, reason = "") => this.#remove(id, reason),
+      connect: (connection) => this.#connect(connection),
+      accept: (connection) => {
+        parts.tabs?.lead();
+        transport.accept(pipeOf(connection), "");
+      },
+      synced: (withinMs = SYNCED_WITHIN_MS) => this.#synced(withinMs),
+      setOnline: (isOnline) => {
+        parts.tabs?.setOnline(isOnline);
+        this.#setOnline(isOnline);
+      },
+      backup: (target) => this.#backup(target),
+      close: parts.close,
+      core: {
+        get node() {
+          return engine.node;
+        },
+        feed: (input) => engine.feed(input),
+      },
+    };
+  }
+
+  get node(): ClusterNode {
+    return this.engine.node;
+  }
+
+  /** When this run got its first link, by the monotonic clock. */
+  get firstLinkedAt(): number | undefined {
+    return this.#firstLinkedAt;
+  }
+
+  /** Whether the node holds this very record. */
+  holds({ kind, owner, id, signature }: SignedRecord): boolean {
+    return this.node.registry.get(kind, owner, id)?.signature === signature;
+  }
+
+  /** The peers with which this device has a link, in any of its tabs. */
+  linked(): readonly string[] {
+    const { tabs } = this.#parts;
+    if (tabs !== undefined && !tabs.isLeader) return tabs.linked;
+    return this.node.peers.list().flatMap(({ peerId, link }) => (link === undefined ? [] : [peerId]));
+  }
+
+  observe(observer: Observer): void {
+    this.#observer = observer;
+  }
+
+  /**
+   * Connects with the others. Throws HostError, and then has to be stopped.
+   * @param addresses where others reach this device
+   */
+  start(addresses: readonly string[]): void {
+    const { options, platform, tabs } = this.#parts;
+    this.engine.start(options.name, addresses);
+    tabs?.attach({
+      onSaved: (entries) => this.#onSavedByTab(entries),
+      onChange: () => {
+        this.#setOnline(tabs.isOnline);
+        this.#observer?.onPeers();
+      },
+      linked: () => this.linked(),
+      synced: (withinMs) => this.engine.synced(withinMs),
+    });
+    if (options.connection !== undefined) this.#connect(options.connection);
+    this.#stopWatching = platform.onResume?.(() => this.engine.tryFeed({ type: "sync" }));
+  }
+
+  /** Learns the members and addresses that an invite names, if they are newer than the known ones. */
+  learnFrom({ records }: Invite): void {
+    const unknown = records.filter((record) => !this.holds(record));
+    this.engine.tryFeed({ type: "merge", records: unknown });
+    for (const record of unknown) {
+      if (record.kind !== "peer" || !("body" in record) || !this.holds(record)) continue;
+      // The node would first try the addresses that once worked.
+      for (const address of record.body.addresses as readonly string[]) this.engine.tryFeed({ type: "join", address });
+    }
+  }
+
+  /** Saves everything and disconnects. */
+  async stop(): Promise<void> {
+    this.#stopWatching?.();
+    this.#observer?.onStop();
+    await this.engine.stop();
+    this.#warnings.stop();
+  }
+
+  #onNotice(notice: Notice): void {
+    this.#warnings.onNotice(notice);
+    if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
+    if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
+    if (notice.type === "applied") {
+      this.#observer?.onRecords(notice.records);
+      const isAboutMembers = notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer");
+      if (!isAboutMembers && notice.dropped.length === 0) return;
+    }
+    if (["applied", "peer_ended", "cluster_changed"].includes(notice.type)) this.#reset();
+    else this.#observer?.onPeers();
+  }
+
+  #reset(): void {
+    this.#observer?.onReset();
+    this.#observer?.onPeers();
+  }
+
+  #onSavedByTab(entries: Entries): void {
+    const { store, terms, close } = this.#parts;
+    const records = store.adopt(entries);
+    if ((store.get("profile") as Profile | undefined)?.device.peerId === this.id) {
+      this.engine.mergeSaved(records);
+      return;
+    }
+    this.#warnings.warn("duplicate_device", `another tab has joined the ${terms.team} anew: reload this page`);
+    void close();
+  }
+
+  /** Only the leading tab is ever online. */
+  #setOnline(isWanted: boolean): void {
+    const { store, tabs } = this.#parts;
+    const isLeader = tabs?.isLeader ?? true;
+    const wasOnline = this.#isOnline;
+    this.#isOnline = isWanted && isLeader;
+    store.writesOnlyRecords = !isLeader;
+    this.transport.setOnline(this.#isOnline);
+    if (this.#isOnline && (!wasOnline || tabs === undefined)) this.engine.tryFeed({ type: "sync" });
+  }
+
+  #connect(connection: Connection | string): void {
+    if (typeof connection === "string" && !ADDRESS.test(connection))
+      throw new HostError(
+        "option_invalid",
+        `${connection} is not an address: write host:port, such as example.com:443`,
+      );
+    // The connection belongs to this tab.
+    this.#parts.tabs?.lead();
+    if (typeof connection === "string") {
+      this.engine.dial(connection);
+      return;
+    }
+    this.transport.give(pipeOf(connection));
+    this.engine.feed({ type: "join", address: GIVEN });
+  }
+
+  async #synced(withinMs: number): Promise<boolean> {
+    const { tabs } = this.#parts;
+    if (tabs === undefined) return this.engine.synced(withinMs);
+    const until = clock.elapsedMs() + withinMs;
+    // The leader may change meanwhile, so each try is short.
+    for (let leftMs = withinMs; leftMs > 0; leftMs = until - clock.elapsedMs()) {
+      this.engine.checkRunning();
+      await this.engine.saved();
+      if (await tabs.synced(leftMs)) return true;
+    }
+    return false;
+  }
+
+  async #backup(target: string | Backend): Promise<void> {
+    const { store, platform } = this.#parts;
+    // If this device's disk is full, a backup of what it has saved is all the more useful.
+    await store.flush().catch(() => undefined);
+    const backend = typeof target === "string" ? await platform.openBackend(target) : target;
+    await writeBackup(backend, typeof target === "string" ? target : "the backup", store.entries());
+  }
+
+  #signer(): Signer {
+    const { crypto, profile, terms } = this.#parts;
+    return { crypto, profile, terms, node: this.node, now: clock.now() };
+  }
+
+  #invite(options: InviteOptions | undefined): string {
+    const { client, secret, records: decisions } = invitationBy(this.#signer(), options?.as ?? "member");
+    this.engine.feed({ type: "decide", records: decisions });
+    const { cluster } = this.node;
+    const needed = decisions.flatMap((decision) => {
+      const records = cluster.recordsFor(decision);
+      if (!records.ok) throw errorFrom(records.rejection);
+      return records.value;
+    });
+    const records = [...new Map(needed.map((record) => [record.signature, record])).values()];
+    const { root } = this.profile;
+    return textOfInvite({ client, secret, cluster: cluster.id, license: cluster.license, root, records });
+  }
+
+  async #remove(id: string, reason: string): Promise<void> {
+    const records = removalBy(this.#signer(), id, reason);
+    try {
+      this.engine.feed({ type: "decide", records });
+      await this.engine.saved();
+    } catch (error) {
+      if (!(error instanceof HostError)) throw error;
+      const { registry } = this.node;
+      if (error.code === "store_failed" && records.some(({ kind, owner, id }) => registry.get(kind, owner, id)))
+        throw new HostError(
+          error.code,
+          `${error.message}. Make room before the program ends: the removal is in effect, but not saved`,
+        );
+      if (error.code !== "decision_without_right") throw error;
+      throw new HostError(
+        error.code,
+        "you can remove only those who joined by your invites, or by theirs: ask an admin above. Only the founder's own admins remove the founder's devices",
+      );
+    }
+    const { tabs } = this.#parts;
+    if (tabs !== undefined && !tabs.isLeader) await tabs.handOver(REMOVAL_DELIVERY_MS);
+    const until = clock.elapsedMs() + REMOVAL_DELIVERY_MS;
+    while (this.transport.isClosing && clock.elapsedMs() < until) await sleep(POLL_MS);
+  }
+}

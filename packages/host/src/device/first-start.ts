@@ -1,0 +1,64 @@
+/**
+ * A device's first start in its store. The new keys are saved before any member sees them, and stay until the outcome is known. So a join
+ * that is cut at any point can be repeated, although its invite works only once.
+ */
+import { recordKey } from "@arctic/core";
+import { unsavedError } from "../base/host-error.ts";
+import type { NewProfile, Profile } from "../membership/profile.ts";
+import type { EntryStore } from "../store/entry-store.ts";
+
+/** What it takes to undo a first start. */
+interface Undo {
+  /** The profile of a removed device that returns. Absent if the store was empty. */
+  readonly previous: Profile | undefined;
+  /** The keys of the records that were added to such a device's store. */
+  readonly added: readonly string[];
+}
+
+/** The store has this entry until a member has let the device in. */
+const UNFINISHED = "joining";
+
+export function storedProfile(store: EntryStore): Profile | undefined {
+  return store.get("profile") as Profile | undefined;
+}
+
+export function isJoinUnfinished(store: EntryStore): boolean {
+  return store.get(UNFINISHED) !== undefined;
+}
+
+/** Saves a new profile. Rejects with HostError. */
+export function beginFirstStart(store: EntryStore, { profile, records, license }: NewProfile): Promise<void> {
+  const { peerId } = profile.device;
+  const keys = [...records, { kind: "peer", owner: peerId, id: peerId }].map(recordKey);
+  const undo: Undo = { previous: storedProfile(store), added: keys.filter((key) => !store.hasRecord(key)) };
+  if (profile.invite !== undefined) store.set(UNFINISHED, undo);
+  store.set("profile", profile);
+  store.write({ records, license, flags: {} });
+  return save(store);
+}
+
+/** Rejects with HostError. */
+export function finishJoin(store: EntryStore): Promise<void> {
+  store.set(UNFINISHED, undefined);
+  return save(store);
+}
+
+/** Removes the new profile and its records, which would make the next attempt void. Rejects with HostError. */
+export function undoFirstStart(store: EntryStore): Promise<void> {
+  const undo = store.get(UNFINISHED) as Undo | undefined;
+  if (undo?.previous === undefined) store.clear();
+  else {
+    store.set("profile", undo.previous);
+    store.set(UNFINISHED, undefined);
+    store.write({ drop: undo.added });
+  }
+  return save(store);
+}
+
+async function save(store: EntryStore): Promise<void> {
+  try {
+    await store.flush();
+  } catch (error) {
+    throw unsavedError(store.name, error);
+  }
+}

@@ -1,0 +1,220 @@
+import type { Crypto } from "@arctic/core";
+import { SignatureChecks } from "@arctic/core/host";
+import { clock } from "../base/clock.ts";
+import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
+import { type Invite, inviteFrom } from "../membership/invite.ts";
+import { foundingProfile, joiningProfile, type NewProfile, type Profile } from "../membership/profile.ts";
+import { type Backend, memoryBackend } from "../store/backend.ts";
+import { EntryStore } from "../store/entry-store.ts";
+import type { Tabs } from "../tabs/tabs.ts";
+import type { Listener } from "../transport/pipe.ts";
+import { awaitAdmission, isRemoved, joinError } from "./admission.ts";
+import type { HostOptions } from "./contract.ts";
+import { Device } from "./device.ts";
+import type { RecordRules } from "./engine.ts";
+import { beginFirstStart, finishJoin, isJoinUnfinished, storedProfile, undoFirstStart } from "./first-start.ts";
+import type { Platform } from "./platform.ts";
+
+/** The library that runs on a device. */
+export interface Library {
+  readonly terms: Terms;
+  readonly rules: RecordRules;
+}
+
+/** The keys of interrupted joins that had no store, by the invite's secret. The same program can repeat such a join. */
+const unfinishedByInvite = new Map<string, Backend>();
+
+/** Opens a device on a platform: founds a cluster, joins one, or continues. Rejects with HostError, and then nothing is left running. */
+export async function openDevice<Listen>(
+  platform: Platform<Listen>,
+  library: Library,
+  options: HostOptions<Listen>,
+): Promise<Device> {
+  const invite = options.invite === undefined ? undefined : inviteFrom(options.invite);
+  const { store: given } = options;
+  const tabs = typeof given === "string" ? await platform.openTabs?.(given) : undefined;
+  const backend =
+    typeof given === "string" ? (tabs?.backend ?? (await platform.openBackend(given))) : (given ?? memoryFor(invite));
+  const store = await EntryStore.open(backend, typeof given === "string" ? given : "the store");
+  const opening = new Opening(platform, library, options, store, tabs);
+  try {
+    const device = await opening.open(invite);
+    tabs?.opened();
+    return device;
+  } catch (error) {
+    await opening.close();
+    if (given === undefined && invite !== undefined && isJoinUnfinished(store))
+      unfinishedByInvite.set(invite.secret, backend);
+    throw error;
+  }
+}
+
+function memoryFor(invite: Invite | undefined): Backend {
+  if (invite === undefined) return memoryBackend();
+  const unfinished = unfinishedByInvite.get(invite.secret);
+  unfinishedByInvite.delete(invite.secret);
+  return unfinished ?? memoryBackend();
+}
+
+/** Owns an open store and its listener, and runs one device at a time on them. */
+class Opening<Listen> {
+  readonly #platform: Platform<Listen>;
+  readonly #library: Library;
+  readonly #options: HostOptions<Listen>;
+  readonly #store: EntryStore;
+  readonly #tabs: Tabs | undefined;
+  readonly #checks: SignatureChecks | undefined;
+  readonly #crypto: Crypto;
+  #listener: Listener | undefined;
+  #device: Device | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    platform: Platform<Listen>,
+    library: Library,
+    options: HostOptions<Listen>,
+    store: EntryStore,
+    tabs: Tabs | undefined,
+  ) {
+    this.#platform = platform;
+    this.#library = library;
+    this.#options = options;
+    this.#store = store;
+    this.#tabs = tabs;
+    const { crypto, pause, verifyAsync } = platform;
+    this.#checks = pause && new SignatureChecks({ crypto, pause, verifyAsync, elapsedMs: clock.elapsedMs });
+    this.#crypto = this.#checks?.crypto ?? crypto;
+  }
+
+  async open(invite: Invite | undefined): Promise<Device> {
+    // The first use of the curve computes its tables. No signature check should wait for that.
+    this.#crypto.publicKeyOf(new Uint8Array(32));
+    await this.#platform.pause?.();
+    const resumed = isJoinUnfinished(this.#store) ? await this.#resumeJoin(invite) : undefined;
+    if (resumed !== undefined) return resumed;
+    const stored = storedProfile(this.#store);
+    if (stored === undefined) return invite === undefined ? this.#found() : this.#join(invite);
+    if (invite === undefined || invite.secret === stored.invite) return this.#start(stored);
+    if (invite.cluster !== stored.cluster) {
+      const { team } = this.#library.terms;
+      throw new HostError("store_in_use", `the store belongs to another ${team}: use a new one for this invite`);
+    }
+    // A removed device needs the new invite. A member takes only its addresses.
+    this.#tabs?.lead();
+    const device = await this.#start(stored);
+    device.learnFrom(invite);
+    if (!(await isRemoved(device))) return device;
+    await this.#stopDevice();
+    return this.#join(invite);
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= (async () => {
+      await this.#stopDevice();
+      await this.#listener?.close();
+      await this.#store.close();
+    })();
+    return this.#closing;
+  }
+
+  #found(): Promise<Device> {
+    return this.#startNew(foundingProfile(this.#crypto, clock.now()));
+  }
+
+  async #join(invite: Invite): Promise<Device> {
+    const device = await this.#startNew(joiningProfile(this.#crypto, clock.now(), invite));
+    const failure = await this.#admit(device);
+    if (failure === undefined) return device;
+    // After a link, a member may have admitted these keys although its answer was lost.
+    if (isFinal(failure) || device.firstLinkedAt === undefined) await this.#undo();
+    throw joinError(this.#library.terms, failure);
+  }
+
+  /** Goes on with the keys of an interrupted join. Resolves to `undefined` if it has given them up, and another invite is to be tried. */
+  async #resumeJoin(invite: Invite | undefined): Promise<Device | undefined> {
+    const stored = storedProfile(this.#store) as Profile;
+    const hasOtherInvite = invite !== undefined && invite.secret !== stored.invite;
+    this.#tabs?.lead();
+    if (invite === undefined || invite.cluster === stored.cluster) {
+      const device = await this.#start(stored);
+      if (hasOtherInvite) device.learnFrom(invite);
+      const failure = await this.#admit(device);
+      if (failure === undefined) return device;
+      if (!hasOtherInvite || failure === "unreachable") {
+        if (isFinal(failure)) await this.#undo();
+        throw joinError(this.#library.terms, failure);
+      }
+    }
+    await this.#undo();
+    return undefined;
+  }
+
+  async #admit(device: Device): Promise<JoinFailure | undefined> {
+    const failure = await awaitAdmission(device, this.#crypto);
+    if (failure === undefined) await finishJoin(this.#store);
+    return failure;
+  }
+
+  async #startNew(made: NewProfile): Promise<Device> {
+    this.#tabs?.lead();
+    await this.#listen(made.profile);
+    await beginFirstStart(this.#store, made);
+    try {
+      return await this.#start(made.profile, true);
+    } catch (error) {
+      await this.#undo().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async #start(profile: Profile, isNew = false): Promise<Device> {
+    await this.#listen(profile);
+    await this.#checks?.prepareConsents(this.#store.load().records);
+    const { terms, rules } = this.#library;
+    // A restored store may lack own records. A new device has none, and a further tab leaves that concern to the leader.
+    const writesAtOnce = rules.writesAtOnce === true || isNew || this.#tabs?.isLeader === false;
+    const device = new Device({
+      crypto: this.#crypto,
+      checks: this.#checks,
+      store: this.#store,
+      tabs: this.#tabs,
+      profile,
+      terms,
+      rules: { ...rules, writesAtOnce },
+      options: this.#options,
+      platform: this.#platform,
+      close: () => this.close(),
+    });
+    this.#device = device;
+    await this.#platform.pause?.();
+    device.start(this.#listener?.addresses ?? []);
+    return device;
+  }
+
+  async #listen({ cluster }: Profile): Promise<void> {
+    const { listen } = this.#options;
+    if (listen === undefined) return;
+    this.#listener ??= await this.#platform.listen?.(listen, {
+      cluster,
+      sharedStore: this.#tabs && this.#store.name,
+      isAnswering: () => this.#tabs?.isLeader ?? true,
+      accept: (pipe, host) => (this.#device === undefined ? pipe.close() : this.#device.transport.accept(pipe, host)),
+    });
+  }
+
+  async #stopDevice(): Promise<void> {
+    const device = this.#device;
+    this.#device = undefined;
+    await device?.stop();
+  }
+
+  async #undo(): Promise<void> {
+    await this.#stopDevice();
+    await undoFirstStart(this.#store);
+  }
+}
+
+/** True if the invite can never admit this device. */
+function isFinal(failure: JoinFailure): boolean {
+  return failure === "used" || failure === "withdrawn";
+}

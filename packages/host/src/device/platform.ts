@@ -1,0 +1,22 @@
+import type { Crypto } from "@arctic/core";
+import type { Backend } from "../store/backend.ts";
+import type { Tabs } from "../tabs/tabs.ts";
+import type { Acceptor, Listener, Pipe } from "../transport/pipe.ts";
+
+/** The functions that differ between runtimes. */
+export interface Platform<Listen = never> {
+  readonly crypto: Crypto;
+  /** Opens the store with this name for this program alone: a file or a database. */
+  openBackend(name: string): Promise<Backend>;
+  /** Opens the store with this name together with the other tabs of a browser. */
+  openTabs?(name: string): Promise<Tabs>;
+  connect(address: string, cluster: string): Promise<Pipe>;
+  /** Accepts connections. Absent if the runtime cannot. */
+  listen?(options: Listen, acceptor: Acceptor): Promise<Listener>;
+  /** Yields to the page's event loop. Absent if signature checks are too fast to be noticed. */
+  pause?(): Promise<void>;
+  /** Verifies a signature on another thread. Rejects if the runtime cannot. */
+  verifyAsync?(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean>;
+  /** Calls back when the page goes online or its visibility changes. */
+  onResume?(callback: () => void): () => void;
+}

@@ -1,0 +1,20 @@
+import type { HostNode, Kinds, NodeOptions } from "./node/contract.ts";
+import { openNodeOn } from "./node/open-node.ts";
+import { serverPlatform } from "./platforms/server.ts";
+import type { ListenOptions } from "./transport/web-socket-server.ts";
+
+export * from "./types.ts";
+
+/**
+ * Opens a node. The first start founds a cluster, or joins one by an invite. Later starts continue from the store. The program runs until
+ * it closes the node. Rejects with HostError.
+ * @example
+ * ```ts
+ * const services = defineKind("service", z.object({ host: z.string(), port: z.number() }));
+ * const node = await openNode({ store: "a.db", listen: 7946, kinds: { services }, invite: process.env.INVITE });
+ * await node.services.put("web", { host: "10.0.0.5", port: 443 });
+ * ```
+ */
+export function openNode<const K extends Kinds>(options: NodeOptions<K, number | ListenOptions>): Promise<HostNode<K>> {
+  return openNodeOn(serverPlatform, options);
+}

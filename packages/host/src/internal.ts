@@ -1,0 +1,16 @@
+/** The parts on which @arctic/team is built. They are not for applications, and may change with any version. */
+export { clock } from "./base/clock.ts";
+export { frozen, stable } from "./base/frozen.ts";
+export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-error.ts";
+export { Listeners } from "./base/listeners.ts";
+export { checkedJson, validate } from "./base/schema.ts";
+export { compareTexts, SortedView } from "./base/sorted-view.ts";
+export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
+export type { Device } from "./device/device.ts";
+export { openDevice } from "./device/open-device.ts";
+export type { Platform } from "./device/platform.ts";
+export { isAdmin } from "./membership/keys.ts";
+export { nameOf } from "./node/peers.ts";
+export { type Backend, type Entries, memoryBackend } from "./store/backend.ts";
+export type { Connection, PortLike, SocketLike } from "./transport/pipe.ts";
+export type { ListenOptions } from "./transport/web-socket-server.ts";

@@ -1,0 +1,96 @@
+/**
+ * The keys with which a device decides. A deputy's secret gives two: one of its own member, and a twin with the same public key that
+ * belongs to the founder. With the twin it can end the keys of the founder's devices, although clients form a tree.
+ */
+import {
+  type ClientId,
+  type ClientKey,
+  type ClusterNode,
+  type Crypto,
+  type Decider,
+  founderOf,
+  type Millis,
+  type OperatorKeyId,
+  operatorKeyFrom,
+  type PeerId,
+} from "@arctic/core";
+import type { Terms } from "../base/host-error.ts";
+import type { Profile } from "./profile.ts";
+
+/** What a device needs to sign decisions. */
+export interface Signer {
+  readonly crypto: Crypto;
+  readonly node: ClusterNode;
+  readonly profile: Profile;
+  readonly now: Millis;
+  readonly terms: Terms;
+}
+
+/**
+ * The device's key of a client. Decisions count in the order of their times. So this one comes after the known ones of that client
+ * and its subjects, even if the clock is behind.
+ */
+export function deciderOf(signer: Signer, clientId: ClientId, subjects: readonly ClientId[] = []): Decider {
+  const { crypto, node, profile } = signer;
+  const now = Math.max(signer.now, ...[clientId, ...subjects].map((client) => node.cluster.decidedUntil(client) + 1));
+  const operator = operatorKeyFrom(crypto, profile.member.secret, { clientId });
+  return { crypto, operator, customerId: node.cluster.license.customer_id, now };
+}
+
+/** True for a device of the founder or of a deputy. */
+export function holdsFoundersKey({ crypto, node, profile }: Signer): boolean {
+  const { keyId } = operatorKeyFrom(crypto, profile.member.secret, { clientId: founderOf(profile.cluster) });
+  const key = node.cluster.clients.key(keyId);
+  return key !== undefined && isValid(key);
+}
+
+/** True for the founder, and for a deputy once the founder has no device left. */
+export function actsAsFounder(signer: Signer): boolean {
+  const { node, profile } = signer;
+  const founder = founderOf(profile.cluster);
+  return (
+    profile.member.clientId === founder || (holdsFoundersKey(signer) && otherDevicesOf(node, founder).length === 0)
+  );
+}
+
+/** A member's devices, except this device and removed ones. */
+export function otherDevicesOf(node: ClusterNode, member: ClientId): readonly PeerId[] {
+  const members = node.peers.list().filter(({ standing }) => standing === "member");
+  return members.map(({ peerId }) => peerId).filter((peer) => node.cluster.ownerOf(peer) === member);
+}
+
+/** The keys with which these devices admitted themselves. */
+export function keysOfDevices(node: ClusterNode, devices: readonly PeerId[]): readonly ClientKey[] {
+  const { registry, cluster } = node;
+  return registry.live("admission").flatMap(({ id, owner }) => {
+    const key = devices.includes(id as PeerId) ? cluster.clients.key(owner as OperatorKeyId) : undefined;
+    return key !== undefined && key.clientId === cluster.ownerOf(id as PeerId) ? [key] : [];
+  });
+}
+
+/** These keys, their twins, and the unused invite keys that descend from them. Keys that have ended are left out. */
+export function withUnusedKeys(node: ClusterNode, from: readonly ClientKey[]): readonly ClientKey[] {
+  const { registry, peers, cluster } = node;
+  const keyOf = (id: string) => cluster.clients.key(id as OperatorKeyId);
+  const made = [...registry.live("credential"), ...registry.live("rotation")];
+  const admissions = registry.live("admission").filter(({ id }) => peers.isMember(id as PeerId));
+  const used = new Set(admissions.map(({ key }) => key));
+  const publicKeys = new Set(from.map(({ publicKey }) => publicKey));
+  const twins = cluster.clients.get(founderOf(cluster.id))?.keys.filter(({ publicKey }) => publicKeys.has(publicKey));
+  const keys = new Set([...from, ...(twins ?? [])]);
+  // The loop also visits the keys that it adds.
+  for (const maker of keys)
+    for (const { id, owner } of made) {
+      const key = owner === maker.keyId ? keyOf(id) : undefined;
+      if (key !== undefined && !used.has(key.publicKey)) keys.add(key);
+    }
+  return [...keys].filter(isValid);
+}
+
+export function isAdmin(node: ClusterNode, member: string): boolean {
+  return node.cluster.clients.get(member as ClientId)?.scopes.includes("admin") === true;
+}
+
+export function isValid({ decidesUntil }: ClientKey): boolean {
+  return decidesUntil === Number.POSITIVE_INFINITY;
+}

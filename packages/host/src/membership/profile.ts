@@ -1,0 +1,123 @@
+import {
+  admitPeer,
+  base64urlFromBytes,
+  bytesFromBase64url,
+  type ClientId,
+  type ClusterId,
+  type Crypto,
+  createId,
+  createIdentity,
+  type Decider,
+  foundCluster,
+  founderOf,
+  type Identity,
+  isOperatorKeyId,
+  issueLicense,
+  type License,
+  type LicenseRoot,
+  type Millis,
+  operatorKeyFrom,
+  type PeerId,
+  rfc3339FromMs,
+  rotateKey,
+  type SignedRecord,
+  versionAt,
+} from "@arctic/core";
+import type { Invite } from "./invite.ts";
+
+/** A device's stored data about itself and its cluster. It contains the device's secrets. */
+export interface Profile {
+  readonly device: { readonly peerId: PeerId; readonly secretKey: string };
+  /** The person: a client of the cluster. The secret is this device's own. */
+  readonly member: { readonly clientId: ClientId; readonly secret: string };
+  readonly cluster: ClusterId;
+  readonly root: LicenseRoot;
+  /** The secret of the invite that this device has used. It is no longer valid. */
+  readonly invite?: string;
+}
+
+/** A profile with the records and the license that its first start needs. */
+export interface NewProfile {
+  readonly profile: Profile;
+  readonly license: License;
+  readonly records: readonly SignedRecord[];
+}
+
+/** A license that never ends: the members decide about the cluster, nobody else. */
+const NEVER = "9999-12-31T23:59:59Z";
+const MAX_DEVICES = 1_000_000;
+
+/** Founds a cluster of one device, whose owner is its first admin. */
+export function foundingProfile(crypto: Crypto, now: Millis): NewProfile {
+  const identity = createIdentity(crypto, now);
+  const secret = secretFrom(crypto);
+  const operator = operatorKeyFrom(crypto, secret, { now });
+  const authority = createIdentity(crypto, now);
+  const root = { key_id: "team", public_key: base64urlFromBytes(authority.publicKey) };
+  const customerId = createId("cust", crypto, now);
+  const license = issueLicense(
+    crypto,
+    { keyId: root.key_id, secretKey: authority.secretKey },
+    {
+      customer_id: customerId,
+      license_id: createId("lic", crypto, now),
+      replaces: [],
+      issued_at: rfc3339FromMs(now),
+      expires_at: NEVER,
+      max_nodes: MAX_DEVICES,
+      max_services: 0,
+      features: [],
+    },
+  );
+  const { clusterId, records } = foundCluster({ crypto, operator, customerId, now }, identity);
+  return { profile: profileOf(identity, operator.clientId, secret, clusterId, root), license, records };
+}
+
+/**
+ * Joins a cluster by an invite. The device draws a secret of its own, which replaces the invite's, so that nobody can use the invite
+ * again. With that secret the member admits the device.
+ */
+export function joiningProfile(crypto: Crypto, now: Millis, invite: Invite): NewProfile {
+  const { license, root, cluster, client: clientId } = invite;
+  const identity = createIdentity(crypto, now);
+  const secret = secretFrom(crypto);
+  // Decisions count in the order of their times, and this clock may be behind the inviter's.
+  const decidedAt = Math.max(now, ...invite.records.filter(isByOperator).map(({ version }) => versionAt(version) + 1));
+  const by: Omit<Decider, "operator"> = { crypto, customerId: license.customer_id, now: decidedAt };
+  // A deputy's invite is also a key of the founder.
+  const rotations = [...new Set([clientId, founderOf(cluster)])].flatMap((client) => {
+    const invited = operatorKeyFrom(crypto, invite.secret, { clientId: client });
+    if (!invite.records.some(({ id }) => id === invited.keyId)) return [];
+    const own = operatorKeyFrom(crypto, secret, { clientId: client });
+    return [rotateKey({ ...by, operator: invited }, own, [invited.keyId], 0)];
+  });
+  const admission = admitPeer({ ...by, operator: operatorKeyFrom(crypto, secret, { clientId }) }, identity);
+  return {
+    profile: { ...profileOf(identity, clientId, secret, cluster, root), invite: invite.secret },
+    license,
+    records: [...invite.records, ...rotations, admission],
+  };
+}
+
+export function identityOf(crypto: Crypto, { device }: Profile): Identity {
+  const secretKey = bytesFromBase64url(device.secretKey) ?? new Uint8Array();
+  return { peerId: device.peerId, secretKey, publicKey: crypto.publicKeyOf(secretKey) };
+}
+
+export function secretFrom(crypto: Pick<Crypto, "randomBytes">): string {
+  return base64urlFromBytes(crypto.randomBytes(32));
+}
+
+function isByOperator({ owner }: SignedRecord): boolean {
+  return isOperatorKeyId(owner);
+}
+
+function profileOf(
+  { peerId, secretKey }: Identity,
+  clientId: ClientId,
+  secret: string,
+  cluster: ClusterId,
+  root: LicenseRoot,
+): Profile {
+  return { device: { peerId, secretKey: base64urlFromBytes(secretKey) }, member: { clientId, secret }, cluster, root };
+}

@@ -1,0 +1,80 @@
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { HostMethods, HostOptions } from "../device/contract.ts";
+import type { Kind } from "./kind.ts";
+
+/** A node's kinds, each under the name of the property that the node gets for it. */
+export type Kinds = Readonly<Record<string, Kind>>;
+
+/** The options of `openNode`. */
+export interface NodeOptions<K extends Kinds, Listen = never> extends HostOptions<Listen> {
+  /** The kinds that this node reads and writes. It also stores and relays the records of other kinds. */
+  readonly kinds: K;
+}
+
+/** One node's value under an id. It is frozen. */
+export interface Entry<Value> {
+  readonly id: string;
+  readonly value: Value;
+  /** The id of the node that wrote the record. Only that node can change or delete it. */
+  readonly owner: string;
+}
+
+/** The records of one kind, of all nodes. The methods need no `this`, so they can be passed on. */
+export interface Records<Input, Output> {
+  /**
+   * Adds or replaces this node's record with this id. Resolves once it is saved here. After a restart, writes wait until the node has
+   * compared its records with another node's, for ten seconds at most. Rejects with HostError.
+   * @example
+   * ```ts
+   * await node.services.put("web", { host: "10.0.0.5", port: 443 });
+   * ```
+   */
+  readonly put: (id: string, value: Input) => Promise<void>;
+  /** Deletes this node's record with this id, if there is one. The id can be used again. */
+  readonly delete: (id: string) => Promise<void>;
+  /** The value of a node's record. Without `owner`, the value of this node's record. */
+  readonly get: (id: string, owner?: string) => Output | undefined;
+  /** The records of all nodes that fit the schema, by id and owner. Returns the same frozen list until something changes. */
+  readonly list: () => readonly Entry<Output>[];
+  /**
+   * Calls back with the list, at once and after each change. Returns a function that unsubscribes.
+   * @example
+   * ```ts
+   * const stop = node.services.subscribe((services) => console.table(services));
+   * ```
+   */
+  readonly subscribe: (listener: (entries: readonly Entry<Output>[]) => void) => () => void;
+}
+
+/** A node of the cluster. It is frozen. */
+export interface Peer {
+  readonly id: string;
+  readonly name: string;
+  readonly isSelf: boolean;
+  /** True for this node, for a connected node, and for a node that others report as connected with them. */
+  readonly isAlive: boolean;
+}
+
+/** A node's methods and properties, without its kinds. */
+export interface NodeMethods extends HostMethods {
+  /** This node's id: the `owner` of its records. */
+  readonly id: string;
+  /** All nodes, this one included, in the order in which they joined. Returns the same frozen list until something changes. */
+  readonly peers: () => readonly Peer[];
+  /**
+   * Calls back with the nodes, at once and whenever one joins, is removed, dies or returns. Returns a function that unsubscribes.
+   * @example
+   * ```ts
+   * node.onPeers((peers) => console.log(peers.filter(({ isAlive }) => isAlive)));
+   * ```
+   */
+  readonly onPeers: (listener: (peers: readonly Peer[]) => void) => () => void;
+}
+
+/** A running node, with a property for each of its kinds. */
+export type HostNode<K extends Kinds> = NodeMethods & {
+  readonly [Name in keyof K]: Records<
+    StandardSchemaV1.InferInput<K[Name]["schema"]>,
+    StandardSchemaV1.InferOutput<K[Name]["schema"]>
+  >;
+};

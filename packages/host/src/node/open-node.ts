@@ -1,0 +1,103 @@
+import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { HostError, type Terms } from "../base/host-error.ts";
+import type { Device } from "../device/device.ts";
+import { openDevice } from "../device/open-device.ts";
+import type { Platform } from "../device/platform.ts";
+import type { HostNode, Kinds, NodeMethods, NodeOptions } from "./contract.ts";
+import { definitionOf, RECORD_LIMITS } from "./kind.ts";
+import { PeerWatch } from "./peers.ts";
+import { openRecords } from "./records.ts";
+
+const TERMS: Terms = { library: "@arctic/host", device: "node", team: "cluster" };
+
+/** The names that a kind cannot have. A node with a property `then` would count as a promise. */
+const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
+  id: true,
+  peers: true,
+  onPeers: true,
+  invite: true,
+  remove: true,
+  connect: true,
+  accept: true,
+  synced: true,
+  setOnline: true,
+  backup: true,
+  close: true,
+  core: true,
+  // biome-ignore lint/suspicious/noThenProperty: this is a list of names.
+  then: true,
+};
+
+/** Opens a node on a platform. */
+export async function openNodeOn<K extends Kinds, Listen>(
+  platform: Platform<Listen>,
+  options: NodeOptions<K, Listen>,
+): Promise<HostNode<K>> {
+  const kinds = Object.entries(options.kinds);
+  checkKinds(options.kinds);
+  const rules = { kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS };
+  // An environment variable that is set but empty holds no invite.
+  const device = await openDevice(
+    platform,
+    { terms: TERMS, rules },
+    { ...options, invite: options.invite || undefined },
+  );
+  const whenWritable = writeGateOf(device);
+  const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, whenWritable) }));
+  const peers = new PeerWatch(device);
+  device.observe({
+    onRecords(records) {
+      for (const { apply } of opened) apply(records);
+    },
+    onReset() {
+      for (const { reload } of opened) reload();
+    },
+    onPeers: () => peers.update(),
+    onStop: () => peers.stop(),
+  });
+  const methods: NodeMethods = {
+    ...device.methods,
+    id: device.id,
+    peers: peers.list,
+    onPeers: (listener) => peers.subscribe(listener),
+  };
+  return {
+    ...methods,
+    ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
+  } as HostNode<K>;
+}
+
+function checkKinds(kinds: Kinds): void {
+  const names = new Set<string>();
+  for (const [property, { name }] of Object.entries(kinds)) {
+    if (Object.hasOwn(RESERVED, property))
+      throw new HostError("option_invalid", `kinds.${property}: a node has a method of this name. Choose another`);
+    if (typeof name !== "string")
+      throw new HostError("option_invalid", `kinds.${property} is not a kind: pass the result of defineKind`);
+    if (names.has(name)) throw new HostError("option_invalid", `two kinds are called ${name}: rename one`);
+    names.add(name);
+  }
+}
+
+/**
+ * A restarted node first learns which of its records the others hold, because its store may be an old copy. The returned function gives
+ * the promise that writes have to wait for, or `undefined` once they may proceed.
+ */
+function writeGateOf(device: Device): () => Promise<void> | undefined {
+  let waiting: Promise<void> | undefined;
+  const isClosed = () => device.node.cluster.writesFrom > clock.now() - 1;
+  const wait = async () => {
+    try {
+      do {
+        await sleep(POLL_MS);
+        device.engine.checkRunning();
+      } while (isClosed());
+    } finally {
+      waiting = undefined;
+    }
+  };
+  return () => {
+    if (waiting === undefined && isClosed()) waiting = wait();
+    return waiting;
+  };
+}

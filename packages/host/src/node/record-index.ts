@@ -1,0 +1,97 @@
+import { isTombstone, type LiveRecord, type SignedRecord } from "@arctic/core";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { frozen } from "../base/frozen.ts";
+import { validate } from "../base/schema.ts";
+import { compareTexts, SortedView } from "../base/sorted-view.ts";
+import type { Entry } from "./contract.ts";
+import { contentIn } from "./kind.ts";
+
+/** A live record, with the entry that the application sees of it. */
+interface Indexed {
+  readonly record: LiveRecord;
+  readonly id: string;
+  /** Absent if the schema refuses the value. */
+  readonly entry: Entry<unknown> | undefined;
+}
+
+/** Finds the live records of one kind by the application's ids. */
+export class RecordIndex {
+  readonly #schema: StandardSchemaV1;
+  /** By owner and record id. */
+  readonly #byRecord = new Map<string, Indexed>();
+  /** By owner and application's id, the latest first. There are several if a restored node has used an id that it had forgotten. */
+  readonly #byId = new Map<string, readonly Indexed[]>();
+  readonly #view = new SortedView(
+    (key) => this.#byId.get(key)?.[0]?.entry,
+    (a, b) => compareTexts(a.id, b.id) || compareTexts(a.owner, b.owner),
+  );
+
+  constructor(schema: StandardSchemaV1) {
+    this.#schema = schema;
+  }
+
+  /** Takes the current record of its owner and record id. */
+  apply(record: SignedRecord): void {
+    const before = this.#byRecord.get(keyOf(record.owner, record.id));
+    if (before?.record === record) return;
+    if (before !== undefined) this.#remove(before);
+    if (isTombstone(record)) return;
+    // A renewal has the same content.
+    const isSame = before !== undefined && before.record.body.json === record.body.json;
+    const indexed = isSame ? { ...before, record } : this.#read(record);
+    if (indexed !== undefined) this.#add(indexed);
+  }
+
+  /** Replaces all records. */
+  reload(records: readonly LiveRecord[]): void {
+    const kept = new Set(records.map(({ owner, id }) => keyOf(owner, id)));
+    for (const [key, indexed] of this.#byRecord) if (!kept.has(key)) this.#remove(indexed);
+    for (const record of records) this.apply(record);
+  }
+
+  /** An owner's records with an application's id, the latest first. */
+  recordsOf(owner: string, id: string): readonly LiveRecord[] {
+    return this.#byId.get(keyOf(owner, id))?.map(({ record }) => record) ?? [];
+  }
+
+  get(owner: string, id: string): Entry<unknown> | undefined {
+    return this.#byId.get(keyOf(owner, id))?.[0]?.entry;
+  }
+
+  list(): readonly Entry<unknown>[] {
+    return this.#view.list();
+  }
+
+  #read(record: LiveRecord): Indexed | undefined {
+    const content = contentIn(record.body.json);
+    if (content === undefined) return undefined;
+    const { id } = content;
+    const result = validate(this.#schema, content.value);
+    const entry = "value" in result ? frozen({ id, value: result.value, owner: record.owner }) : undefined;
+    return { record, id, entry };
+  }
+
+  #add(indexed: Indexed): void {
+    const { record, id } = indexed;
+    const key = keyOf(record.owner, id);
+    const all = [...(this.#byId.get(key) ?? []), indexed];
+    all.sort((a, b) => b.record.version - a.record.version || compareTexts(a.record.id, b.record.id));
+    this.#byId.set(key, all);
+    this.#byRecord.set(keyOf(record.owner, record.id), indexed);
+    this.#view.invalidate(key);
+  }
+
+  #remove(indexed: Indexed): void {
+    const { record, id } = indexed;
+    const key = keyOf(record.owner, id);
+    const others = this.#byId.get(key)?.filter((other) => other !== indexed) ?? [];
+    if (others.length === 0) this.#byId.delete(key);
+    else this.#byId.set(key, others);
+    this.#byRecord.delete(keyOf(record.owner, record.id));
+    this.#view.invalidate(key);
+  }
+}
+
+function keyOf(owner: string, id: string): string {
+  return `${owner} ${id}`;
+}

@@ -1,0 +1,52 @@
+import { base64urlFromBytes, nobleCrypto } from "@arctic/core";
+import type { Platform } from "../device/platform.ts";
+import { indexedDbBackend } from "../store/indexed-db.ts";
+import { Tabs } from "../tabs/tabs.ts";
+import { connectPage, isPageAddress, listenPages } from "../transport/pages.ts";
+import { connectWebSocket } from "../transport/web-socket.ts";
+import type { ListenOptions } from "../transport/web-socket-server.ts";
+
+/** Browsers: IndexedDB, WebSockets to servers, and channels to other pages. */
+export const pagePlatform: Platform<number | ListenOptions> = {
+  crypto: nobleCrypto,
+  openBackend: indexedDbBackend,
+  openTabs: Tabs.open,
+  connect: (address, cluster) => (isPageAddress(address) ? connectPage(address) : connectWebSocket(address, cluster)),
+  listen: (options, acceptor) => listenPages((typeof options === "number" ? options : options.port) ?? 0, acceptor),
+  pause() {
+    // Pages in the background delay timers, but not messages.
+    const { port1, port2 } = new MessageChannel();
+    return new Promise((resolve) => {
+      port1.onmessage = () => {
+        port1.close();
+        resolve();
+      };
+      port2.postMessage("");
+    });
+  },
+  // The Web Cryptography API prescribes the cofactorless equation, too. Pages without TLS do not have it, except on localhost.
+  async verifyAsync(publicKey, message, signature) {
+    const key = await importedKey(publicKey);
+    return crypto.subtle.verify("Ed25519", key, signature as BufferSource, message as BufferSource);
+  },
+  onResume(callback) {
+    const events = ["online", "pageshow", "visibilitychange"];
+    for (const event of events) addEventListener(event, callback);
+    return () => {
+      for (const event of events) removeEventListener(event, callback);
+    };
+  },
+};
+
+/** Records arrive in long runs of one author, so the last key is worth keeping. */
+let lastKey: { readonly text: string; readonly imported: Promise<CryptoKey> } | undefined;
+
+function importedKey(publicKey: Uint8Array): Promise<CryptoKey> {
+  const text = base64urlFromBytes(publicKey);
+  if (lastKey?.text !== text)
+    lastKey = {
+      text,
+      imported: crypto.subtle.importKey("raw", publicKey as BufferSource, "Ed25519", false, ["verify"]),
+    };
+  return lastKey.imported;
+}

@@ -1,0 +1,14 @@
+import * as nodeCrypto from "node:crypto";
+import { cryptoFromNode } from "@arctic/core";
+import type { Platform } from "../device/platform.ts";
+import { sqliteBackend } from "../store/sqlite.ts";
+import { connectWebSocket } from "../transport/web-socket.ts";
+import { type ListenOptions, listenWebSocket } from "../transport/web-socket-server.ts";
+
+/** Node, Bun and Deno: SQLite files, and a WebSocket server. */
+export const serverPlatform: Platform<number | ListenOptions> = {
+  crypto: cryptoFromNode(nodeCrypto as never),
+  openBackend: sqliteBackend,
+  connect: connectWebSocket,
+  listen: (options, acceptor) => listenWebSocket(typeof options === "number" ? { port: options } : options, acceptor),
+};

@@ -1,0 +1,174 @@
+import { recordKey, type SignedRecord } from "@arctic/core";
+import { type Change, type Store, type StoredState, StoreError } from "@arctic/core/host";
+import { damagedError, reasonOf } from "../base/host-error.ts";
+import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
+
+const RECORD_PREFIX = "record ";
+
+/** A node's state in the entries of a backend: one for each record and known peer, and a few single ones. */
+export class EntryStore implements Store {
+  readonly refusal = undefined;
+  /** The store's name in messages. */
+  readonly name: string;
+  /** True while another tab has the connections. That tab keeps the node's other state, and this store writes only records. */
+  writesOnlyRecords = false;
+  readonly #backend: Backend;
+  /** The parsed entries of the backend. The node shares these objects. */
+  readonly #saved: Map<string, unknown>;
+  /** Changes that are not written yet. */
+  #pending = new Map<string, unknown>();
+  /** The changes of the next write. Later flushes add to them until it begins (group commit). */
+  #queued: Map<string, unknown> | undefined;
+  /** The changes of the write that is under way. */
+  #saving: ReadonlyMap<string, unknown> | undefined;
+  #writing: Promise<void> = Promise.resolve();
+  #hasFailed = false;
+
+  private constructor(backend: Backend, name: string, saved: Map<string, unknown>) {
+    this.name = name;
+    this.#backend = backend;
+    this.#saved = saved;
+  }
+
+  /** Rejects with HostError if the entries are damaged, and then closes the backend. */
+  static async open(backend: Backend, name: string): Promise<EntryStore> {
+    try {
+      const saved = new Map<string, unknown>();
+      for (const [key, text] of await backend.read()) {
+        const value = objectIn(text);
+        if (value !== undefined) saved.set(key, value);
+        else if (!key.startsWith(HINT_PREFIX)) throw damagedError(name, `its entry "${key}" cannot be read`);
+      }
+      const lacking = ["profile", "license"].find((key) => !saved.has(key));
+      if (saved.size > 0 && lacking !== undefined) throw damagedError(name, `it lacks its ${lacking}`);
+      return new EntryStore(backend, name, saved);
+    } catch (error) {
+      await backend.close();
+      throw error;
+    }
+  }
+
+  /** A single value that `set` has kept. */
+  get(name: string): unknown {
+    return this.#saved.get(name);
+  }
+
+  /** Keeps a single value beside the node's state, or deletes it if it is `undefined`. The change is saved with the next `flush`. */
+  set(name: string, value: unknown): void {
+    this.#pending.set(name, value);
+  }
+
+  /** The saved entries, as the backend has them. */
+  entries(): ReadonlyMap<string, string> {
+    return new Map([...this.#saved].map(([key, value]) => [key, JSON.stringify(value)]));
+  }
+
+  /** True if a record with this key is saved. */
+  hasRecord(key: string): boolean {
+    return this.#saved.has(RECORD_PREFIX + key);
+  }
+
+  /** Deletes all entries with the next `flush`. */
+  clear(): void {
+    this.#pending = new Map([...this.#saved.keys()].map((key) => [key, undefined]));
+  }
+
+  /** Takes note of entries that another tab has saved in the same backend. Returns the records among them. */
+  adopt(entries: Entries): readonly SignedRecord[] {
+    const records: SignedRecord[] = [];
+    for (const [key, text] of entries) {
+      const value = text === undefined ? undefined : objectIn(text);
+      if (value === undefined) this.#saved.delete(key);
+      else this.#saved.set(key, value);
+      if (value !== undefined && key.startsWith(RECORD_PREFIX)) records.push(value as SignedRecord);
+    }
+    return records;
+  }
+
+  /** The saved state. After a failure it drops the changes that were not saved, and the store accepts new ones. */
+  load(): StoredState {
+    if (this.#hasFailed) {
+      this.#hasFailed = false;
+      this.#pending.clear();
+      this.#queued = undefined;
+      this.#writing = Promise.resolve();
+    }
+    // The driver writes removals again after a failure, and then loads. Its next flush tells it the result.
+    this.flush().catch(() => undefined);
+    const under = (prefix: string) =>
+      [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
+    return {
+      records: under(RECORD_PREFIX) as StoredState["records"],
+      book: under(HINT_PREFIX) as StoredState["book"],
+      flags: (this.#saved.get("flags") ?? {}) as StoredState["flags"],
+      license: this.#saved.get("license") as StoredState["license"],
+    };
+  }
+
+  write({ records = [], drop = [], book = [], license, flags }: Change): void {
+    if (!this.writesOnlyRecords) for (const key of drop) this.#pending.set(RECORD_PREFIX + key, undefined);
+    for (const record of records) {
+      const key = RECORD_PREFIX + recordKey(record);
+      if (!this.#isSettled(key, record)) this.#pending.set(key, record);
+    }
+    if (this.writesOnlyRecords) return;
+    for (const entry of book) this.#pending.set(HINT_PREFIX + entry.peer, entry);
+    if (license !== undefined) this.#pending.set("license", license);
+    if (flags !== undefined) this.#pending.set("flags", flags);
+  }
+
+  /** After a failure it rejects until the next `load`, because later changes may follow from the lost ones. */
+  flush(): Promise<void> {
+    const entries = this.#pending;
+    this.#pending = new Map();
+    if (this.#queued !== undefined) for (const [key, value] of entries) this.#queued.set(key, value);
+    else if (entries.size > 0) {
+      this.#queued = entries;
+      this.#writing = this.#writing.then(() => {
+        if (this.#queued === entries) this.#queued = undefined;
+        return this.#save(entries);
+      });
+    }
+    return this.#writing;
+  }
+
+  probe(): void {
+    // The next write shows whether the backend works again.
+  }
+
+  async close(): Promise<void> {
+    await this.flush().catch(() => undefined);
+    await this.#backend.close();
+  }
+
+  /** True if the backend has this very record, and no change that waits will replace it. */
+  #isSettled(key: string, { signature }: SignedRecord): boolean {
+    if ((this.#saved.get(key) as SignedRecord | undefined)?.signature !== signature) return false;
+    return ![this.#pending, this.#queued, this.#saving].some((changes) => changes?.has(key));
+  }
+
+  async #save(entries: ReadonlyMap<string, unknown>): Promise<void> {
+    const texts = [...entries].map(([key, value]) => [key, value && JSON.stringify(value)] as const);
+    this.#saving = entries;
+    try {
+      await this.#backend.write(new Map(texts) as Map<string, string | undefined>);
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error instanceof StoreError ? error : new StoreError("failed", reasonOf(error));
+    } finally {
+      this.#saving = undefined;
+    }
+    for (const [key, value] of entries)
+      if (value === undefined) this.#saved.delete(key);
+      else this.#saved.set(key, value);
+  }
+}
+
+function objectIn(text: string): object | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,116 @@
+import { StoreError } from "@arctic/core/host";
+import { HostError, reasonOf } from "../base/host-error.ts";
+import { lockPage } from "../base/page-lock.ts";
+import type { Backend, Entries } from "./backend.ts";
+
+export interface IndexedDbBackend extends Backend {
+  /** Reads some entries, after all writes that any tab has begun. */
+  readKeys(keys: readonly string[]): Promise<Entries>;
+}
+
+const TABLE = "entries";
+
+/**
+ * A backend in a database of the browser. It opens the database again if the browser has closed the connection, as it does for
+ * suspended tabs.
+ * @param announce lets several tabs share the database. It is called with the keys of each write while that write holds the table and
+ * has not been committed. So other tabs hear of every saved change, even if this tab ends. Without it, no other tab can open the database.
+ */
+export async function indexedDbBackend(
+  name: string,
+  announce?: (keys: readonly string[]) => void,
+): Promise<IndexedDbBackend> {
+  const release = await lockPage(`arctic-team ${name}`, announce === undefined ? "exclusive" : "shared");
+  if (release === undefined)
+    throw new HostError("store_in_use", `${name} is open in another tab: close it there, or use another name`);
+  // Without this the browser may evict the database. It may ask its user, so nothing waits for the answer.
+  void navigator.storage?.persist?.().catch(() => undefined);
+  let database = await openDatabase(name, true).catch((error: unknown) => {
+    release();
+    throw new HostError("store_failed", `${name} cannot be opened: ${reasonOf(error)}`);
+  });
+  let isClosed = false;
+
+  /** Runs a transaction. If it fails, runs it once more on a new connection. */
+  async function transact<T>(run: () => Promise<T>): Promise<T> {
+    try {
+      return await run();
+    } catch (error) {
+      if (isClosed || error instanceof StoreError) throw error;
+      const reopened = await openDatabase(name, false);
+      database.close();
+      database = reopened;
+      if (isClosed) database.close();
+      return run();
+    }
+  }
+
+  return {
+    read: () =>
+      transact(async () => {
+        const table = database.transaction(TABLE).objectStore(TABLE);
+        const [keys, texts] = await Promise.all([resultOf(table.getAllKeys()), resultOf(table.getAll())]);
+        return new Map(keys.map((key, at) => [String(key), String(texts[at])]));
+      }),
+    readKeys: (keys) =>
+      transact(async () => {
+        const table = database.transaction(TABLE).objectStore(TABLE);
+        const texts = await Promise.all(keys.map((key) => resultOf<string | undefined>(table.get(key))));
+        return new Map(keys.map((key, at) => [key, texts[at]]));
+      }),
+    write: (entries) => transact(() => writeEntries(database, entries, announce)),
+    async close() {
+      isClosed = true;
+      database.close();
+      release();
+    },
+  };
+}
+
+/** @param mayCreate false if the database must exist: a new one would get only the later changes, and not the keys */
+function openDatabase(name: string, mayCreate: boolean): Promise<IDBDatabase> {
+  const opening = indexedDB.open(name, 1);
+  return new Promise((resolve, reject) => {
+    opening.onupgradeneeded = () => {
+      if (mayCreate) {
+        opening.result.createObjectStore(TABLE);
+        return;
+      }
+      reject(new Error("the database was deleted. Reload the page, and join by a new invite"));
+      opening.transaction?.abort();
+    };
+    opening.onsuccess = () => {
+      // An open connection would block the deletion of the database.
+      opening.result.onversionchange = () => opening.result.close();
+      resolve(opening.result);
+    };
+    opening.onerror = () => reject(opening.error);
+  });
+}
+
+function writeEntries(
+  database: IDBDatabase,
+  entries: Entries,
+  announce: ((keys: readonly string[]) => void) | undefined,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const transaction = database.transaction(TABLE, "readwrite", { durability: "strict" });
+    const table = transaction.objectStore(TABLE);
+    const [first] = [...entries].map(([key, text]) => (text === undefined ? table.delete(key) : table.put(text, key)));
+    first?.addEventListener("success", () => announce?.([...entries.keys()]));
+    transaction.oncomplete = () => resolve();
+    transaction.onabort = () => {
+      const { error } = transaction;
+      if (error?.name === "QuotaExceededError")
+        reject(new StoreError("full", "the disk, or this site's quota of it, is full"));
+      else reject(error ?? new Error("the browser refused to save"));
+    };
+  });
+}
+
+function resultOf<T>(request: IDBRequest<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+}

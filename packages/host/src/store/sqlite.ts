@@ -1,0 +1,216 @@
+import * as fs from "node:fs";
+import { dirname, resolve } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import { crc32 } from "node:zlib";
+import { StoreError } from "@arctic/core/host";
+import { damagedError, HostError, reasonOf } from "../base/host-error.ts";
+import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
+import { type Database, databaseOpener, inTransaction, inUseError, isBusy, isDamaged } from "./database.ts";
+import { lockFile } from "./file-lock.ts";
+
+type Open = (path: string) => Database;
+
+/** How long a write waits for a program that reads the file, such as `sqlite3 .backup`. */
+const READER_WAIT_MS = 5_000;
+
+/**
+ * A backend in one SQLite file, which only its owner can read (0600). Makes its folder if there is none. The first write makes the
+ * file, so a file without entries is never a new store. Rejects with HostError if the file is in use or damaged.
+ */
+export async function sqliteBackend(name: string): Promise<Backend> {
+  const open = await databaseOpener();
+  let unlock: (() => Promise<void>) | undefined;
+  try {
+    fs.mkdirSync(dirname(name), { recursive: true });
+    const path = targetOf(name);
+    unlock = await lockFile(path, open);
+    if (fs.statSync(`${path}-wal`, { throwIfNoEntry: false })?.size && !usesLog(path))
+      throw damagedError(`${path}-wal`, `it is the log of a file that is no longer at ${path}`);
+    let file = fs.existsSync(path) ? new StoreFile(path, open) : undefined;
+    return {
+      read: async () => file?.read() ?? new Map(),
+      async write(entries) {
+        // A write blocks. Messages that have arrived go first, so that their records share the next one.
+        await setImmediate();
+        if (file === undefined) file = createFile(path, open, entries);
+        else file.write(entries);
+      },
+      async close() {
+        file?.close();
+        await unlock?.();
+      },
+    };
+  } catch (error) {
+    await unlock?.();
+    if (error instanceof HostError) throw error;
+    if (isBusy(error)) throw inUseError(name);
+    const reason = reasonOf(error);
+    if (isDamaged(error)) throw damagedError(name, reason);
+    throw new HostError("store_failed", `${name} cannot be opened: ${isDiskFull(name) ? "the disk is full" : reason}`);
+  }
+}
+
+/**
+ * The entries in a file, with the sum of their checksums. The sum shows changed bytes, a copy that was made during a write, and
+ * another writer. The file has a rollback journal, so that it is complete by itself after each write.
+ */
+class StoreFile {
+  readonly #path: string;
+  readonly #database: Database;
+  #sum: number;
+  /** The entries that the check has read, until `read` takes them or they change. */
+  #checked: ReadonlyMap<string, string> | undefined;
+
+  /** Throws if the file is damaged, and then has not changed it. */
+  constructor(path: string, open: Open) {
+    this.#path = path;
+    if (fs.statSync(path).size === 0) throw damagedError(path, "it is empty");
+    const database = open(path);
+    this.#database = database;
+    try {
+      // Version 0.2 writes a log and keeps no sum.
+      const hasSum = this.#valueOf("PRAGMA journal_mode") !== "wal" && this.#valueOf(HAS_CHECKSUM) === 1;
+      if (!hasSum && this.#valueOf("PRAGMA quick_check(1)") !== "ok") throw damagedError(path, "its pages do not fit");
+      this.#checked = this.read();
+      this.#sum = sumOf(this.#checked);
+      if (hasSum && this.#sum !== this.#valueOf(READ_SUM)) throw damagedError(path, "its checksum does not match");
+      database.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; PRAGMA synchronous = FULL`);
+      // The sum comes before the journal: after a crash between them, the next start still takes the file for an old one.
+      if (!hasSum) inTransaction(database, () => writeSum(database, this.#sum));
+      database.exec("PRAGMA journal_mode = TRUNCATE");
+    } catch (error) {
+      database.close();
+      throw error;
+    }
+  }
+
+  read(): ReadonlyMap<string, string> {
+    const checked = this.#checked;
+    this.#checked = undefined;
+    if (checked !== undefined) return checked;
+    const rows = this.#database.prepare("SELECT key, value FROM entry").all() as { key: string; value: string }[];
+    return new Map(rows.map(({ key, value }) => [key, value]));
+  }
+
+  write(entries: Entries): void {
+    const database = this.#database;
+    let sum = this.#sum;
+    try {
+      inTransaction(database, () => {
+        if (this.#valueOf(READ_SUM) !== sum)
+          throw new Error(`another program has changed ${this.#path}: close it, and open it again`);
+        sum = writeEntries(database, entries, sum);
+      });
+    } catch (error) {
+      throw isDiskFull(this.#path) ? new StoreError("full", "the disk is full") : error;
+    }
+    this.#sum = sum;
+    this.#checked = undefined;
+  }
+
+  close(): void {
+    try {
+      // Removes the empty journal.
+      this.#database.exec("PRAGMA journal_mode = DELETE");
+    } finally {
+      this.#database.close();
+    }
+  }
+
+  #valueOf(query: string): unknown {
+    return Object.values(this.#database.prepare(query).all()[0] ?? {})[0];
+  }
+}
+
+const HAS_CHECKSUM = "SELECT count(*) FROM sqlite_master WHERE name = 'checksum'";
+const READ_SUM = "SELECT sum FROM checksum";
+
+/** Makes a file with its first entries. It has its name only once it is complete. */
+function createFile(path: string, open: Open, entries: Entries): StoreFile {
+  const draft = `${path}.${crypto.randomUUID()}`;
+  try {
+    fs.closeSync(fs.openSync(draft, "wx", 0o600));
+    const database = open(draft);
+    try {
+      database.exec("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = FULL");
+      inTransaction(database, () => {
+        database.exec("CREATE TABLE entry (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID");
+        writeEntries(database, entries, 0);
+      });
+    } finally {
+      database.close();
+    }
+    // SQLite would apply the journal of a deleted store to this one.
+    fs.rmSync(`${path}-journal`, { force: true });
+    fs.renameSync(draft, path);
+  } finally {
+    fs.rmSync(draft, { force: true });
+  }
+  syncFolder(dirname(path));
+  return new StoreFile(path, open);
+}
+
+/** Changes the entries and their sum, within a transaction. Returns the new sum. */
+function writeEntries(database: Database, entries: Entries, sumBefore: number): number {
+  const get = database.prepare("SELECT value FROM entry WHERE key = ?");
+  const put = database.prepare("INSERT OR REPLACE INTO entry VALUES (?, ?)");
+  const remove = database.prepare("DELETE FROM entry WHERE key = ?");
+  let sum = sumBefore;
+  for (const [key, text] of entries) {
+    const [before] = get.all(key) as { value: string }[];
+    sum = (sum - checksumOf(key, before?.value) + checksumOf(key, text)) | 0;
+    if (text === undefined) remove.run(key);
+    else put.run(key, text);
+  }
+  writeSum(database, sum);
+  return sum;
+}
+
+function writeSum(database: Database, sum: number): void {
+  database.exec("CREATE TABLE IF NOT EXISTS checksum (sum INTEGER NOT NULL)");
+  database.prepare("INSERT OR REPLACE INTO checksum (rowid, sum) VALUES (1, ?)").run(sum);
+}
+
+function sumOf(entries: ReadonlyMap<string, string>): number {
+  let sum = 0;
+  for (const [key, text] of entries) sum = (sum + checksumOf(key, text)) | 0;
+  return sum;
+}
+
+/** Hints do not count, because the device can do without a damaged one. */
+function checksumOf(key: string, text: string | undefined): number {
+  return text === undefined || String(key).startsWith(HINT_PREFIX) ? 0 : crc32(`${key} ${text}`);
+}
+
+/** True for a file in WAL mode, by byte 18 of its header. SQLite would apply a log that it finds beside any file. */
+function usesLog(path: string): boolean {
+  return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
+}
+
+/** The file that a name leads to by symbolic links, even if it does not exist yet. */
+function targetOf(name: string): string {
+  if (fs.statSync(name, { throwIfNoEntry: false }) !== undefined) return fs.realpathSync(name);
+  const isLink = fs.lstatSync(name, { throwIfNoEntry: false }) !== undefined;
+  return isLink ? targetOf(resolve(dirname(name), fs.readlinkSync(name))) : resolve(name);
+}
+
+function syncFolder(folder: string): void {
+  // Windows cannot open a folder.
+  if (process.platform === "win32") return;
+  const descriptor = fs.openSync(folder, "r");
+  try {
+    fs.fsyncSync(descriptor);
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
+
+/** SQLite calls a full disk an I/O error, or a file that it cannot open, if it has no room for its own files. */
+function isDiskFull(path: string): boolean {
+  try {
+    const { bavail, files, ffree } = fs.statfsSync(dirname(path));
+    return bavail === 0 || (files > 0 && ffree === 0);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Lets the tabs of a browser be one device. Each tab runs a node with the same keys, writes its own changes to the shared database, and
+ * merges the changes that the other tabs announce. Only one tab, the leader, has connections.
+ */
+import { clock } from "../base/clock.ts";
+import type { Backend, Entries } from "../store/backend.ts";
+import { type IndexedDbBackend, indexedDbBackend } from "../store/indexed-db.ts";
+import { LeaderLock } from "./leader-lock.ts";
+
+/** The device that runs in this tab. */
+export interface Tab {
+  /** Another tab has saved these entries. */
+  onSaved(entries: Entries): void;
+  /** `isLeader`, `isOnline` or `linked` may have changed. */
+  onChange(): void;
+  /** The peers with which this tab has a link. */
+  linked(): readonly string[];
+  /** Resolves to true once the peers that this tab is linked with hold the same records. */
+  synced(withinMs: number): Promise<boolean>;
+}
+
+type Message =
+  | { readonly type: "saved"; readonly keys: readonly string[] }
+  | { readonly type: "ping" }
+  /** The leader's state. It also answers a ping. */
+  | { readonly type: "status"; readonly linked: readonly string[]; readonly isOnline: boolean }
+  | { readonly type: "online"; readonly isOnline: boolean }
+  /** Asks the leader to read all announced entries, and perhaps to sync. */
+  | { readonly type: "ask"; readonly id: string; readonly syncWithinMs: number | undefined }
+  | { readonly type: "confirm"; readonly id: string };
+
+/** A browser may freeze the leader, which then keeps its lock. If it leaves a ping unanswered for this long, another tab takes over. */
+const PING_MS = 3_000;
+/** A tab repeats its request to sync after this time, because the leader may have changed. */
+const SYNC_AGAIN_MS = 3_000;
+
+export class Tabs {
+  readonly #database: IndexedDbBackend;
+  readonly #channel: BroadcastChannel;
+  readonly #lock: LeaderLock;
+  readonly #endOpening: () => void;
+  #tab: Tab | undefined;
+  #isOnline = true;
+  #linked: readonly string[] = [];
+  /** The keys that other tabs have announced, and that this tab has not read yet. */
+  readonly #unread = new Set<string>();
+  #reading: Promise<void> = Promise.resolve();
+  readonly #onConfirmedById = new Map<string, () => void>();
+  #isPingAnswered = true;
+  #cancelPing: (() => void) | undefined;
+  #isClosed = false;
+
+  private constructor(name: string, database: IndexedDbBackend, channel: BroadcastChannel, endOpening: () => void) {
+    this.#database = database;
+    this.#channel = channel;
+    this.#endOpening = endOpening;
+    this.#lock = new LeaderLock(`arctic leader ${name}`, () => {
+      this.#linked = [];
+      this.#tab?.onChange();
+      this.report();
+    });
+    channel.addEventListener("message", ({ data }) => void this.#receive(data));
+  }
+
+  /** Waits while another tab opens the same store, so that two tabs never both found a cluster or use an invite. Rejects with HostError. */
+  static async open(name: string): Promise<Tabs> {
+    let tabs: Tabs;
+    const database = await indexedDbBackend(name, (keys) => tabs.#post({ type: "saved", keys }));
+    const endOpening = await new Promise<() => void>((resolve, reject) => {
+      navigator.locks.request(`arctic opening ${name}`, () => new Promise<void>(resolve)).catch(reject);
+    });
+    tabs = new Tabs(name, database, new BroadcastChannel(`arctic tabs ${name}`), endOpening);
+    await tabs.#lock.start();
+    tabs.#ping();
+    return tabs;
+  }
+
+  /** The shared database. Closing it also ends this tab's part. */
+  get backend(): Backend {
+    return { ...this.#database, close: () => this.#close() };
+  }
+
+  get isLeader(): boolean {
+    return this.#lock.isHeld;
+  }
+
+  /** False if the application has taken the device offline, in any tab. */
+  get isOnline(): boolean {
+    return this.#isOnline;
+  }
+
+  /** The peers with which another tab, the leader, has a link. */
+  get linked(): readonly string[] {
+    return this.#linked;
+  }
+
+  /** Sets the device of this tab, in place of an earlier one. */
+  attach(tab: Tab): void {
+    this.#tab = tab;
+    tab.onChange();
+    void this.#readAnnounced();
+  }
+
+  /** Lets the next tab open the store. */
+  opened(): void {
+    this.#endOpening();
+  }
+
+  /** Makes this tab the leader. */
+  lead(): void {
+    if (!this.#isClosed) this.#lock.steal();
+  }
+
+  setOnline(isOnline: boolean): void {
+    this.#isOnline = isOnline;
+    this.#post({ type: "online", isOnline });
+  }
+
+  /** Tells the other tabs of the leader's links. */
+  report(): void {
+    if (this.isLeader) this.#post({ type: "status", linked: this.#tab?.linked() ?? [], isOnline: this.#isOnline });
+  }
+
+  /** Lets the leader sync. Resolves to true once this tab has the result, or to false after a few seconds at most. */
+  async synced(withinMs: number): Promise<boolean> {
+    const waitMs = Math.min(withinMs, SYNC_AGAIN_MS);
+    await this.#readAnnounced();
+    if (this.isLeader) return (await this.#tab?.synced(waitMs)) ?? false;
+    const isSynced = await this.#askLeader(waitMs, waitMs);
+    await this.#readAnnounced();
+    return isSynced;
+  }
+
+  /** Resolves once the leader has read and sent what this tab has saved, or after `withinMs`. */
+  async handOver(withinMs: number): Promise<void> {
+    await this.#askLeader(withinMs);
+  }
+
+  /** Resolves to false if the leader does not confirm in time. */
+  async #askLeader(waitMs: number, syncWithinMs?: number): Promise<boolean> {
+    const id = crypto.randomUUID();
+    const isConfirmed = await new Promise<boolean>((resolve) => {
+      const cancel = clock.after(waitMs, () => resolve(false));
+      this.#onConfirmedById.set(id, () => {
+        cancel();
+        resolve(true);
+      });
+      this.#post({ type: "ask", id, syncWithinMs });
+    });
+    this.#onConfirmedById.delete(id);
+    return isConfirmed;
+  }
+
+  async #receive(message: Message): Promise<void> {
+    switch (message.type) {
+      case "saved":
+        for (const key of message.keys) this.#unread.add(key);
+        return this.#readAnnounced();
+      case "ping":
+        return this.report();
+      case "status":
+        this.#isPingAnswered = true;
+        if (this.isLeader) return;
+        this.#linked = message.linked;
+        this.#isOnline = message.isOnline;
+        return this.#tab?.onChange();
+      case "online":
+        this.#isOnline = message.isOnline;
+        this.#tab?.onChange();
+        return this.report();
+      case "ask": {
+        if (!this.isLeader) return;
+        const { id, syncWithinMs } = message;
+        await this.#readAnnounced();
+        const isDone = syncWithinMs === undefined || (await this.#tab?.synced(syncWithinMs).catch(() => false));
+        if (isDone) this.#post({ type: "confirm", id });
+        return;
+      }
+      case "confirm":
+        return this.#onConfirmedById.get(message.id)?.();
+    }
+  }
+
+  /** Resolves once this tab has read all announced entries. If the database fails, the next ping tries again. */
+  #readAnnounced(): Promise<void> {
+    const read = async () => {
+      if (this.#tab === undefined || this.#isClosed || this.#unread.size === 0) return;
+      const keys = [...this.#unread];
+      this.#unread.clear();
+      const entries = await this.#database.readKeys(keys).catch(() => undefined);
+      if (entries === undefined) for (const key of keys) this.#unread.add(key);
+      else if (!this.#isClosed) this.#tab.onSaved(entries);
+    };
+    this.#reading = this.#reading.then(read, read);
+    return this.#reading;
+  }
+
+  #ping(): void {
+    if (!this.#isPingAnswered) this.lead();
+    this.#isPingAnswered = this.isLeader;
+    if (!this.isLeader) this.#post({ type: "ping" });
+    void this.#readAnnounced();
+    this.#cancelPing = clock.after(PING_MS, () => this.#ping());
+  }
+
+  #post(message: Message): void {
+    if (!this.#isClosed) this.#channel.postMessage(message);
+  }
+
+  #close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelPing?.();
+    this.#channel.close();
+    this.#lock.stop();
+    this.#endOpening();
+    return this.#database.close();
+  }
+}

@@ -1,0 +1,123 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { type AddressInfo, connect, type Socket } from "node:net";
+import { afterEach, describe, expect, it } from "vitest";
+import { WebSocketServer } from "ws";
+import type { Pipe } from "../../src/transport/pipe.ts";
+import { connectWebSocket, SUBPROTOCOL } from "../../src/transport/web-socket.ts";
+import { type ListenOptions, listenWebSocket } from "../../src/transport/web-socket-server.ts";
+
+const CLUSTER = "clu_1";
+const KEY = Buffer.alloc(16).toString("base64");
+/** A client must mask its frames. This one is not. */
+const MALFORMED = Buffer.from([0x81, 1, 97]);
+
+const ends: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const end of ends.splice(0).reverse()) await end();
+});
+
+async function listen(
+  options: ListenOptions = {},
+  onPipe: (pipe: Pipe) => void = () => undefined,
+  cluster = CLUSTER,
+): Promise<string> {
+  const { addresses, close } = await listenWebSocket({ host: "127.0.0.1", ...options }, { cluster, accept: onPipe });
+  ends.push(close);
+  return addresses[0] ?? "";
+}
+
+/** A stranger's connection that asks for a WebSocket. */
+function upgrade(address: string, protocol?: string): Socket {
+  const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+  const head = [
+    "GET / HTTP/1.1",
+    `Host: ${address}`,
+    "Connection: Upgrade",
+    "Upgrade: websocket",
+    "Sec-WebSocket-Version: 13",
+    `Sec-WebSocket-Key: ${KEY}`,
+    ...(protocol === undefined ? [] : [`Sec-WebSocket-Protocol: ${protocol}`]),
+  ];
+  socket.write(`${head.join("\r\n")}\r\n\r\n`);
+  socket.on("error", () => undefined);
+  return socket;
+}
+
+describe("the host's WebSocket server", () => {
+  it.each([undefined, "other", SUBPROTOCOL])(
+    "survives a malformed frame of a stranger that offers %s",
+    async (offer) => {
+      // Vitest fails if an error is uncaught.
+      const address = await listen({}, (pipe) => pipe.close());
+      const stranger = upgrade(address, offer);
+      if (offer === SUBPROTOCOL) await once(stranger, "data");
+      stranger.write(MALFORMED);
+      stranger.resume();
+      await once(stranger, "close");
+      await connectWebSocket(address, CLUSTER);
+    },
+  );
+
+  it("closes although a connection never sends a request", async () => {
+    const { addresses, close } = await listenWebSocket(
+      { host: "127.0.0.1" },
+      { cluster: CLUSTER, accept: () => undefined },
+    );
+    const silent = connect(Number(addresses[0]?.split(":")[1]), "127.0.0.1");
+    await once(silent, "connect");
+    // The server has accepted the silent connection before this one.
+    await connectWebSocket(addresses[0] ?? "", CLUSTER);
+    await close();
+  });
+
+  it("says that a port is in use", async () => {
+    const address = await listen();
+    await expect(listen({ port: Number(address.split(":")[1]) })).rejects.toThrow("another program uses it");
+  });
+});
+
+describe("a node on the application's own HTTP server", () => {
+  const serve = async () => {
+    const server = createServer();
+    const address = await listen({ server, address: "example.com:443" });
+    expect(address).toBe("example.com:443");
+    server.listen(0, "127.0.0.1");
+    ends.push(() => server.close());
+    await once(server, "listening");
+    return { server, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
+  };
+
+  it("is ready before the server listens, and leaves other WebSockets to the application", async () => {
+    const { server, address } = await serve();
+    const own = new WebSocketServer({ noServer: true });
+    server.on("upgrade", (request, socket, head) => {
+      if (request.headers["sec-websocket-protocol"] === "other")
+        own.handleUpgrade(request, socket, head, (opened) => opened.send("hello"));
+    });
+    await connectWebSocket(address, CLUSTER);
+    const other = new WebSocket(`ws://${address}/`, "other");
+    const [{ data }] = await once(other, "message");
+    expect(data).toBe("hello");
+    other.close();
+  });
+
+  it("shares the server with other clusters, and gets only the connections of its own", async () => {
+    const { server, address } = await serve();
+    const accepted: string[] = [];
+    for (const cluster of ["clu_2", "clu_3"]) await listen({ server }, () => accepted.push(cluster), cluster);
+    for (const cluster of ["clu_3", CLUSTER, "clu_2"]) await connectWebSocket(address, cluster);
+    expect(accepted).toEqual(["clu_3", "clu_2"]);
+    await expect(connectWebSocket(address, "clu_4")).rejects.toThrow(address);
+    await expect(listen({ server })).rejects.toMatchObject({ code: "option_invalid" });
+
+    // A node of version 0.4 names no cluster, and tries until it meets its own.
+    accepted.length = 0;
+    while (new Set(accepted).size < 2) await once(new WebSocket(`ws://${address}/`, SUBPROTOCOL), "open");
+  });
+
+  it("closes WebSockets that have no handler", async () => {
+    const { address } = await serve();
+    await once(upgrade(address, "other").resume(), "close");
+  });
+});
