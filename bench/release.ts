@@ -1,20 +1,25 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { releaseCheckout } from "../test/support/programs.ts";
+import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import { bulkContender, bulkRow, connectionContender, connectionRow } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
-import { type Row, report } from "./support/report.ts";
+import { numberFlag } from "./support/flags.ts";
+import { limited, type Row, report, row } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
-/** Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, and on the paths of `wan`. */
+/** Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, with idle flows, and on the paths of `wan`. */
 
-const PARTS = { lan, wan } as const;
+const PARTS = { lan, idle, wan } as const;
 const { values } = parseArgs({
   options: {
     part: { type: "string", multiple: true, default: Object.keys(PARTS) },
     rounds: { type: "string", default: "5" },
+    /** How many idle flows, and for how long their CPU time counts. */
+    flows: { type: "string", default: "10000" },
+    seconds: { type: "string", default: "30" },
     json: { type: "boolean" },
   },
 });
@@ -31,9 +36,42 @@ async function lan(open: Open): Promise<Row[]> {
   const ours = await open(arcticTestbed(1));
   const release = { ...(await open(arcticTestbed(1, RELEASE))), name: "release" };
   const both = [ours, release];
+  const bulk = await roundsOf(both, bulkContender);
+  const connections = await roundsOf(both, connectionContender);
   return [
-    bulkRow("LAN: one stream", await roundsOf(both, bulkContender), ours, release, { atLeast: 0.9 }),
-    connectionRow("LAN: new connections", await roundsOf(both, connectionContender), ours, release, 0.9),
+    bulkRow("LAN: one stream", bulk, ours, release, { atLeast: 0.95 }),
+    connectionRow("LAN: new connections", connections, ours, release, 0.95),
+    medianRow({
+      name: "LAN: new connections that Pegasus carries",
+      unit: "%",
+      rounds: connections,
+      ours: ours.name,
+      rival: release.name,
+      of: ({ carriedPercent }) => carriedPercent,
+      target: { atLeast: 0 },
+    }),
+  ];
+}
+
+/** Runs one version after the other, so that the machine's CPU time belongs to one of them. */
+async function idle(): Promise<Row[]> {
+  const flows = numberFlag("flows", values.flows, 1);
+  const seconds = numberFlag("seconds", values.seconds, 1);
+  const costOf = (main?: string): Promise<IdleCost> =>
+    withTestbeds(async (open) => measureIdleFlows(await open(arcticTestbed(1, main)), flows, seconds));
+  const ours = await costOf();
+  const release = await costOf(RELEASE);
+  const name = `${flows.toLocaleString("en-US")} idle flows`;
+  const cpuRow = (what: string, figure: keyof IdleCost): Row => ({
+    ...row(`${name}: ${what}`, "% of a CPU", ours[figure], "release", release[figure], { atLeast: 0 }),
+    // The row has no target, and both figures may be 0.
+    ok: true,
+  });
+  return [
+    row(`${name}: memory`, "flows/MB", ours.flowsPerMb, "release", release.flowsPerMb, { atLeast: 0.95 }),
+    cpuRow("both gateways' processes", "cpuPercent"),
+    limited(`${name}: more than the release`, "% of a CPU", ours.cpuPercent - release.cpuPercent, 2),
+    cpuRow("the whole machine", "machineCpuPercent"),
   ];
 }
 

@@ -36,14 +36,17 @@ async function iperf({ world }: Testbed): Promise<{ bytes: number; gbps: number 
   return { bytes: end.sum_received.bytes, gbps: end.sum_received.bits_per_second / 1e9 };
 }
 
-export function connectionContender(testbed: Testbed): Contender<{ perSecond: number }> {
+/** `carriedPercent` is the share of the bytes that the relay has counted, or NaN if it has no counters. */
+export function connectionContender(testbed: Testbed): Contender<{ perSecond: number; carriedPercent: number }> {
   return {
     name: testbed.name,
     measure: async () => {
+      const before = (await testbed.carried()) ?? Number.NaN;
       const result = JSON.parse(await traffic(testbed, "connections", "2"));
       if (result.failed > result.perSecond / 100)
         throw new Error(`${result.failed} connections through ${testbed.name} failed`);
-      return result;
+      const carried = ((await testbed.carried()) ?? Number.NaN) - before;
+      return { perSecond: result.perSecond, carriedPercent: (100 * carried) / result.bytes };
     },
   };
 }

@@ -8,6 +8,8 @@ export type Requests =
   | { readonly kind: "paced"; readonly bytes: number; readonly connections: number; readonly everyMs: number }
   /** One open connection asks again as soon as it has its answer. */
   | { readonly kind: "serial"; readonly bytes: number }
+  /** Each request opens a connection of its own, on a schedule. The wait includes the handshake. */
+  | { readonly kind: "fresh"; readonly bytes: number; readonly connections: 1; readonly everyMs: number }
   /** For each page, new connections fetch `objects` each. The wait ends with the page's last byte. */
   | { readonly kind: "pages"; readonly bytes: number; readonly connections: number; readonly objects: number };
 
@@ -21,6 +23,8 @@ export const WORKS = {
   screens: { kind: "paced", bytes: 20_000, connections: 5, everyMs: 100 },
   files: { kind: "serial", bytes: 30_000 },
   pages: { kind: "pages", bytes: 60_000, connections: 6, objects: 5 },
+  /** Requests to a server that has been quiet for over a second, so that Pegasus connects to it first. */
+  lookups: { kind: "fresh", bytes: 300, connections: 1, everyMs: 2000 },
   /** What the quickstart's call program sends over UDP. */
   call: { kind: "call", bytes: 172, connections: 1, everyMs: 20 },
 } as const satisfies Record<string, Requests | Record<string, unknown>>;

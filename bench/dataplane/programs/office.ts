@@ -63,6 +63,8 @@ async function work(requests: Requests, timed: Timed): Promise<unknown> {
       const { ask } = open();
       for (;;) await timed(() => ask(bytes));
     }
+    case "fresh":
+      for (;;) await Promise.all([timed(() => fetchObjects(1, bytes)), sleep(requests.everyMs)]);
     case "pages":
       for (;;) await timed(() => onEach(requests.connections, () => fetchObjects(requests.objects, bytes)));
   }

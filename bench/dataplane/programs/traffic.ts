@@ -44,7 +44,7 @@ async function latency(count: number): Promise<{ p50: number; p99: number }> {
   return { p50: at(0.5), p99: at(0.99) };
 }
 
-async function connections(seconds: number): Promise<{ perSecond: number; failed: number }> {
+async function connections(seconds: number): Promise<{ perSecond: number; failed: number; bytes: number }> {
   const endsAt = performance.now() + seconds * 1000;
   let done = 0;
   let failed = 0;
@@ -62,7 +62,7 @@ async function connections(seconds: number): Promise<{ perSecond: number; failed
   };
   const startedAt = performance.now();
   await Promise.all(Array.from({ length: THREADS }, work));
-  return { perSecond: (done * 1000) / (performance.now() - startedAt), failed };
+  return { perSecond: (done * 1000) / (performance.now() - startedAt), failed, bytes: done * 2 * SMALL.length };
 }
 
 /** Opens connections and sends data on each. After a line on standard input it sends data on each again. */

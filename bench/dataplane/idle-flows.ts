@@ -1,0 +1,51 @@
+/** Measures what idle TCP connections cost the two gateways of a testbed. */
+import { readdirSync } from "node:fs";
+import { cpus } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./load.ts";
+import { SERVER } from "./tcp-contenders.ts";
+import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
+
+export interface IdleCost {
+  /** By the growth of one worker's resident memory. */
+  readonly flowsPerMb: number;
+  /** Of all processes on both gateways, in percent of one CPU. */
+  readonly cpuPercent: number;
+  /** Of the whole machine, which includes the kernel's timers and other programs. */
+  readonly machineCpuPercent: number;
+}
+
+/** Throws unless Pegasus holds every flow, and every flow still answers afterwards. */
+export async function measureIdleFlows(testbed: Testbed, flows: number, seconds: number): Promise<IdleCost> {
+  const { world } = testbed;
+  const settle = (): Promise<void> => sleep((seconds / 3) * 1000);
+  const workers = testbed.relays();
+  await settle();
+  const emptyMb = residentMb(workers);
+  const holder = world.start("client", ...NODE, program("traffic"), "idle", SERVER, `${ECHO_PORT}`, `${flows}`);
+  await holder.waitFor(/held/);
+  await settle();
+
+  const namespaces = new Set(namespacesOf(testbed));
+  const processes = (["a", "b"] as const).flatMap((host) => pidsOf(namespaceNamed(world.name(host)), /./));
+  const before = loadNow(namespaces);
+  const idleBeforeMs = machineIdleMs();
+  await sleep(seconds * 1000);
+  const idleMs = machineIdleMs() - idleBeforeMs;
+  const after = loadNow(namespaces);
+  const elapsedMs = after.atMs - before.atMs;
+  const cost = {
+    flowsPerMb: flows / ((residentMb(workers) - emptyMb) / workers.length),
+    cpuPercent: (100 * secondsBetween(before, after, processes)) / (elapsedMs / 1000),
+    machineCpuPercent: 100 * (cpus().length - idleMs / elapsedMs),
+  };
+
+  const descriptors = Math.min(...workers.map((pid) => readdirSync(`/proc/${pid}/fd`).length));
+  if (descriptors < flows) throw new Error(`a worker has only ${descriptors} descriptors for ${flows} flows`);
+  holder.process.stdin?.write("\n");
+  const answered = Number.parseInt((await holder.waitFor(/(?<=answered )\d+\n/)).trim(), 10);
+  if (answered < flows) throw new Error(`only ${answered} of ${flows} idle flows answer`);
+  return cost;
+}
+
+const machineIdleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
