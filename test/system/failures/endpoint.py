@@ -69,7 +69,7 @@ def spawn(work, *arguments):
 def outcome_of(error):
     # If an ICMP error has arrived meanwhile, the kernel reports it in place of the timeout.
     if isinstance(error, TimeoutError) or error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH):
-        return "timeout"
+        return "timeout/unreachable"
     if isinstance(error, ConnectionRefusedError):
         return "refused"
     return "reset" if isinstance(error, ConnectionError) else errno.errorcode[error.errno]

@@ -16,7 +16,6 @@ import { KNOWN_DIFFERENCES, type KnownDifference } from "./known.ts";
 import { FAILURES } from "./matrix.ts";
 import { PROGRAMS } from "./programs.ts";
 import { playFailures, type Result } from "./run.ts";
-import { verdictOf } from "./verdict.ts";
 
 const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
 
@@ -60,7 +59,7 @@ function printResult(result: Result): void {
     print(`${failure.name} could not be played`, false, [result.error, ...logs]);
     return;
   }
-  const verdicts = result.cells.map((cell) => verdictOf(failure, cell, options.toleranceS));
+  const { verdicts } = result;
   for (const verdict of verdicts) if (verdict.kind === "known") found.add(verdict.difference);
   const hasPassed = verdicts.every(({ kind }) => kind !== "fault");
   const lines = verdicts

@@ -8,20 +8,22 @@ import { type Failure, groupsOf, isBrief, replacesWorkers } from "./matrix.ts";
 import { Pair } from "./pair.ts";
 import type { Program } from "./programs.ts";
 import { GATEWAYS, killProcesses, makeSites, type Sites, wireUp } from "./sites.ts";
+import { type Verdict, verdictOf } from "./verdict.ts";
 
 export interface Options {
   /** The number of clusters that run at once. */
   readonly jobs: number;
-  /** How long to wait for Arctic's side of a cell after the routers' side. */
+  /** How much later than behind routers an application may notice. */
   readonly toleranceS: number;
   readonly programs: readonly Program[];
   /** A built checkout to run in place of this one. */
   readonly checkout?: string | undefined;
 }
 
-export type Result =
-  | { readonly kind: "compared"; readonly failure: Failure; readonly cells: Cell[]; readonly logs: string[] }
-  | { readonly kind: "broken"; readonly failure: Failure; readonly error: string; readonly logs: string[] };
+export type Result = { readonly failure: Failure; readonly logs: readonly string[] } & (
+  | { readonly kind: "compared"; readonly verdicts: readonly Verdict[] }
+  | { readonly kind: "broken"; readonly error: string }
+);
 
 /** One failure in one copy of the sites. */
 interface Side {
@@ -78,7 +80,8 @@ async function playGroup(failures: readonly Failure[], options: Options, open: S
   const results = failures.map(async (failure, number): Promise<Result> => {
     try {
       const [routers, arctic] = (await setUp).map((sides) => sides[number]) as [Side, Side];
-      return { kind: "compared", failure, cells: await play(failure, routers, arctic, options), logs: cluster.logs() };
+      const verdicts = await play(failure, routers, arctic, options);
+      return { kind: "compared", failure, verdicts, logs: cluster.logs() };
     } catch (error) {
       return { kind: "broken", failure, error: (error as Error).message, logs: cluster.logs() };
     }
@@ -105,21 +108,25 @@ async function setUpSites(sites: Sites, gateways: Gateways, failures: readonly F
   return sides;
 }
 
-async function play(failure: Failure, routers: Side, arctic: Side, options: Options): Promise<Cell[]> {
+async function play(failure: Failure, routers: Side, arctic: Side, options: Options): Promise<Verdict[]> {
   const both = (step: (side: Side) => Promise<unknown>) => allOrThrow([routers, arctic].map(step));
   const cells = (): Cell[] => cellsOf(routers.pair.observations(), arctic.pair.observations());
-  const watchFor = async (seconds: number): Promise<void> => {
-    await sleep(Math.max(0, seconds) * 1000);
-    const nowS = (): number => arctic.pair.secondsSinceFailure();
-    while (cells().some((cell) => isPending(cell, nowS(), options.toleranceS))) await sleep(500);
-  };
   const programs = options.programs.filter((program) => program.failures.includes(failure.name));
 
   await both(({ pair }) => command(pair, "reach"));
   const watchers = await allOrThrow([routers, arctic].map(({ pair }) => startPrograms(pair, programs)));
   await both(({ pair }) => command(pair, "open"));
   await sleep(AGE_S * 1000);
-  await allOrThrow([routers, arctic].map((side, at) => fail(failure, side, watchers[at])));
+  const [routersS = 0, arcticS = 0] = await allOrThrow(
+    [routers, arctic].map((side, at) => fail(failure, side, watchers[at])),
+  );
+
+  // Arctic's programs need time to start, most of all on a busy machine. That makes its failure longer.
+  const toleranceS = options.toleranceS + Math.max(0, arcticS - routersS);
+  const watchFor = async (seconds: number): Promise<void> => {
+    await sleep(Math.max(0, seconds) * 1000);
+    while (cells().some((cell) => isPending(cell, arctic.pair.secondsSinceFailure(), toleranceS))) await sleep(500);
+  };
   await watchFor(TIMEOUT_S + MARGIN_S - routers.pair.secondsSinceFailure());
   if (replacesWorkers(failure)) await untilIdleEndsNotice(arctic.pair, options.toleranceS);
   if (failure.how === "outage") {
@@ -128,7 +135,7 @@ async function play(failure: Failure, routers: Side, arctic: Side, options: Opti
   }
   for (const { pair } of [routers, arctic]) pair.send("finish");
   await watchFor(MARGIN_S);
-  return cells();
+  return cells().map((cell) => verdictOf(failure, cell, toleranceS));
 }
 
 /** Waits until both ends of every idle connection have noticed something, or new connections have worked for `limitS`. */
@@ -157,18 +164,19 @@ async function startPrograms(pair: Pair, programs: readonly Program[]): Promise<
   };
 }
 
-/** Begins the failure. Also ends it, if it is brief. */
-async function fail(failure: Failure, side: Side, watchPrograms?: () => void): Promise<void> {
+/** Begins the failure. Also ends it, if it is brief. Returns how many seconds that has taken. */
+async function fail(failure: Failure, side: Side, watchPrograms?: () => void): Promise<number> {
   const { pair, steps } = side;
   await command(pair, "warm");
   await steps.begin();
   pair.markFailure();
   pair.send(`failed ${isBrief(failure) ? BRIEF_ATTEMPT_S : TIMEOUT_S}`);
   watchPrograms?.();
-  if (failure.how === "outage") return;
+  if (failure.how === "outage") return 0;
   const attempts = failure.who === "client" || !isBrief(failure) ? undefined : pair.untilDone("failed");
   await allOrThrow([steps.boot?.(), attempts, sleep(BRIEF_FAILURE_S * 1000)]);
   await recover(side);
+  return pair.secondsSinceFailure();
 }
 
 async function recover({ pair, steps }: Side): Promise<void> {
