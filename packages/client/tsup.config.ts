@@ -9,7 +9,9 @@ export default defineConfig({
   removeNodeProtocol: false,
   // The client contains the few parts of core that it uses. Core and its libraries would add 6 MB to an installation.
   noExternal: [/^@arctic\/core/],
-  dts: { resolve: [/^@arctic\/core/] },
+  dts: {
+    compilerOptions: { paths: { "@arctic/core": ["../core/dist/index.d.ts"], "@arctic/core/*": ["../core/dist/*.d.ts"] } },
+  },
   clean: true,
   esbuildOptions(options) {
     options.conditions = ["arctic-source"];
