@@ -81,7 +81,12 @@ const node = createClusterNode({
   heartbeatEveryMs: 60_000,
   startedAt: { wall: now, monotonic: 0 },
 });
-const input: Input = { type: "write", kind: "app.note", id: "1", body: { text: "hello" } };
+interface Note {
+  text: string;
+  tags?: string[];
+}
+const body: Note = { text: "hello" };
+const input: Input = { type: "write", kind: "app.note", id: "1", body };
 const { record } = node.handle(input, { wall: now, monotonic: 1 });
 const refused = checkLicense(nobleCrypto, [], {});
 export const said = [

@@ -176,6 +176,14 @@ export function createClusterNode(options: OldNodeOptions): OldClusterNode;
 /**
  * Creates a node: a peer's registry, its links and its view of other peers. It does nothing by itself. Its host feeds
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
+ *
+ * @example
+ * ```ts
+ * const node = createClusterNode(options);
+ * const now = { wall: Date.now(), monotonic: performance.now() };
+ * const { effects, rejection } = node.handle({ type: "write", kind: "app.note", id: "greeting", body: { text: "Hello" } }, now);
+ * for (const effect of effects) perform(effect);
+ * ```
  */
 export function createClusterNode(options: NodeOptions): ClusterNode;
 export function createClusterNode(options: NodeOptions | OldNodeOptions): ClusterNode | OldClusterNode {
@@ -193,11 +201,19 @@ function presentKind(kind: KindDefinition | OldKindDefinition): KindDefinition {
   return "retention" in kind ? kind : { ...kind, retention: RETENTION[kind.lasting] };
 }
 
-/** A `join` that gets its admission when the other side has named itself. Core uses it only if that side proves the name. */
-interface OpenJoin {
-  readonly type: "join";
+/**
+ * A `join` that gets its admission when the other side has named itself. Core uses it only if that side proves the name. It is a
+ * class, because the node copies plain inputs.
+ */
+class OpenJoin {
+  readonly type = "join";
   readonly address: Address;
-  admission?: SignedRecord;
+  declare admission?: SignedRecord;
+
+  constructor({ address, expectKey }: Extract<Input, { type: "join" }>) {
+    this.address = address;
+    if (expectKey !== undefined) Object.assign(this, { expectKey: new Uint8Array(expectKey) });
+  }
 }
 
 function createOldNode(options: OldNodeOptions): OldClusterNode {
@@ -231,7 +247,7 @@ function createOldNode(options: OldNodeOptions): OldClusterNode {
     if (input.type === "write" && input.kind === "revocation")
       return { type: "decide", records: [revoke(by(now), input.id as PeerId, String(input.body.reason))] };
     if (input.type === "join" && input.admission === undefined) {
-      const join = { ...input };
+      const join = new OpenJoin(input);
       joinByAddress.set(join.address, join);
       return join;
     }

@@ -33,6 +33,7 @@ export {
   type ClusterId,
   type CustomerId,
   createId,
+  doesIdCommitToKey,
   founderOf,
   isId,
   isOperatorKeyId,
@@ -75,22 +76,36 @@ export type {
   RegistryView,
 } from "./node/contract/view.ts";
 export type { DigestGroup, KindDefinition, UnknownKinds } from "./registry/kind.ts";
+export { mergeRecords } from "./registry/merge.ts";
 export {
   checkRecordProof,
   checkRecordShape,
   issueRecord,
   isTombstone,
   type LiveRecord,
+  type NewRecordHead,
   nextVersion,
+  type RecordBody,
+  type RecordContent,
   type RecordKey,
   recordKey,
   type SignedRecord,
   type Tombstone,
   versionAt,
 } from "./registry/record.ts";
+export { signRecord, verifyRecord } from "./registry/validation.ts";
 export type { Standing } from "./trust/authority.ts";
 export type { Client, ClientKey, Clients, Ending } from "./trust/clients.ts";
+export {
+  type AnsweredHandshake,
+  answerHandshake,
+  type Greeting,
+  type HandshakeOptions,
+  type ProvenPeer,
+  type StartedHandshake,
+  startHandshake,
+} from "./trust/handshake.ts";
 export type { PeerBookEntry } from "./trust/peer-book.ts";
 export { includesScope, parseScope, parseScopes, ROLES, SCOPES, type Scope, scopeName } from "./trust/scope.ts";
 export { admitPeer, createClient, type Decider, foundCluster, revoke, rotateKey } from "./trust/sign-decision.ts";
-export { complaintOfVoucher, issueVoucher, type Voucher } from "./trust/voucher.ts";
+export { checkVoucher, complaintOfVoucher, issueVoucher, type Voucher } from "./trust/voucher.ts";

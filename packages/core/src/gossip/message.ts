@@ -22,8 +22,8 @@ import { utf8Length } from "../encoding/utf8.ts";
 import { idOf, instant } from "../identity/fields.ts";
 import { isId, isOperatorKeyId, type OwnerId } from "../identity/id.ts";
 import { DIGEST_GROUPS } from "../registry/kind.ts";
+import { bytes32, GREETING_FIELDS } from "../trust/handshake.ts";
 
-const bytes32 = matching((value) => /^[A-Za-z0-9_-]{43}$/.test(value), "not 32 bytes in base64url");
 const signature = matching((value) => /^[A-Za-z0-9_-]{86}$/.test(value), "not 64 bytes in base64url");
 const hashes = object({ peers: bytes32, services: bytes32, others: bytes32 });
 const records: Shape<readonly unknown[]> = listOf(anything, 8192);
@@ -32,17 +32,10 @@ const anyText = matching(() => true, "not a text");
 const version = integer(1);
 const owner = matching<OwnerId>((value) => isId("peer", value) || isOperatorKeyId(value), "not an owner's id");
 
-const greeting = {
-  protocol: integer(1, 1000),
-  challenge: bytes32,
-  peer_id: idOf("peer"),
-  public_key: bytes32,
-};
-
 /** All messages of a link. A receiver ignores unknown fields. */
 const messageShape = union("type", {
-  hello: object(greeting),
-  welcome: object({ ...greeting, signature }),
+  hello: object(GREETING_FIELDS),
+  welcome: object({ ...GREETING_FIELDS, signature }),
   /**
    * With the initiator's license. `invitation`: the initiator's cluster takes the responder in, by these decisions. `voucher`: for
    * transports that cannot carry it.

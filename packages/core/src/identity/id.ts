@@ -66,6 +66,7 @@ export function peerIdFromKey(crypto: Pick<Crypto, "sha256">, publicKey: Uint8Ar
   return idFromKey("peer", crypto, publicKey, now);
 }
 
+/** True if the id contains the fingerprint of this public key. Only the holder of that key can then sign as the id. */
 export function doesIdCommitToKey(
   crypto: Pick<Crypto, "sha256">,
   id: OwnerId | ClusterId,

@@ -1,5 +1,6 @@
 import { type Rejection, rejectionOf } from "../base/rejection.ts";
 import type { Result } from "../base/result.ts";
+import { frozenCopy } from "../base/snapshot.ts";
 import type { Millis, Now } from "../base/time.ts";
 import { decodeMessage, type Message, type MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
@@ -152,7 +153,7 @@ export class Node implements ClusterNode {
   #perform(input: Input): Outcome {
     switch (input.type) {
       case "opened":
-        return rejected(this.#open(input));
+        return rejected(this.#open(frozenCopy(input)));
       case "dial_failed":
         return this.#dialNotOpened(input);
       case "received":
@@ -169,11 +170,11 @@ export class Node implements ClusterNode {
         this.#apply.applyAll(input.records, undefined, input.records.length);
         return {};
       case "join":
-        return rejected(this.#join(input));
+        return rejected(this.#join(frozenCopy(input)));
       case "decide":
         return rejected(applyOperatorDecisions(this.#state, this.#apply, input.records));
       case "license":
-        return rejected(this.#handleOperatorsLicense(input));
+        return rejected(this.#handleOperatorsLicense(frozenCopy(input)));
       case "leave":
         return this.#leave();
       case "sync":

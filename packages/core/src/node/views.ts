@@ -1,4 +1,5 @@
 import { ok } from "../base/result.ts";
+import { frozenCopy, nextSnapshot } from "../base/snapshot.ts";
 import { isId, type PeerId } from "../identity/id.ts";
 import { recordKey, type SignedRecord } from "../registry/record.ts";
 import type { ClusterView, PeersView, PeerView, RegistryView } from "./contract/view.ts";
@@ -36,9 +37,24 @@ export function peersView(state: NodeState, detector: FailureDetector, reports: 
   };
   const isKnown = (peer: PeerId) =>
     peer !== state.self && (state.authority.admitted().has(peer) || state.links.to(peer) !== undefined);
-  const viewOf = (peer: PeerId) => peerView(state, detector, reports, peer);
+  const viewByPeer = new Map<PeerId, PeerView>();
+  const viewOf = (peer: PeerId): PeerView => {
+    const previous = viewByPeer.get(peer);
+    const next = peerView(state, detector, reports, peer);
+    // A new object of equal hashes shows that the peer has answered.
+    const view = previous?.hashes === next.hashes ? nextSnapshot(previous, next) : frozenCopy(next);
+    viewByPeer.set(peer, view);
+    return view;
+  };
+  let list: readonly PeerView[] = Object.freeze([]);
   return {
-    list: () => known().map(viewOf),
+    list: () => {
+      const views = known().map(viewOf);
+      if (views.length !== list.length || views.some((view, at) => view !== list[at])) list = Object.freeze(views);
+      for (const peer of viewByPeer.size > list.length ? viewByPeer.keys() : [])
+        if (!isKnown(peer)) viewByPeer.delete(peer);
+      return list;
+    },
     get: (peer) => (isKnown(peer) ? viewOf(peer) : undefined),
     isMember: (peer): peer is PeerId => isId("peer", peer) && state.isMember(peer),
     hashes: () =>
@@ -51,6 +67,8 @@ export function peersView(state: NodeState, detector: FailureDetector, reports: 
 }
 
 export function clusterView(state: NodeState, own: OwnRecords, apply: Apply): ClusterView {
+  let equivocations: ClusterView["equivocations"] | undefined;
+  let otherLicenseHashes: readonly string[] | undefined;
   return {
     get id() {
       return state.cluster;
@@ -72,11 +90,14 @@ export function clusterView(state: NodeState, own: OwnRecords, apply: Apply): Cl
     },
     decidedUntil: (client) => decidedUntil(state, client),
     get equivocations() {
-      return apply.equivocations;
+      equivocations = nextSnapshot(equivocations, apply.equivocations);
+      return equivocations;
     },
     get otherLicenseHashes() {
       const named = state.links.inUse().flatMap(({ heartbeat }) => heartbeat?.licenseHash ?? []);
-      return [...new Set(named)].filter((hash) => hash !== state.licenseHash).sort();
+      const others = [...new Set(named)].filter((hash) => hash !== state.licenseHash).sort();
+      otherLicenseHashes = nextSnapshot(otherLicenseHashes, others);
+      return otherLicenseHashes;
     },
     get clients() {
       return state.authority.clients;

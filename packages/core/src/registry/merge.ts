@@ -1,7 +1,8 @@
+import type { Crypto } from "../crypto/crypto.ts";
 import { compareBytes } from "../encoding/framing.ts";
 import { isOperatorKeyId } from "../identity/id.ts";
 import type { KindDefinition } from "./kind.ts";
-import { isTombstone, type SignedRecord } from "./record.ts";
+import { contentHash, isTombstone, recordKey, type SignedRecord } from "./record.ts";
 
 type Versioned = Pick<SignedRecord, "owner" | "version">;
 
@@ -12,15 +13,43 @@ export interface Hashed {
 }
 
 /**
+ * Returns the record that every peer keeps of two with the same kind, owner and id, in whichever order they arrive. A tombstone
+ * beats every live record. Then the kind's own order decides, then the version, then the hash of the content. Returns `held` if
+ * both are equal. Checks no signature: see `verifyRecord`. Throws a TypeError if the records have different keys.
+ *
+ * @example
+ * ```ts
+ * const key = recordKey(received);
+ * records.set(key, mergeRecords(crypto, records.get(key), received));
+ * ```
+ */
+export function mergeRecords(
+  crypto: Pick<Crypto, "sha256">,
+  held: SignedRecord | undefined,
+  received: SignedRecord,
+  kind: Pick<KindDefinition, "compare"> = {},
+): SignedRecord {
+  if (held === undefined) return received;
+  if (recordKey(held) !== recordKey(received))
+    throw new TypeError(`${recordKey(held)} and ${recordKey(received)} are different records, and cannot be merged`);
+  const hashed = (record: SignedRecord): Hashed => ({ record, hash: contentHash(crypto, record) });
+  const order = compareWithoutHash(kind, received, held) || compareRecords(hashed(received), hashed(held));
+  return order > 0 ? received : held;
+}
+
+/**
  * Decides which of two records of one key is kept: 1 if `a` beats `b`, -1 if `b` beats `a`, 0 for equal contents. A
  * tombstone beats every live record. Otherwise the higher version wins, and the lower one for an operator's decisions.
  * With equal versions the larger content hash wins.
  */
-export function compareRecords(a: Hashed, b: Hashed): -1 | 0 | 1 {
-  if (isTombstone(a.record) !== isTombstone(b.record)) return isTombstone(a.record) ? 1 : -1;
-  const byVersion = compareVersions(a.record, b.record);
-  if (byVersion !== 0) return byVersion;
-  return compareBytes(a.hash, b.hash);
+export function compareRecords(a: Hashed, b: Hashed): number {
+  return compareWithoutHash({}, a.record, b.record) || compareBytes(a.hash, b.hash);
+}
+
+/** The steps of the merge that need no hash: positive if `a` beats `b`, and 0 if the hashes have to decide. */
+export function compareWithoutHash(kind: Pick<KindDefinition, "compare">, a: SignedRecord, b: SignedRecord): number {
+  if (isTombstone(a) !== isTombstone(b)) return isTombstone(a) ? 1 : -1;
+  return compareByKind(kind, a, b) || compareVersions(a, b);
 }
 
 /** As `compareRecords`, for the kind's own order of live records, which decides first. 0 if it has none. */

@@ -1,5 +1,6 @@
 import * as LIMITS from "../base/limits.ts";
 import { err, ok, type Result } from "../base/result.ts";
+import { frozenCopy } from "../base/snapshot.ts";
 import type { Millis } from "../base/time.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { isSignedBy, signedBytes, signObject } from "../crypto/signed.ts";
@@ -57,14 +58,32 @@ export function nextVersion(previous: number | undefined, now: Millis, aheadMs =
   return counts ? Math.max(previous + 1, fromClock) : fromClock;
 }
 
-/** The content of a record: a body, or `deleted`. */
-export type RecordContent = { readonly body: JsonObject } | { readonly deleted: true };
+/**
+ * A body to write: any object whose values JSON can carry. Unlike `JsonObject`, this type accepts an interface. The values are
+ * checked when the record is signed.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: TypeScript assigns an interface to no other index signature.
+export type RecordBody = { readonly [key: string]: any };
 
-/** Signs a record as its owner, a peer or an operator. Throws a TypeError if the body has no canonical JSON. */
+/** The content of a record: a body, or `deleted`. */
+export type RecordContent = { readonly body: RecordBody } | { readonly deleted: true };
+
+/** The fields of a new record that its writer chooses. See `nextVersion`. */
+export interface NewRecordHead {
+  readonly kind: string;
+  readonly id: string;
+  readonly version: number;
+  readonly customerId: CustomerId;
+}
+
+/**
+ * Signs a frozen copy of the content as its owner, a peer or an operator. Throws a TypeError if the body has no canonical JSON.
+ * `signRecord` also checks that receivers accept the record.
+ */
 export function issueRecord(
   crypto: Pick<Crypto, "sign">,
   owner: Identity | OperatorKey,
-  head: { readonly kind: string; readonly id: string; readonly version: number; readonly customerId: CustomerId },
+  head: NewRecordHead,
   content: RecordContent,
 ): SignedRecord {
   const unsigned = {
@@ -74,9 +93,10 @@ export function issueRecord(
     key: base64urlFromBytes(owner.publicKey),
     version: head.version,
     customer_id: head.customerId,
-    ...content,
+    ...frozenCopy(content),
   };
-  return signObject(crypto, "record", owner.secretKey, unsigned as unknown as JsonObject) as unknown as SignedRecord;
+  const signed = signObject(crypto, "record", owner.secretKey, unsigned as unknown as JsonObject);
+  return Object.freeze(signed) as unknown as SignedRecord;
 }
 
 const KIND = /^[a-z][a-z0-9._-]{0,62}!?$/;
@@ -89,7 +109,8 @@ export function checkRecordShape(value: unknown): Result<SignedRecord> {
   if (!isJsonObject(value)) return err("record_malformed", "not an object");
   const { kind, id, owner, key, version, customer_id, signature } = value;
   if (typeof kind !== "string" || !KIND.test(kind)) return err("record_malformed", "kind");
-  if (typeof id !== "string" || !ID.test(id)) return err("record_malformed", "id");
+  if (typeof id !== "string" || !ID.test(id))
+    return err("record_malformed", "an id has 1 to 128 letters, digits and the characters . _ : -");
   if (!isId("peer", owner) && !isOperatorKeyId(owner)) return err("record_malformed", "owner");
   if (typeof key !== "string" || !KEY.test(key)) return err("record_malformed", "key");
   if (typeof version !== "number" || !Number.isSafeInteger(version) || version < 1)
@@ -98,7 +119,7 @@ export function checkRecordShape(value: unknown): Result<SignedRecord> {
   if (typeof signature !== "string" || !SIGNATURE.test(signature)) return err("record_malformed", "signature");
   const isLive = isJsonObject(value.body) && value.deleted === undefined;
   const isDead = value.deleted === true && value.body === undefined;
-  if (!isLive && !isDead) return err("record_malformed", "body or deleted");
+  if (!isLive && !isDead) return err("record_malformed", "it needs either an object as its body, or deleted");
   return ok(value as unknown as SignedRecord);
 }
 

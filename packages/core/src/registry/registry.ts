@@ -1,3 +1,4 @@
+import { frozenCopy } from "../base/snapshot.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
@@ -19,6 +20,11 @@ export interface RegistryEntry extends Hashed {
    * kept and passed on.
    */
   readonly isUnderstood: boolean;
+  /**
+   * True for a record that receivers refuse as malformed. Versions up to 0.4 stored such writes. The record stays readable, but
+   * it is neither hashed nor sent.
+   */
+  readonly isLocal: boolean;
 }
 
 /** The records that a peer holds, by key, owner and kind, with the three digests. Checks nothing. */
@@ -31,6 +37,8 @@ export class Registry {
   readonly #expiredByKey = new Map<RecordKey, RegistryEntry>();
   readonly #keysByOwner = new Map<OwnerId, Set<RecordKey>>();
   readonly #entriesByKind = new Map<string, Map<RecordKey, RegistryEntry>>();
+  /** The results of `live`, each until its kind changes. */
+  readonly #liveByKind = new Map<string, readonly LiveRecord[]>();
   readonly #countByQuota = new Map<string, number>();
   readonly #digests: Readonly<Record<DigestGroup, Digest>>;
   #hashes: Readonly<Record<DigestGroup, string>> | undefined;
@@ -54,7 +62,7 @@ export class Registry {
   /** SHA-256 of each group, base64url. Returns the same object until something changes. */
   get hashes(): Readonly<Record<DigestGroup, string>> {
     const hashOf = (group: DigestGroup) => base64urlFromBytes(this.#digests[group].root());
-    this.#hashes ??= { peers: hashOf("peers"), services: hashOf("services"), others: hashOf("others") };
+    this.#hashes ??= Object.freeze({ peers: hashOf("peers"), services: hashOf("services"), others: hashOf("others") });
     return this.#hashes;
   }
 
@@ -70,8 +78,9 @@ export class Registry {
     return this.#entryByKey.get(recordKey({ kind, owner, id }))?.record;
   }
 
-  /** Holds a record in place of the one under its key. `hash`: its content hash. */
-  put(record: SignedRecord, hash: Uint8Array): RegistryEntry {
+  /** Holds a frozen copy of a record in place of the one under its key. `hash`: its content hash. */
+  put(given: SignedRecord, hash: Uint8Array, isLocal = false): RegistryEntry {
+    const record = frozenCopy(given);
     const key = recordKey(record);
     const before = this.#entryByKey.get(key);
     const kind = this.#kinds.get(record.kind);
@@ -83,6 +92,7 @@ export class Registry {
       bucket: before?.bucket ?? this.#crypto.sha256(utf8FromText(key))[0] ?? 0,
       text: JSON.stringify(record),
       isUnderstood: isTombstone(record) || kind?.checkBody(record.body, record.owner) === undefined,
+      isLocal,
     };
     if (before === undefined) entryOf(this.#keysByOwner, record.owner, () => new Set()).add(key);
     else this.#count(before.record, -1);
@@ -90,7 +100,8 @@ export class Registry {
     this.#entryByKey.set(key, entry);
     this.#expiredByKey.delete(key);
     entryOf(this.#entriesByKind, record.kind, () => new Map()).set(key, entry);
-    this.#digests[entry.group].put(entry.bucket, key, record.version, hash);
+    this.#liveByKind.delete(record.kind);
+    if (!isLocal) this.#digests[entry.group].put(entry.bucket, key, record.version, hash);
     this.#hashes = undefined;
     return entry;
   }
@@ -123,6 +134,7 @@ export class Registry {
     if (entry === undefined) return undefined;
     this.#entryByKey.delete(key);
     this.#entriesByKind.get(entry.record.kind)?.delete(key);
+    this.#liveByKind.delete(entry.record.kind);
     this.#keysByOwner.get(entry.record.owner)?.delete(key);
     this.#count(entry.record, -1);
     this.#digests[entry.group].drop(entry.bucket, key);
@@ -163,12 +175,16 @@ export class Registry {
     return record === undefined || isTombstone(record) || !isUnderstood ? undefined : record;
   }
 
-  /** Live records of a kind whose bodies are understood, in the order of (owner, id). */
-  live(kind: string): LiveRecord[] {
-    return [...this.ofKind(kind)]
-      .filter(({ isUnderstood }) => isUnderstood)
-      .sort((a, b) => (a.key < b.key ? -1 : 1))
-      .flatMap(({ record }) => (isTombstone(record) ? [] : [record]));
+  /** Live records of a kind whose bodies are understood, in the order of (owner, id). Returns the same list until it changes. */
+  live(kind: string): readonly LiveRecord[] {
+    return entryOf(this.#liveByKind, kind, () =>
+      Object.freeze(
+        [...this.ofKind(kind)]
+          .filter(({ isUnderstood }) => isUnderstood)
+          .sort((a, b) => (a.key < b.key ? -1 : 1))
+          .flatMap(({ record }) => (isTombstone(record) ? [] : [record])),
+      ),
+    );
   }
 
   #count(record: SignedRecord, change: 1 | -1): void {

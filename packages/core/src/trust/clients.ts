@@ -84,6 +84,8 @@ export class Clients {
             this.#add(credential.id, credential.body.public_key, { scopes, madeBy: client.clientId, createdAt });
           }
     }
+    for (const client of this.#clients.values())
+      for (const part of [client, client.scopes, client.keys, ...client.keys]) Object.freeze(part);
   }
 
   get(clientId: ClientId): Client | undefined {
@@ -180,10 +182,10 @@ export class Clients {
   }
 }
 
-export const endedByLicense: Ending = { by: "license", at: 0, reason: "the license ends it" };
+export const endedByLicense: Ending = Object.freeze({ by: "license", at: 0, reason: "the license ends it" });
 
 export function endingOf({ body }: Revocation, by: ClientId): Ending {
-  return { by, at: msFromRfc3339(body.revoked_at) ?? 0, reason: body.reason };
+  return Object.freeze({ by, at: msFromRfc3339(body.revoked_at) ?? 0, reason: body.reason });
 }
 
 /** The earlier of two endings. Of two at the same time the one by the smaller id. */

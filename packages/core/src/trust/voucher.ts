@@ -42,7 +42,14 @@ export function complaintOfVoucher(value: unknown): string | undefined {
   return complaintText(voucherShape, value);
 }
 
-/** Signs a voucher for a newcomer. It is valid for 24 hours from `now`. */
+/**
+ * Signs a voucher for a newcomer. It is valid for 24 hours from `now`.
+ *
+ * @example
+ * ```ts
+ * const voucher = issueVoucher(crypto, member, newcomer, customerId, Date.now());
+ * ```
+ */
 export function issueVoucher(
   crypto: Crypto,
   signer: Identity,
@@ -64,6 +71,12 @@ export function issueVoucher(
 /**
  * Checks a voucher: `signerKey` signed it for this customer, its id commits to its key, and it is valid now (5 minutes
  * of clock tolerance, 24 h at most). The caller checks that the signer is a member.
+ *
+ * @example
+ * ```ts
+ * const checked = checkVoucher(crypto, parseJson(text), member.publicKey, customerId, Date.now());
+ * if (checked.ok) welcome(checked.value.peer_id);
+ * ```
  */
 export function checkVoucher(
   crypto: Crypto,

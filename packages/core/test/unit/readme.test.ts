@@ -1,13 +1,19 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { examplesIn } from "../../../../scripts/installs/readme-examples.mjs";
 
-it("the program in the README runs unchanged", () => {
-  const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
-  const [, program = ""] = /```ts\n(.*?)```/s.exec(readme) ?? [];
-  const options = ["--conditions=arctic-source", "--input-type=module-typescript", "--eval", program];
-  const cwd = fileURLToPath(new URL("../..", import.meta.url));
-  const output = execFileSync(process.execPath, options, { cwd, encoding: "utf8" });
-  expect(output.trimEnd().split("\n")).toEqual(["persist", "notify", "[ 'Hello' ]"]);
+const examples = examplesIn(new URL("../../README.md", import.meta.url));
+
+describe("the README", () => {
+  it("has a program for each primitive, and one for a node", () => {
+    const titles = examples.map(({ title }) => title);
+    expect(titles).toEqual(["Identity", "Handshake", "Vouchers", "Merge", "Tombstones", "A node"]);
+  });
+
+  it.each(examples)("shows the output of its program: $title", ({ program, output }) => {
+    const options = ["--conditions=arctic-source", "--input-type=module-typescript", "--eval", program];
+    const cwd = fileURLToPath(new URL("../..", import.meta.url));
+    expect(execFileSync(process.execPath, options, { cwd, encoding: "utf8" })).toBe(output);
+  });
 });

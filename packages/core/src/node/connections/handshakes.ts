@@ -2,16 +2,15 @@ import { groupBy } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { REJECTIONS, type Rejection, type RejectionCode, rejectionOf } from "../../base/rejection.ts";
 import type { Millis } from "../../base/time.ts";
-import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { Message, MessageOf } from "../../gossip/message.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import {
-  checkGreeting,
+  type AnsweredHandshake,
+  answerHandshake,
   type Greeting,
-  isTranscriptSignedBy,
-  PROTOCOL_VERSION,
-  signTranscript,
-  transcriptHash,
+  type HandshakeOptions,
+  type StartedHandshake,
+  startHandshake,
 } from "../../trust/handshake.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 import type { LinkId } from "../contract/input.ts";
@@ -32,9 +31,9 @@ type Phase =
   /** In: waits for hello. */
   | { readonly type: "waiting" }
   /** Out: hello is sent. */
-  | { readonly type: "greeted"; readonly own: Greeting }
+  | { readonly type: "greeted"; readonly handshake: StartedHandshake }
   /** In: welcome is sent. */
-  | { readonly type: "proving"; readonly own: Greeting; readonly theirs: Greeting; readonly publicKey: Uint8Array }
+  | { readonly type: "proving"; readonly handshake: AnsweredHandshake; readonly theirs: Greeting }
   /** Out: proof is sent. */
   | { readonly type: "awaiting_license"; readonly theirs: Greeting; readonly publicKey: Uint8Array };
 
@@ -87,9 +86,9 @@ export class Handshakes {
     this.#connectionById.set(id, connection);
     timers.set(`${id} handshake`, LIMITS.handshakeMs, () => this.#end(connection, rejectionOf("handshake_expired")));
     if (origin.direction === "out") {
-      const own = this.#greeting();
-      connection.phase = { type: "greeted", own };
-      outbox.send(id, { type: "hello", ...own });
+      const handshake = startHandshake(this.#sideOf(connection));
+      connection.phase = { type: "greeted", handshake };
+      outbox.send(id, { type: "hello", ...handshake.hello });
     }
     return undefined;
   }
@@ -140,25 +139,23 @@ export class Handshakes {
     }
     if (phase.type === "waiting" && message.type === "hello") return this.#answerHello(connection, message);
     if (phase.type === "greeted" && message.type === "welcome" && origin.direction === "out")
-      return this.#answerWelcome(connection, origin.dial, phase.own, message);
+      return this.#answerWelcome(connection, origin.dial, phase.handshake, message);
     if (phase.type === "proving" && message.type === "proof") return this.#handleProof(connection, phase, message);
     if (phase.type === "awaiting_license" && message.type === "license" && origin.direction === "out")
       return this.#handleLicense(connection, origin.dial, phase, message);
     return rejectionOf("message_unexpected", message.type);
   }
 
-  #check(own: Greeting, theirs: Greeting): ReturnType<typeof checkGreeting> {
-    return checkGreeting(this.#state.crypto, own, theirs, this.#state.isKeyOf(theirs.peer_id, theirs.public_key));
+  #sideOf({ binding }: UnprovenConnection): HandshakeOptions {
+    const { crypto, identity } = this.#state;
+    return { crypto, identity, binding, isKeyKnown: (peer, key) => this.#state.isKeyOf(peer, key) };
   }
 
   #answerHello(connection: UnprovenConnection, theirs: MessageOf<"hello">): Rejection | undefined {
-    const own = this.#greeting();
-    const checked = this.#check(own, theirs);
-    if (!checked.ok) return checked.rejection;
-    const transcript = transcriptHash(this.#state.crypto, theirs, own, connection.binding);
-    const signature = signTranscript(this.#state.crypto, this.#state.identity, "responder", transcript);
-    connection.phase = { type: "proving", own, theirs, publicKey: checked.value.publicKey };
-    this.#state.outbox.send(connection.id, { type: "welcome", ...own, signature });
+    const answered = answerHandshake(this.#sideOf(connection), theirs);
+    if (!answered.ok) return answered.rejection;
+    connection.phase = { type: "proving", handshake: answered.value, theirs };
+    this.#state.outbox.send(connection.id, { type: "welcome", ...answered.value.welcome });
     return undefined;
   }
 
@@ -166,41 +163,36 @@ export class Handshakes {
   #answerWelcome(
     connection: UnprovenConnection,
     dial: Dial,
-    own: Greeting,
+    handshake: StartedHandshake,
     theirs: MessageOf<"welcome">,
   ): Rejection | undefined {
-    const { crypto, identity, license, outbox } = this.#state;
-    const checked = this.#check(own, theirs);
-    if (!checked.ok) return checked.rejection;
-    const transcript = transcriptHash(crypto, own, theirs, connection.binding);
-    if (!isTranscriptSignedBy(crypto, theirs, "responder", transcript, theirs.signature))
-      return rejectionOf("handshake_signature_invalid");
+    const { license, outbox } = this.#state;
+    const finished = handshake.finish(theirs);
+    if (!finished.ok) return finished.rejection;
     const rejection = checkAnswering(this.#state, theirs, dial);
     if (rejection?.code === "admission_needed") dial.found = { peer: theirs.peer_id, publicKey: theirs.public_key };
     if (rejection !== undefined) return rejection;
-    const signature = signTranscript(crypto, identity, "initiator", transcript);
     const admission = admissionOf(this.#state, dial, theirs);
     const invitation = admission && this.#extras?.takeover.invite(theirs.peer_id, admission);
     outbox.send(connection.id, {
       type: "proof",
       boot: this.#state.bootId,
-      signature,
+      signature: finished.value.proof.signature,
       license: license as never,
       ...(invitation && { invitation }),
       ...(dial.voucher && { voucher: dial.voucher as never }),
     });
-    connection.phase = { type: "awaiting_license", theirs, publicKey: checked.value.publicKey };
+    connection.phase = { type: "awaiting_license", theirs, publicKey: finished.value.peer.publicKey };
     return undefined;
   }
 
   #handleProof(
     connection: UnprovenConnection,
-    { own, theirs, publicKey }: Phase & { readonly type: "proving" },
+    { handshake, theirs }: Phase & { readonly type: "proving" },
     proof: MessageOf<"proof">,
   ): Rejection | undefined {
-    const transcript = transcriptHash(this.#state.crypto, theirs, own, connection.binding);
-    if (!isTranscriptSignedBy(this.#state.crypto, theirs, "initiator", transcript, proof.signature))
-      return rejectionOf("handshake_signature_invalid");
+    const proven = handshake.finish(proof);
+    if (!proven.ok) return proven.rejection;
     const shown = checkOwnLicense(this.#state, proof.license);
     if (!shown.ok) return shown.rejection;
     // The license may name the operator that signed the invitation, or end another one.
@@ -220,7 +212,7 @@ export class Handshakes {
       boot: this.#state.bootId,
     });
     const voucher = this.#extras?.vouching.read(proof.voucher);
-    return this.#finish(connection, theirs, publicKey, invitation !== undefined, proof.boot, voucher);
+    return this.#finish(connection, theirs, proven.value.publicKey, invitation !== undefined, proof.boot, voucher);
   }
 
   #handleLicense(
@@ -283,16 +275,6 @@ export class Handshakes {
   #remove(id: LinkId): void {
     this.#connectionById.delete(id);
     this.#state.timers.cancel(`${id} handshake`);
-  }
-
-  #greeting(): Greeting {
-    const { crypto, identity } = this.#state;
-    return {
-      protocol: PROTOCOL_VERSION,
-      challenge: base64urlFromBytes(crypto.randomBytes(32)),
-      peer_id: identity.peerId,
-      public_key: base64urlFromBytes(identity.publicKey),
-    };
   }
 }
 

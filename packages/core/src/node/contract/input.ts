@@ -1,7 +1,6 @@
-import type { JsonObject } from "../../encoding/json.ts";
 import type { ClusterId, PeerId } from "../../identity/id.ts";
 import type { License } from "../../license/license.ts";
-import type { SignedRecord } from "../../registry/record.ts";
+import type { RecordBody, SignedRecord } from "../../registry/record.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 
 /** Names an open connection. The host chooses it and never uses it again. */
@@ -37,8 +36,8 @@ export type Input =
   | { readonly type: "dial_failed"; readonly dial: DialId; readonly reason: string }
   | { readonly type: "received"; readonly link: LinkId; readonly text: string }
   | { readonly type: "closed"; readonly link: LinkId }
-  /** A local write: the node signs it as the owner, with the next version. */
-  | ({ readonly type: "write"; readonly kind: string; readonly id: string; readonly body: JsonObject } & Authored)
+  /** A local write: the node signs a copy of the body as the owner, with the next version. */
+  | ({ readonly type: "write"; readonly kind: string; readonly id: string; readonly body: RecordBody } & Authored)
   | ({ readonly type: "delete"; readonly kind: string; readonly id: string } & Authored)
   /**
    * Records that came without a link: from an invite, or from another process that shares this peer's store. Each is checked and merged as

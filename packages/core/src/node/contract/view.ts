@@ -18,7 +18,7 @@ export interface RegistryView {
   readonly hashes: RegistryHashes;
   /** The record under a key, also a tombstone. `undefined` if this version does not understand its body. */
   get(kind: string, owner: OwnerId, id: string): SignedRecord | undefined;
-  /** Live records of a kind that this version understands, in the order of (owner, id). */
+  /** Live records of a kind that this version understands, in the order of (owner, id). Returns the same list until it changes. */
   live(kind: string): readonly LiveRecord[];
   /** All held records, also those that this version does not understand. */
   all(): Iterable<SignedRecord>;
@@ -55,7 +55,7 @@ export interface PeerView {
 
 /** The other peers that this one knows. */
 export interface PeersView {
-  /** All but this peer itself, by id. */
+  /** All but this peer itself, by id. The list and each view keep their identity until their data changes. */
   list(): readonly PeerView[];
   get(peer: PeerId): PeerView | undefined;
   isMember(peer: OwnerId): peer is PeerId;

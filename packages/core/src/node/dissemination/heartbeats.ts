@@ -69,7 +69,7 @@ export class Heartbeats {
     if (boot === link.heartbeat?.boot && seq <= link.heartbeat.seq) return false;
     const { wall, monotonic } = this.#state.now;
     const clockOffsetMs = (msFromRfc3339(time) ?? wall) - monotonic;
-    link.heartbeat = { boot, seq, clockOffsetMs, hashes, licenseHash, observedHost };
+    link.heartbeat = { boot, seq, clockOffsetMs, hashes: Object.freeze(hashes), licenseHash, observedHost };
     // The other side compares: the next answer tells it this peer's hashes, changed or not.
     this.#sent.of(link).hashes = undefined;
     return true;
@@ -95,7 +95,8 @@ export class Heartbeats {
 
   /** Keeps the hashes of a pong for status only. Records may still be on their way, so they do not start anti-entropy. */
   handlePong(link: Link, { hashes }: MessageOf<"pong">): void {
-    if (hashes !== undefined && link.heartbeat !== undefined) link.heartbeat = { ...link.heartbeat, hashes };
+    if (hashes !== undefined && link.heartbeat !== undefined)
+      link.heartbeat = { ...link.heartbeat, hashes: Object.freeze(hashes) };
   }
 
   /**

@@ -4,7 +4,8 @@ import type { Link } from "../state/link.ts";
 import type { Outbox } from "../state/outbox.ts";
 
 /** Names records by key and version (Plumtree's IHAVE). The receiver asks for those that it lacks. */
-export function sendOffer(outbox: Outbox, { id: link }: Link, entries: readonly RegistryEntry[]): void {
+export function sendOffer(outbox: Outbox, { id: link }: Link, held: readonly RegistryEntry[]): void {
+  const entries = held.filter(({ isLocal }) => !isLocal);
   for (let from = 0; from < entries.length; from += LIMITS.offerEntries) {
     const page = entries.slice(from, from + LIMITS.offerEntries);
     outbox.send(link, {

@@ -2,24 +2,18 @@ import { keepLatest } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
+import { frozenCopy } from "../../base/snapshot.ts";
 import { isSignedBy } from "../../crypto/signed.ts";
 import { isAcceptableKey } from "../../crypto/strict-ed25519.ts";
 import { bytesFromBase64url } from "../../encoding/base64url.ts";
 import type { JsonObject } from "../../encoding/json.ts";
 import { inGossipOrder } from "../../gossip/pages.ts";
 import { doesIdCommitToKey, isOperatorKeyId } from "../../identity/id.ts";
-import type { KindDefinition } from "../../registry/kind.ts";
-import { compareByKind, compareRecords, compareVersions, isEquivocation } from "../../registry/merge.ts";
-import {
-  checkRecordShape,
-  checkSignedBytes,
-  isTombstone,
-  type RecordKey,
-  recordKey,
-  type SignedRecord,
-} from "../../registry/record.ts";
+import { compareRecords, compareWithoutHash, isEquivocation, mergeRecords } from "../../registry/merge.ts";
+import { checkRecordShape, isTombstone, type RecordKey, recordKey, type SignedRecord } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
 import { isAhead, isDurable, isExpired } from "../../registry/retention.ts";
+import { checkKindRules } from "../../registry/validation.ts";
 import type { Authority } from "../../trust/authority.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
@@ -99,8 +93,8 @@ export class Apply {
   apply(record: SignedRecord, hash: Uint8Array, from: LinkId | undefined): void {
     const entry = this.#state.registry.put(record, hash);
     this.#state.keyByOwner.set(record.owner, record.key);
-    this.#state.outbox.keep(entry.key, record);
-    this.#state.updateTrust(record);
+    this.#state.outbox.keep(entry.key, entry.record);
+    this.#state.updateTrust(entry.record);
     this.#events.onApplied(entry, from);
   }
 
@@ -114,7 +108,7 @@ export class Apply {
       return validated.rejection;
     }
     const { held, hash, quota } = validated.value;
-    if (held !== undefined && isEquivocation(held, { record, hash }) && !this.#isNewerOfTwo(record, hash, held))
+    if (held !== undefined && isEquivocation(held, { record, hash }) && !this.#isNewerOfTwo(record, held))
       return rejectionOf("record_superseded");
     const isOwn = record.owner === this.#state.self && from !== undefined;
     const rejection = isOwn ? this.#events.onOwnReceived(record) : undefined;
@@ -130,9 +124,10 @@ export class Apply {
   }
 
   /** Keeps two contents under one version as evidence. True if the new one beats the held one. */
-  #isNewerOfTwo(record: SignedRecord, hash: Uint8Array, held: RegistryEntry): boolean {
-    const isNewer = (this.#compareByKind(record, held.record) || compareRecords({ record, hash }, held)) > 0;
-    const [kept, other] = isNewer ? [record, held.record] : [held.record, record];
+  #isNewerOfTwo(record: SignedRecord, held: RegistryEntry): boolean {
+    const { crypto, kinds, unknownKinds } = this.#state;
+    const isNewer = mergeRecords(crypto, held.record, record, kinds.get(record.kind) ?? unknownKinds) === record;
+    const [kept, other] = frozenCopy(isNewer ? ([record, held.record] as const) : ([held.record, record] as const));
     this.#equivocations += 1;
     this.#equivocationByKey.delete(held.key);
     this.#equivocationByKey.set(held.key, { kept, other });
@@ -141,40 +136,30 @@ export class Apply {
     return isNewer;
   }
 
-  #compareByKind(a: SignedRecord, b: SignedRecord): number {
-    return compareByKind(this.#state.kinds.get(a.kind) ?? this.#state.unknownKinds, a, b);
-  }
-
   #validate(
     record: SignedRecord,
     from: LinkId | undefined,
   ): Result<{ held: RegistryEntry | undefined; hash: Uint8Array; quota: QuotaResult }> {
-    const { registry, crypto, customerId, kinds } = this.#state;
+    const { registry, crypto, customerId, kinds, unknownKinds } = this.#state;
+    const kind = kinds.get(record.kind);
     if (record.customer_id !== customerId) return err("record_foreign", record.customer_id);
     const held = registry.entry(recordKey(record));
     if (held !== undefined) {
       if (held.record.version === record.version && held.record.signature === record.signature)
         return err("record_held");
-      const isBeatenWithoutHash =
-        isTombstone(held.record) !== isTombstone(record)
-          ? isTombstone(held.record)
-          : (this.#compareByKind(held.record, record) || compareVersions(held.record, record)) > 0;
-      if (isBeatenWithoutHash) return err("record_superseded");
+      if (compareWithoutHash(kind ?? unknownKinds, held.record, record) > 0) return err("record_superseded");
     }
     const publicKey = bytesFromBase64url(record.key);
     const isKnownKey = this.#state.isKeyOf(record.owner, record.key);
     if (publicKey === undefined || !(isKnownKey || doesIdCommitToKey(crypto, record.owner, publicKey)))
       return err("record_key_mismatch");
-    const kind = kinds.get(record.kind);
     const isDurableRecord = isDurable(kind, record);
     if (isAhead(record, this.#state.now.wall, LIMITS.recordAheadMs)) return err("record_ahead");
     if (isDurableRecord ? this.#state.policy?.isObsolete(record) : this.#isTooOld(record, held))
       return err("record_too_old");
     const owner = this.#validateOwner(record, isDurableRecord, from);
     if (!owner.ok) return owner;
-    const head = kind === undefined ? ok(record) : checkHead(kind, record);
-    if (!head.ok) return head;
-    const signed = checkSignedBytes(record, (kind ?? this.#state.unknownKinds).recordBytes);
+    const signed = checkKindRules(record, kind, (kind ?? unknownKinds).recordBytes);
     if (!signed.ok) return signed;
     const hash = crypto.sha256(signed.value);
     if (held !== undefined && compareRecords({ record, hash }, held) === 0) return err("record_held");
@@ -219,12 +204,4 @@ export class Apply {
     const validated = validateWith(this.#state.latestAuthority);
     return validated.ok ? validated : validateWith(this.#state.authority);
   }
-}
-
-function checkHead(kind: KindDefinition, record: SignedRecord): Result<SignedRecord> {
-  if ((kind.writer === "operator") !== isOperatorKeyId(record.owner))
-    return err("record_malformed", `${record.owner} may not write ${kind.name} records`);
-  const idComplaint = kind.checkId(record.id, record.owner);
-  if (idComplaint !== undefined) return err("record_id_refused", idComplaint);
-  return isTombstone(record) && !kind.isDeletable ? err("record_not_deletable", kind.name) : ok(record);
 }

@@ -4,8 +4,9 @@ import { type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { type ClientId, isId, isOperatorKeyId, type OperatorKeyId, type PeerId } from "../../identity/id.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
 import { isRestriction } from "../../registry/merge.ts";
-import { checkRecordProof, checkRecordShape, type SignedRecord, versionAt } from "../../registry/record.ts";
+import { type SignedRecord, versionAt } from "../../registry/record.ts";
 import type { Registry } from "../../registry/registry.ts";
+import { verifyRecord } from "../../registry/validation.ts";
 import type { Authority } from "../../trust/authority.ts";
 import { hasEnded } from "../membership/admission-policy.ts";
 import { checkLicensed } from "../membership/licensing.ts";
@@ -24,8 +25,7 @@ export function applyOperatorDecisions(
   const { wall } = state.now;
   const latest = Math.max(wall, latestOf(held));
   for (const record of records) {
-    const shaped = checkRecordShape(record);
-    const proven = shaped.ok ? checkRecordProof(state.crypto, record) : shaped;
+    const proven = verifyRecord(state.crypto, record, state.kinds.get(record?.kind));
     if (!proven.ok) return proven.rejection;
     const at = versionAt(record.version);
     // A deletion may be signed in advance, as it is for the network that waits for an invited host.

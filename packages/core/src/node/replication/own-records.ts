@@ -1,12 +1,13 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { err, ok, type Result } from "../../base/result.ts";
+import { frozenCopy } from "../../base/snapshot.ts";
 import { DAY_MS, type Millis, rfc3339FromMs } from "../../base/time.ts";
-import { signedBytes } from "../../crypto/signed.ts";
-import type { JsonObject } from "../../encoding/json.ts";
+import { isJsonObject, type JsonObject } from "../../encoding/json.ts";
+import { compareByKind } from "../../registry/merge.ts";
 import {
   checkRecordProof,
-  issueRecord,
+  contentHash,
   isTombstone,
   type LiveRecord,
   nextVersion,
@@ -17,6 +18,7 @@ import {
   versionAt,
 } from "../../registry/record.ts";
 import { isAhead, isDurable, isExpired, renewAt } from "../../registry/retention.ts";
+import { signRecord } from "../../registry/validation.ts";
 import type { Authored } from "../contract/input.ts";
 import { checkLicensed, checkServiceLimit } from "../membership/licensing.ts";
 import type { NodeState } from "../state/state.ts";
@@ -66,7 +68,8 @@ export class OwnRecords {
       return err("write_refused", `${kind} records are decisions: an operator signs them`);
     if (definition.retention === "ephemeral")
       return err("write_refused", `${kind} records are written by the node itself`);
-    const content = kind === "peer" ? { ...body, cluster_id: cluster } : body;
+    if (!isJsonObject(body)) return err("write_refused", `${kind} ${id}: the body is not an object`);
+    const content = frozenCopy(kind === "peer" ? { ...body, cluster_id: cluster } : body);
     const complaint = definition.checkId(id, self) ?? definition.checkBody(content, self);
     if (complaint !== undefined) return err("write_refused", `${kind} ${id}: ${complaint}`);
     const open = this.#checkOpen(kind);
@@ -92,6 +95,11 @@ export class OwnRecords {
     if (held === undefined || isTombstone(held))
       return err("write_refused", `${kind} ${id} is not a live record of this peer`);
     if (kinds.get(kind)?.isDeletable === false) return err("record_not_deletable", kind);
+    if (registry.entry(recordKey(held))?.isLocal) {
+      // No other peer holds the record, so it needs no tombstone.
+      registry.drop(recordKey(held));
+      return ok(held);
+    }
     const limit = limitOf(kinds.get(kind) ?? this.#state.unknownKinds, true);
     if (registry.countOf(kind, self, true) >= limit)
       return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
@@ -153,7 +161,8 @@ export class OwnRecords {
     const { registry, self, kinds, time } = this.#state;
     if (this.#sync !== "done" || !this.#state.isTakingPart() || !this.#state.isMember(self)) return;
     const now = time.agreed;
-    for (const { key, record, bucket } of registry.ofOwner(self)) {
+    for (const { key, record, bucket, isLocal } of registry.ofOwner(self)) {
+      if (isLocal) continue;
       if (isTombstone(record) || isDurable(kinds.get(record.kind), record) || renewAt(record, bucket / 256) > now)
         continue;
       if (!this.#isOutdated(record, now)) this.#issue(record.kind, record.id, { body: record.body });
@@ -208,27 +217,20 @@ export class OwnRecords {
 
   /** Signs a record and makes it current. `above`: the version that it must exceed, if not the held one's. */
   #issue(kind: string, id: string, content: RecordContent, above?: number): Result<SignedRecord> {
-    const { crypto, identity, registry, kinds, customerId, self, time } = this.#state;
+    const { crypto, identity, registry, kinds, unknownKinds, customerId, self, time } = this.#state;
     if (!this.#state.isTakingPart()) return err("peer_left");
     const { by, reason } = this.#state.authority.endingOf(self) ?? {};
     if (by !== undefined) return err("peer_revoked", `by ${by}${reason === "" ? "" : `: ${reason}`}`);
     const key = recordKey({ kind, owner: self, id });
     const previous = above ?? (registry.entry(key) ?? registry.expiredEntry(key))?.record.version ?? 0;
     const version = nextVersion(previous, time.forWrites, LIMITS.recordAheadMs);
-    let record: SignedRecord;
-    try {
-      record = issueRecord(crypto, identity, { kind, id, version, customerId }, content);
-    } catch (error) {
-      return err(
-        "write_refused",
-        `${kind} ${id}: ${error instanceof Error ? error.message : "it is not canonical JSON"}`,
-      );
-    }
-    const bytes = signedBytes("record", record as unknown as JsonObject);
-    const limit = kinds.get(kind)?.recordBytes ?? LIMITS.recordBytes;
-    // Other peers would refuse a larger record, and only its owner would hold it.
-    if (bytes.length > limit) return err("record_too_large", `${kind} ${id}: ${bytes.length} of ${limit} bytes`);
-    this.#apply.apply(record, crypto.sha256(bytes), undefined);
-    return ok(record);
+    const definition = kinds.get(kind);
+    const signed = signRecord(crypto, identity, { kind, id, version, customerId }, content, definition);
+    if (!signed.ok) return signed;
+    const held = registry.get(kind, self, id);
+    if (held !== undefined && compareByKind(definition ?? unknownKinds, held, signed.value) > 0)
+      return err("write_refused", `${kind} ${id}: the kind's order keeps the present record`);
+    this.#apply.apply(signed.value, contentHash(crypto, signed.value), undefined);
+    return signed;
   }
 }

@@ -1,3 +1,4 @@
+import { frozenCopy } from "../../base/snapshot.ts";
 import type { Millis, Now } from "../../base/time.ts";
 import type { Crypto } from "../../crypto/crypto.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
@@ -6,7 +7,7 @@ import type { Identity } from "../../identity/identity.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
-import { contentHash, isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
+import { checkRecordShape, contentHash, isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
 import { Registry } from "../../registry/registry.ts";
 import { Authority, isOwnAdmission, type Standing } from "../../trust/authority.ts";
 import { isConsented } from "../../trust/consent.ts";
@@ -64,22 +65,22 @@ export class NodeState {
   readonly #isConsentedBySignature = new Map<string, boolean>();
 
   constructor(options: NodeOptions, kinds: KindTable) {
-    const license = checkLicense(options.crypto, options.roots, options.license);
+    const license = checkLicense(options.crypto, options.roots, frozenCopy(options.license));
     if (!license.ok) throw new Error(`the license cannot be verified: ${license.rejection.message}`);
-    this.now = options.startedAt;
-    this.timers = new Timers(options.startedAt);
+    this.startedAt = frozenCopy(options.startedAt);
+    this.now = this.startedAt;
+    this.timers = new Timers(this.startedAt);
     this.crypto = options.crypto;
-    this.identity = options.identity;
+    this.identity = frozenCopy(options.identity);
     this.self = options.identity.peerId;
-    this.roots = options.roots;
+    this.roots = frozenCopy(options.roots);
     this.bootId = options.bootId;
-    this.startedAt = options.startedAt;
     this.writesAtOnce = options.writesAtOnce === true;
     this.heartbeatEveryMs = options.heartbeatEveryMs;
     this.license = license.value;
     this.licenseHash = licenseHash(options.crypto, license.value);
     this.customerId = license.value.customer_id;
-    this.flags = options.stored.flags;
+    this.flags = frozenCopy(options.stored.flags);
     this.time = new ClusterTime(this, this.flags.time, firstTimeOf(options));
     // Without a stored state the dates decide, because an operator is present at the first start.
     const state = licenseStateAt(license.value, this.flags.time === undefined ? this.now.wall : this.time.agreed);
@@ -92,19 +93,20 @@ export class NodeState {
       if (touchesTrust(record)) this.#authority = undefined;
     });
     for (const record of options.stored.records) {
-      this.registry.put(record, contentHash(options.crypto, record));
+      const isLocal = record.owner === this.self && !checkRecordShape(record).ok;
+      this.registry.put(record, contentHash(options.crypto, record), isLocal);
       this.keyByOwner.set(record.owner, record.key);
     }
     this.keyByOwner.set(this.self, base64urlFromBytes(options.identity.publicKey));
-    for (const entry of options.stored.book) this.book.set(entry.peer, { ...entry, reachability: "idle" });
+    for (const entry of options.stored.book) this.book.set(entry.peer, frozenCopy({ ...entry, reachability: "idle" }));
     // A peer with other members does not open again after a restart.
     if (options.open !== undefined && !this.hasOtherMembers()) this.openTo(options.open);
   }
 
   /** Starts the handling of an input. */
   enter(now: Now): void {
-    this.now = now;
-    this.timers.advance(now);
+    this.now = { wall: now.wall, monotonic: now.monotonic };
+    this.timers.advance(this.now);
   }
 
   /** The wall-clock time of a monotonic instant. */
@@ -212,18 +214,18 @@ export class NodeState {
   /** Changes a peer's entry in the book, and stores it. */
   updateBook(peer: PeerId, changes: Partial<PeerBookEntry>): void {
     const before = this.book.get(peer) ?? { peer, provenAddresses: [], reachability: "idle" };
-    const entry = { ...before, ...changes };
+    const entry = frozenCopy({ ...before, ...changes });
     this.book.set(peer, entry);
     this.outbox.note(entry);
   }
 
   setFlags(flags: NodeFlags): void {
-    this.flags = { ...this.flags, ...flags };
+    this.flags = frozenCopy({ ...this.flags, ...flags });
     this.outbox.keepFlags(this.flags);
   }
 
   setLicense(license: License): void {
-    this.license = license;
+    this.license = frozenCopy(license);
     this.licenseHash = licenseHash(this.crypto, license);
     this.#authority = undefined;
   }

@@ -1,0 +1,1 @@
+export function examplesIn(path: string | URL): { title: string; program: string; output: string }[];
