@@ -1,8 +1,10 @@
 import { join } from "node:path";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
+import type { HostFault } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
+import { KernelModules } from "./diagnose/kernel-modules.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import { OperationQueue } from "./operation-queue.ts";
@@ -48,10 +50,11 @@ export class Dataplane {
   readonly #leases: LeasedAddresses;
   readonly #guard: KernelGuard;
   readonly observer: Observer;
+  readonly modules: KernelModules;
   /** What to install, if the host had no WireGuard at the start. */
   readonly missingWireguard: string | undefined;
   readonly lossRepair: LossRepair | undefined;
-  readonly #twins = new TwinWatch();
+  readonly #twins: TwinWatch;
   readonly #stored: StoredPlan;
   /** The plan in force. */
   #plan = EMPTY_PLAN;
@@ -60,6 +63,7 @@ export class Dataplane {
   #agentSeenAt = performance.now();
   /** Rejected if the kernel refused the last change. Observations then fail too, so the agent learns of a failed repair. */
   #lastApply: Promise<unknown> | undefined;
+  #desired: KernelReport["desired"] | undefined;
   #isSilenced = false;
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
@@ -67,6 +71,7 @@ export class Dataplane {
     this.#stored = new StoredPlan(state, log);
     this.#options = options;
     this.missingWireguard = found.missing;
+    this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
     this.#tunnels = new Tunnels(options, found, {
       onChange: () => void (this.#queue.isClosed || this.#tick()),
@@ -87,10 +92,12 @@ export class Dataplane {
     const { uplinks } = options;
     this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within: inner?.within ?? HERE, tunnel });
     this.observer = new Observer(options);
+    this.modules = new KernelModules(options.runner);
     this.#leases = new LeasedAddresses({
       state,
       log,
-      onChange: () => void this.#queue.add(() => this.#makeCurrent(this.#plan)).catch(() => {}),
+      onChange: () =>
+        void this.#queue.add(() => this.#makeCurrent(this.#plan)).catch(this.#failed("lease_not_followed")),
     });
     this.#guard = new KernelGuard({
       // During an operation the kernel's changes are the data plane's own.
@@ -103,7 +110,9 @@ export class Dataplane {
       takeTcpUse: () => this.pegasus.running?.takeUse() ?? [],
       setTcpRate: (service, bitsPerSecond) => this.pegasus.running?.setRate(service, bitsPerSecond),
       setTunnelRate: (limit, bitsPerSecond) =>
-        this.#queue.add(() => this.#reconciler.setClassRate(limit, bitsPerSecond)).catch(() => {}),
+        this.#queue
+          .add(() => this.#reconciler.setClassRate(limit, bitsPerSecond))
+          .catch(this.#failed("limit_not_followed")),
       nowMs: () => performance.now(),
     });
   }
@@ -170,6 +179,17 @@ export class Dataplane {
     return this.#queue.add(() => this.#observe());
   }
 
+  /** A missing module comes first, because it causes other faults. */
+  async faults(): Promise<HostFault[]> {
+    const [modules, observed] = await Promise.all([this.modules.findings(this.#desired), this.observer.faults()]);
+    const { error } = this.#twins;
+    return [
+      ...modules.map(({ code, text }) => ({ code, detail: text })),
+      ...observed,
+      ...(error === undefined ? [] : [{ code: "lan_not_probed" as const, detail: error }]),
+    ];
+  }
+
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
     await this.#tunnels.rotation.begin();
     return this.identity;
@@ -203,7 +223,9 @@ export class Dataplane {
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await this.pegasus.stop(remove);
-    await this.#tunnels.devices.leave();
+    await this.#tunnels.devices
+      .leave()
+      .catch((error: unknown) => this.#options.log.error({ reason: messageOf(error) }, "device_interface_stays"));
     if (!remove) return this.#tunnels.tempest.stop();
     await this.#reconciler.apply(EMPTY_PLAN);
     await releaseInnerNamespace(this.#options.state.path);
@@ -234,8 +256,9 @@ export class Dataplane {
     this.#lastApply = applying;
     const report = await applying;
     const { hostInfo, desired } = report;
+    this.#desired = desired;
     this.#options.uplinks?.follow(plan, hostInfo);
-    this.#twins.follow(desired.routes.networks, hostInfo, this.#options.runner, () => void this.#applyAgain("exits"));
+    this.#twins.follow(desired.routes.networks, hostInfo);
     if (!this.#queue.isClosed) await this.lossRepair?.follow(plan);
     this.#startDhcp(report);
     return report;

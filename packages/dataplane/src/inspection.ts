@@ -5,12 +5,14 @@ import type { Finding } from "./diagnose/conflict-findings.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
+import { KernelModules } from "./diagnose/kernel-modules.ts";
 import { connectionLoopFindings, packetLoopFindings } from "./diagnose/routing-loops.ts";
 import { traceHere } from "./diagnose/trace.ts";
 import { uplinkFindings, withUplinks } from "./diagnose/uplink-findings.ts";
-import { desiredState } from "./gateway/desired-state.ts";
+import { type DesiredNamespace, desiredState } from "./gateway/desired-state.ts";
 import type { RecentLines } from "./linux/log.ts";
 import type { Runner } from "./linux/runner.ts";
+import { nftTable } from "./nftables/nft.ts";
 import { coalesced } from "./operation-queue.ts";
 import { factsOf } from "./pegasus/ends/flow-filter.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
@@ -86,18 +88,22 @@ export async function inspectHost(
 ): Promise<Inspection> {
   const { state, runner, sysctls } = options;
   const { plan } = dataplane;
-  const problems = await findingsOf(plan, options, dataplane.missingWireguard);
+  const host = await hostState(plan, options, dataplane.missingWireguard);
+  const [modules, problems] = await Promise.all([dataplane.modules.findings(host.desired), findingsOf(host, options)]);
   const pegasus = await dataplane.pegasus.report();
   const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
-  loops.push(...(await packetLoopFindings(runner)));
+  loops.push(...packetLoopFindings(options.setCounters));
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-  const findings = [...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map((finding) => ({
-    part: impactText(finding),
-    text: finding.text,
-  }));
+  const findings = [...modules, ...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map(
+    (finding) => ({
+      part: impactText(finding),
+      text: finding.text,
+    }),
+  );
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
-  return { findings, texts: [planText, ...(await kernelTexts(options)), { name: "dataplane log", text: log.text }] };
+  const logText = { name: "dataplane log", text: log.text };
+  return { findings, texts: [planText, ...tableTexts(host), ...(await kernelTexts(options)), logText] };
 }
 
 /** A problem that blocks services now or soon, and its remedy. */
@@ -111,15 +117,13 @@ export async function checkHost(options: DataplaneOptions): Promise<HostFinding[
   const plan = await readPlan(options.state);
   if (plan === undefined)
     return [{ severity: "error", part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
-  return findingsOf(plan, options, (await findWireguard(options.runner)).missing);
+  const host = await hostState(plan, options, (await findWireguard(options.runner)).missing);
+  const modules = await new KernelModules(options.runner).findings(host.desired);
+  return [...modules.filter(({ severity }) => severity === "error"), ...(await findingsOf(host, options))];
 }
 
-async function findingsOf(
-  plan: NetworkPlan,
-  options: DataplaneOptions,
-  missingWireguard: string | undefined,
-): Promise<HostFinding[]> {
-  const host = await hostState(plan, options, missingWireguard);
+async function findingsOf(host: HostState, options: DataplaneOptions): Promise<HostFinding[]> {
+  const { plan } = host;
   const { site, faults } = host.desired;
   const ofNetworks = site.faults.map(
     ({ cidr, reason }): HostFinding => ({ severity: "error", part: "exit", text: `network ${cidr}: ${reason}` }),
@@ -162,6 +166,13 @@ function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tc
     .map(({ text }) => text);
 }
 
+/** The tables with the elements that the plan gives their sets. A listing would also load every element that packets have added. */
+function tableTexts({ desired }: HostState): Inspection["texts"] {
+  const textOf = (table: DesiredNamespace["table"], prefix: string) =>
+    table === undefined ? [] : [{ name: `${prefix}planned table inet ${NFT_TABLE}`, text: cut(nftTable(table())) }];
+  return [...textOf(desired.host.table, ""), ...textOf(desired.inner?.table, "inside: ")];
+}
+
 /** None of these commands prints a key. */
 async function kernelTexts({ runner, inner, host, pegasusPort }: DataplaneOptions): Promise<Inspection["texts"]> {
   const commands = [
@@ -171,7 +182,6 @@ async function kernelTexts({ runner, inner, host, pegasusPort }: DataplaneOption
     ["ip", "-6", "rule"],
     ["ip", "route", "show", "table", "all"],
     ["ip", "-6", "route", "show", "table", "all"],
-    ["nft", "list", "table", "inet", NFT_TABLE],
     ["nft", "-t", "list", "ruleset"],
     ["ss", "-tin", `( sport = :${pegasusPort} or dport = :${pegasusPort} )`],
   ];

@@ -1,8 +1,10 @@
 import { HERE, type InnerNamespace } from "./linux/namespace.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
 import { kernelConntrack } from "./linux/netlink/conntrack.ts";
+import { removeFormerPolicies } from "./linux/netlink/former-policies.ts";
 import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
+import { kernelTableReader } from "./linux/netlink/nft-table.ts";
 import { kernelSetCounters } from "./linux/netlink/set-counters.ts";
 import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
 import { createRunner, runnerInside } from "./linux/runner.ts";
@@ -15,13 +17,16 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   const [generation, changeWatch, htbCounters] = [kernelGeneration(), kernelChangeWatch(), kernelHtbCounters()];
   const udpGro = kernelUdpGro(namespace !== undefined);
   const setCounters = kernelSetCounters();
+  const readTable = kernelTableReader();
   return {
     runner: namespace === undefined ? createRunner() : runnerInside(createRunner(), namespace.path),
     generation: { read: () => within(generation.read), hasTable: (name) => within(() => generation.hasTable(name)) },
     changeWatch: { hasChanged: () => within(changeWatch.hasChanged) },
     htbCounters: { read: (link) => within(() => htbCounters.read(link)) },
     setCounters: (table, set) => within(() => setCounters(table, set)),
+    readTable: (name) => within(() => readTable(name)),
     deleteFlows: kernelConntrack(within),
+    removeFormerPolicies: () => within(removeFormerPolicies),
     sysctls: procSysctls(within),
     udpGro: { enable: (links, tunnel) => within(() => udpGro.enable(links, tunnel)) },
   };

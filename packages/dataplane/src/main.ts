@@ -139,7 +139,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     gateway: (twins) => dataplane.gateway(twins),
     repairs: () => dataplane.lossRepair?.report() ?? [],
     devices: (privateKey) => dataplane.devices(privateKey),
-    faults: () => dataplane.observer.faults(),
+    faults: () => dataplane.faults(),
     trace: hostTracer(dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };

@@ -96,6 +96,8 @@ export const CATALOG = {
   routing_loop: failing(found),
   table_nearly_full: failing(found),
   client_over_share: warning(found),
+  module_missing: failing(found),
+  lan_not_probed: warning(found),
   uplink_down: warning(atHost(({ uplink, state, detail }) => `the uplink ${uplink} is ${state}: ${detail}`)),
   no_bbr: warning(found),
   port_filtered: note(found),
@@ -104,6 +106,7 @@ export const CATALOG = {
   clock_not_kept: note(found),
   disk_low: note(found),
   capability_missing: note(found),
+  optional_module_missing: note(found),
   /** From a peer before 0.4, which has no codes, or with a code from a later version. */
   reported: warning(found),
   // Paths between two hosts

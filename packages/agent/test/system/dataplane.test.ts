@@ -178,8 +178,8 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     const { findings = [], texts = [] } = await reportOf(b);
     execFileSync("ip", ["netns", "exec", b.name, "nft", "delete table inet other"]);
     expect(findings).toContainEqual({ part: "tcp", text: expect.stringContaining("on TCP port 61000") });
-    expect(texts.find(({ name }) => name === "nft list table inet arctic")?.text).toContain("chain veth_return");
-    expect(texts.find(({ name }) => name.endsWith(": nft list table inet arctic"))?.text).toContain("chain capture");
+    expect(texts.find(({ name }) => name === "planned table inet arctic")?.text).toContain("chain veth_return");
+    expect(texts.find(({ name }) => name.endsWith(": planned table inet arctic"))?.text).toContain("chain capture");
     expect(texts.find(({ name }) => name === "dataplane log")?.text).toContain("dataplane_started");
     const { links, networks } = await reportOf(a);
     expect(networks).toContainEqual({ link: "eth0", cidr: `${a.address}/24` });

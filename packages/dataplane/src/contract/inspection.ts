@@ -72,6 +72,9 @@ export const FAULT_CODES = [
   ...["devices_failed", "device_port_closed"],
   ...["table_nearly_full", "clock_not_kept", "disk_low", "capability_missing"],
   "client_over_share",
+  "module_missing",
+  "optional_module_missing",
+  "lan_not_probed",
 ] as const;
 
 /** An agent passes on a code that only a newer data plane knows. */

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { chmod, chown, mkdir, readFile, rm } from "node:fs/promises";
+import { chmod, chown, lstat, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { checkPlan } from "../contract/check-plan.ts";
@@ -59,6 +59,8 @@ export async function groupId(group: string): Promise<number> {
 export async function serveControl(path: string, dataplane: ControlHandler, group?: number): Promise<ControlServer> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   await requireNotRunning(path);
+  if ((await lstat(path).catch(() => undefined))?.isSocket() === false)
+    throw new Error(`${path} exists and is not a socket: remove it, or set ARCTIC_DATAPLANE_SOCKET to another path`);
   await rm(path, { force: true });
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

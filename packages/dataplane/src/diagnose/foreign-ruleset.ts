@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
 import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
-import type { Runner } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { NFT_TABLE, REPAIR_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 import { chainsFromSave, natPriority } from "./iptables-ruleset.ts";
@@ -11,7 +11,8 @@ const OWN_TABLES = [NFT_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE, REPAIR_TABLE];
 /** Reads other programs' firewall rules. Never throws: a table that cannot be read may do anything. */
 export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {
   // As text, because the JSON of Debian 12's nft is damaged if a table has a flag.
-  const { stdout } = await runner.run(["nft", "list", "tables"]);
+  const { code, stdout } = await runner.run(terseListing([], "list tables"));
+  const unlisted = code === 0 ? [] : unreadable("nft", "inet", "(all tables)");
   const ofNft = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
     .filter(([, family, name = ""]) => family !== "arp" && (family !== "inet" || !OWN_TABLES.includes(name)))
     .map(([, family = "", name = ""]) => readNftTable(runner, family, name));
@@ -22,18 +23,29 @@ export async function readForeignChains(runner: Runner): Promise<ForeignChain[]>
         (await savedChains(runner, "iptables-legacy", family, name)) ?? unreadable("iptables-legacy", family, name),
     ),
   );
-  return (await Promise.all([...ofNft, ...ofLegacy])).flat();
+  return [...unlisted, ...(await Promise.all([...ofNft, ...ofLegacy])).flat()];
 }
 
+/**
+ * The arguments for a listing without the elements of named sets. Packets may fill such sets, and nft 1.0 loads all their elements
+ * despite `--terse`, unless one of its commands lists a ruleset. That of the family `arp` is nearly always empty.
+ */
+const terseListing = (options: readonly string[], command: string): string[] => [
+  "nft",
+  "--terse",
+  ...options,
+  `list ruleset arp; ${command}`,
+];
+
 async function readNftTable(runner: Runner, family: string, name: string): Promise<ForeignChain[]> {
-  const command = ["-t", "list", "table", family, name];
+  const command = `list table ${family} ${name}`;
   const table = await listing(runner, command);
   const hasFlags = nftObjects(table, "table", z.object({ flags: z.unknown() })).some(
     ({ flags }) => flags !== undefined,
   );
   if (table === undefined || hasFlags) {
-    const { stdout } = await runner.run(["nft", ...command]);
-    if (/^\tflags .*dormant/m.test(stdout)) return [];
+    const { stdout } = await runner.run(terseListing([], command));
+    if (/^\tflags .*dormant/m.test(stdout.slice(stdout.lastIndexOf(`table ${family} ${name} {`)))) return [];
   }
   if (table === undefined) return unreadable("nft", family, name);
   const chains = chainsFrom(table);
@@ -91,9 +103,11 @@ function withoutVerdictMap(rule: readonly Expression[]): (readonly Expression[])
   ]);
 }
 
-async function listing(runner: Runner, command: readonly string[]): Promise<unknown> {
+async function listing(runner: Runner, command: string): Promise<unknown> {
   try {
-    return nftJsonFrom((await runner.run(["nft", "-j", ...command])).stdout);
+    // Each command prints one line.
+    const lines = (await runOrThrow(runner, terseListing(["--json"], command))).trimEnd().split("\n");
+    return nftJsonFrom(lines.at(-1) ?? "");
   } catch {
     return undefined;
   }

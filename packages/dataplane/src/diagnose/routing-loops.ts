@@ -1,8 +1,7 @@
-import * as z from "zod";
+import { addressFromBytes, formatAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
 import { routingLoopSet } from "../gateway/ruleset/forward-checks.ts";
-import type { Runner } from "../linux/runner.ts";
+import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import { NFT_TABLE } from "../planning/names.ts";
@@ -14,16 +13,11 @@ const REPORTED_MS = 10 * 60_000;
 const ADVICE =
   "Narrow the services' routes to the networks that each site has, or give a site's router an unreachable route for the rest";
 
-const loopSetSchema = z.object({ elem: z.array(z.object({ elem: z.object({ val: z.string() }) })) });
-
 /** Names the destinations for which packets of this host's own LANs have come back from another site. */
-export async function packetLoopFindings(runner: Runner): Promise<Finding[]> {
-  const listings = await Promise.all(
-    FAMILIES.map((family) => runner.run(["nft", "-j", "list", "set", "inet", NFT_TABLE, routingLoopSet(family)])),
-  );
-  const destinations = listings
-    .flatMap(({ code, stdout }) => (code === 0 ? nftObjects(nftJsonFrom(stdout), "set", loopSetSchema) : []))
-    .flatMap(({ elem }) => elem.map((one) => one.elem.val));
+export function packetLoopFindings(setCounters: SetCounters): Finding[] {
+  const destinations = FAMILIES.flatMap((family) => setCounters(NFT_TABLE, routingLoopSet(family)))
+    .flatMap(({ key }) => addressFromBytes(key) ?? [])
+    .map(formatAddress);
   const text = `routing loop: packets of this site to ${destinations.join(", ")} went to another site and came back. ${ADVICE}`;
   return destinations.length === 0 ? [] : [{ code: "routing_loop", severity: "error", part: "route", text }];
 }

@@ -1,5 +1,16 @@
 import koffi from "koffi";
 
+/** struct msghdr with one part (struct iovec). */
+export interface MessageHeader {
+  readonly name: Uint8Array;
+  readonly nameLength: number;
+  readonly part: { readonly bytes: Uint8Array; readonly length: number };
+  readonly partCount: 1;
+  readonly control: Uint8Array | null;
+  readonly controlLength: number;
+  readonly flags: 0;
+}
+
 /** Functions of the C library that Node does not offer. See their manual pages. */
 export interface Libc {
   /** `async` makes the call on a thread of libuv's pool. */
@@ -15,6 +26,9 @@ export interface Libc {
   send(fd: number, message: Uint8Array, length: number, flags: number): number | bigint;
   sendto(fd: number, message: Uint8Array, length: number, flags: number, to: Uint8Array, size: number): number | bigint;
   recv(fd: number, into: Uint8Array, length: number, flags: number): number | bigint;
+  sendmsg(fd: number, message: MessageHeader, flags: number): number | bigint;
+  /** Fills the message's buffers. Its lengths do not change. */
+  recvmsg(fd: number, message: MessageHeader, flags: number): number | bigint;
   fcntl(fd: number, command: number, argument: number): number;
   close(fd: number): number;
   pipe2(fds: Int32Array, flags: number): number;
@@ -48,6 +62,17 @@ let loaded: Libc | undefined;
 export function libc(): Libc {
   if (loaded !== undefined) return loaded;
   const library = koffi.load(null);
+  const messageHeader = koffi.pointer(
+    koffi.struct({
+      name: "void *",
+      nameLength: "uint32_t",
+      part: koffi.pointer(koffi.struct({ bytes: "void *", length: "size_t" })),
+      partCount: "size_t",
+      control: "void *",
+      controlLength: "size_t",
+      flags: "int",
+    }),
+  );
   loaded = {
     socket: library.func("int socket(int domain, int type, int protocol)"),
     setsockopt: library.func("int setsockopt(int fd, int level, int name, const void *value, uint32_t length)"),
@@ -61,6 +86,8 @@ export function libc(): Libc {
       "long sendto(int fd, const void *message, size_t length, int flags, const void *to, uint32_t size)",
     ),
     recv: library.func("long recv(int fd, void *into, size_t length, int flags)"),
+    sendmsg: library.func("sendmsg", "long", ["int", messageHeader, "int"]),
+    recvmsg: library.func("recvmsg", "long", ["int", messageHeader, "int"]),
     fcntl: library.func("int fcntl(int fd, int command, int argument)"),
     close: library.func("int close(int fd)"),
     pipe2: library.func("int pipe2(void *fds, int flags)"),

@@ -92,6 +92,13 @@ export const mayLeadOutward = (link: HostLink): boolean =>
 /** Whether the link belongs to the host's own networking: it is neither loopback nor created by the data plane. */
 export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.isLoopback;
 
+/**
+ * Whether an interface with one of the data plane's names may be its own. A new interface gets its alias in a second step, but
+ * before its addresses.
+ */
+export const mayBeOurs = (link: HostLink): boolean =>
+  link.isOurs || (link.alias === "" && addressesOn(link).length === 0);
+
 /** Whether the link is WireGuard or a TUN device, of any program. */
 export const isTunnelLink = ({ kind }: HostLink): boolean => kind === "tun" || kind === "wireguard";
 

@@ -6,7 +6,7 @@ import type {
   DesiredRoute,
   DesiredRule,
 } from "../planning/desired.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { type HostLink, mayBeOurs } from "../planning/host-links.ts";
 import { classId, ROUTE_PROTOCOL, VXLAN_PORT } from "../planning/names.ts";
 import { VETH } from "../planning/veth.ts";
 import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
@@ -33,8 +33,10 @@ export interface Changes {
 }
 
 /** Returns the changes that lead from the observed to the desired state. The lists are empty if both agree. */
-export function changesBetween(desired: DesiredObjects, observed: ObservedKernel): Changes {
+export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel): Changes {
   const linksByName = new Map(observed.links.map((link) => [link.name, link]));
+  const taken = wanted.links.filter((link) => isForeign(link, linksByName.get(link.name), wanted));
+  const desired = withoutLinks(wanted, new Set(taken.map(nameOf)));
   const recreated = new Set(desired.links.filter((link) => mustRecreate(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
   // A TUN device ends with its process. The links above another go first, because they would go with it.
@@ -67,7 +69,11 @@ export function changesBetween(desired: DesiredObjects, observed: ObservedKernel
         .filter((link) => recreated.has(link.name) && linksByName.has(link.name))
         .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
     ],
-    creations: ofLinks.flatMap(({ creations }) => creations),
+    creations: [
+      ...ofLinks.flatMap(({ creations }) => creations),
+      // The kernel refuses these lines, so the report names the conflict.
+      ...taken.flatMap((link) => creation(link).map((line) => ({ line, owner: link.owner }))),
+    ],
     foundations: [...missing(isFoundation), ...without(desired.rules, observed.rules, ruleKey).map(addRule)],
     additions: missing((object) => !isFoundation(object)),
     limits: limitChanges(desired, observed, lost),
@@ -76,6 +82,27 @@ export function changesBetween(desired: DesiredObjects, observed: ObservedKernel
       // A route in the same place was replaced already.
       ...routesWithout(routes, desired.routes, isSamePlace).map(deleteRoute),
     ].map(ofHost),
+  };
+}
+
+/** Whether the interface of this name belongs to another program. If our own has lost its alias, its addresses identify it. */
+function isForeign(link: DesiredLink, found: HostLink | undefined, { addresses }: DesiredObjects): boolean {
+  if (found === undefined || found.isOurs) return false;
+  if (link.kind !== "given") return found.mac !== link.mac;
+  const hasOurAddress = addresses.some(
+    (ours) => ours.link === link.name && found.addresses.some(({ cidr }) => cidr === ours.cidr),
+  );
+  return !hasOurAddress && !mayBeOurs(found);
+}
+
+function withoutLinks(desired: DesiredObjects, names: ReadonlySet<string>): DesiredObjects {
+  if (names.size === 0) return desired;
+  const isElsewhere = ({ link = "" }: { readonly link?: string }): boolean => !names.has(link);
+  return {
+    ...desired,
+    links: desired.links.filter(({ name }) => !names.has(name)),
+    neighbours: desired.neighbours.filter(isElsewhere),
+    routes: desired.routes.filter(isElsewhere),
   };
 }
 

@@ -4,9 +4,10 @@ import type { ChangeWatch } from "../linux/netlink/change-watch.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { ReadTable } from "../linux/netlink/nft-table.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { UdpGro } from "../linux/netlink/udp-gro.ts";
-import type { Runner } from "../linux/runner.ts";
+import type { Runner, RunResult } from "../linux/runner.ts";
 import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { type DesiredObjects, type DesiredSysctl, hasSameObjects } from "../planning/desired.ts";
 import { NFT_TABLE } from "../planning/names.ts";
@@ -21,7 +22,9 @@ export interface KernelAccess {
   readonly changeWatch: ChangeWatch;
   readonly htbCounters: HtbCounters;
   readonly setCounters: SetCounters;
+  readonly readTable: ReadTable;
   readonly deleteFlows: DeleteFlows;
+  readonly removeFormerPolicies: () => void;
   readonly sysctls: Sysctls;
   readonly udpGro: UdpGro;
 }
@@ -70,7 +73,7 @@ export class NamespaceWriter {
   /** @param store only for the host's namespace */
   constructor(access: KernelAccess, log: Log, store?: JournalStore) {
     this.access = access;
-    this.table = new TableWriter({ ...access, log });
+    this.table = new TableWriter({ ...access, log, isShared: store !== undefined });
     this.#log = log;
     this.#store = store ?? { journal: {}, save: async () => {} };
     this.#isInner = store === undefined;
@@ -173,8 +176,8 @@ export class NamespaceWriter {
   async #runLines(command: readonly string[], lines: readonly string[]): Promise<void> {
     if (lines.length === 0) return;
     const texts = lines.map((line) => line.replace(FAMILY_FLAG, ""));
-    const { stderr } = await this.access.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
-    const errors = batchErrors(stderr, lines);
+    const result = await this.access.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
+    const errors = batchErrors(result, lines);
     for (const [line, error] of errors) this.#errorsByLine.set(line, error);
     for (const line of lines) logCommand(this.#log, command[0] ?? "", line, errors.get(line));
   }
@@ -202,19 +205,31 @@ function inOneGroup(deletions: readonly Change[]): readonly Change[] {
 
 const lineOf = ({ line }: Change): string => line;
 
-/** Parses the errors of `ip -force -batch`. Each ends with `Command failed -:LINE`. */
-export function batchErrors(stderr: string, lines: readonly string[]): Map<string, string> {
+/**
+ * Returns the errors of `ip -force -batch` or `tc -force -batch`, by line. Each error ends with `Command failed -:LINE`. But a word
+ * that the program does not know ends the batch without a line number. Its error then applies to all lines after the last numbered one.
+ */
+export function batchErrors(
+  { code, stderr }: Pick<RunResult, "code" | "stderr">,
+  lines: readonly string[],
+): Map<string, string> {
   const errors = new Map<string, string>();
   let messages: string[] = [];
+  let lastNumber = 0;
   for (const text of stderr.split("\n")) {
     const failed = /^Command failed -:(\d+)/.exec(text);
     if (failed === null) {
       if (text.trim() !== "") messages.push(text.trim());
       continue;
     }
-    const line = lines[Number(failed[1]) - 1];
+    lastNumber = Number(failed[1]);
+    const line = lines[lastNumber - 1];
     if (line !== undefined) errors.set(line, messages.join("; ") || "failed");
     messages = [];
   }
+  const hasReachedEnd = code === 0 || (code === 1 && lastNumber > 0 && messages.length === 0);
+  if (hasReachedEnd) return errors;
+  const error = `its batch ended early with code ${code}: ${messages.join("; ") || "no message"}`;
+  for (const line of lines.slice(lastNumber)) errors.set(line, error);
   return errors;
 }

@@ -1,9 +1,7 @@
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import * as z from "zod";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
-import { entriesOf, lenient, listFrom, nftJsonFrom } from "../contract/tool-json.ts";
-import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import { type Runner, runOrThrow, TooMuchOutput } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
@@ -32,13 +30,6 @@ export const NOTHING_OBSERVED: ObservedKernel = {
   ...{ links: [], neighbours: [], routes: [], rules: [], limits: [] },
   foreign: { routes: [], localNetworks: [], rulePriorities: { 4: [], 6: [] } },
 };
-
-/** The current nftables table. */
-export interface TableReading {
-  readonly table: ObservedTable;
-  /** SHA-256 of the table without the values of its counters. Undefined if there is no table. */
-  readonly tableDigest: string | undefined;
-}
 
 export interface ObservedNeighbour {
   readonly link: string;
@@ -134,15 +125,6 @@ async function listsFrom(
   return [first, second];
 }
 
-/** nft fails with the same code for a missing table as for any other reason, so `kernel` tells them apart. */
-export async function observeTable(runner: Runner, kernel: Pick<NftGeneration, "hasTable">): Promise<TableReading> {
-  const { code, stdout, stderr } = await runner.run(["nft", "-j", "list", "table", "inet", NFT_TABLE]);
-  // nft 1.0.6 stops in the middle of a table with flags. Only another program sets one, so the table has to be written again.
-  if (code === 0) return stdout.trimEnd().endsWith("}") ? tableFromNft(stdout) : NO_READING;
-  if (kernel.hasTable(NFT_TABLE) !== true) return NO_READING;
-  throw new Error(`nft cannot list table inet ${NFT_TABLE}: ${stderr.trim()}`);
-}
-
 /** Reads only the counters. Empty if there is no table. */
 export function observeCounts(setCounters: SetCounters): Counts {
   return new Map(
@@ -153,37 +135,8 @@ export function observeCounts(setCounters: SetCounters): Counts {
   );
 }
 
-/** The reading of a host without the table. */
-export const NO_READING: TableReading = {
-  table: { chains: [], sets: [], maps: [], counters: [] },
-  tableDigest: undefined,
-};
-
-const nftSchema = z.object({ nftables: z.array(z.record(z.string(), z.unknown())) });
-const namedSchema = z.looseObject({ name: z.string() });
-
-/** Parses `nft -j list table`. */
-export function tableFromNft(json: string): TableReading {
-  const { nftables } = nftSchema.parse(nftJsonFrom(json));
-  const named = (kind: string): string[] =>
-    nftables.flatMap((entry) => (kind in entry ? [namedSchema.parse(entry[kind]).name] : []));
-  return {
-    table: { chains: named("chain"), sets: named("set"), maps: named("map"), counters: named("counter") },
-    tableDigest: createHash("sha256")
-      .update(JSON.stringify(nftables.map(withoutDynamicElements), withoutVolatile))
-      .digest("hex"),
-  };
-}
-
-/** Packets add the elements of sets and maps with a timeout. */
-function withoutDynamicElements(entry: Readonly<Record<string, unknown>>): unknown {
-  const object = entry.map ?? entry.set;
-  return typeof object === "object" && object !== null && "timeout" in object ? { ...object, elem: undefined } : entry;
-}
-
-function withoutVolatile(this: unknown, key: string, value: unknown): unknown {
-  return key === "handle" || key === "packets" || key === "bytes" || key === "metainfo" ? undefined : value;
-}
+/** The objects of a table that does not exist. */
+export const NO_TABLE: ObservedTable = { chains: [], sets: [], maps: [], counters: [] };
 
 const neighbourSchema = z.object({ dst: z.string(), dev: z.string(), lladdr: z.string().optional() });
 

@@ -5,6 +5,7 @@ import { type DesiredNamespace, type DesiredState, desiredState } from "../gatew
 import { ANSWER_SETS } from "../gateway/ruleset/udp-answers.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { InnerNamespace } from "../linux/namespace.ts";
+import { runOrThrow } from "../linux/runner.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { SysctlFailure } from "../linux/sysctl.ts";
 import type { Counts } from "../nftables/nft.ts";
@@ -77,9 +78,6 @@ export interface KernelReport {
   readonly tunnelPeers: ReadonlyMap<string, TunnelPeerStatus>;
 }
 
-/** Version 0.2 blocked forwarded packets by XFRM policies of these priorities. */
-const FORMER_POLICIES = ["97", "98"];
-
 /** On a busy host, a packet that is on its way during a change may restore an outdated conntrack entry. */
 const SECOND_LOOK_MS = 1_000;
 
@@ -135,9 +133,7 @@ export class Reconciler {
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
     await this.#options.devices?.follow(plan.access?.devices);
     const applied = [await this.#host.apply(this.#withClassRates(desired.host))];
-    if (before === undefined)
-      for (const priority of FORMER_POLICIES)
-        await runner.run(["ip", "xfrm", "policy", "deleteall", "dir", "fwd", "action", "block", "priority", priority]);
+    if (before === undefined) this.#removeFormerPolicies();
     await saveForBoot(state, desired.host);
     await onProtected?.(desired);
     if (desired.inner !== undefined) {
@@ -245,11 +241,20 @@ export class Reconciler {
     }
   }
 
+  #removeFormerPolicies(): void {
+    try {
+      this.#options.removeFormerPolicies();
+    } catch (error) {
+      const reason = `${messageOf(error)}. It may block forwarded packets until the host restarts`;
+      this.#options.log.error({ reason }, "former_policy_stays");
+    }
+  }
+
   /** Deletes a veth whose other end is in a namespace that this data plane could not take over. */
   async #removeOrphanedVeth({ links }: HostInfo): Promise<void> {
     if (!links.some(({ name, isOurs }) => isOurs && name === VETH.host.name)) return;
     if ((await this.#inner.observe()).links.some(({ name }) => name === VETH.inner.name)) return;
-    await this.#options.runner.run(["ip", "link", "delete", "dev", VETH.host.name]);
+    await runOrThrow(this.#options.runner, ["ip", "link", "delete", "dev", VETH.host.name]);
     this.#host.forget();
   }
 
@@ -262,14 +267,10 @@ export class Reconciler {
       ...(desired.inner === undefined ? [] : [{ writer: this.#inner, wanted: desired.inner }]),
     ];
     const pending = await Promise.all(parts.map(({ writer, wanted }) => writer.pending(this.#withClassRates(wanted))));
-    const areCurrent = await Promise.all(parts.map(({ writer }) => writer.table.isCurrent()));
-    // Without the digest, a change of the uplinks' table would look like one of the host's.
-    // The inner namespace has no other tables, and listing a large one takes long.
-    if (isCountFresh || hostInfo.uplinks?.length) await this.#host.table.learnDigest();
     return {
       desired,
       hostInfo,
-      isTableCurrent: !areCurrent.includes(false),
+      isTableCurrent: parts.every(({ writer }) => writer.table.isCurrent()),
       counts: this.#inner.table.counts(isCountFresh),
       limitDrops: this.#limitDrops(desired.limits),
       restored,

@@ -7,7 +7,7 @@ import { nftTransaction } from "../nftables/nft.ts";
 import { allocationsSchema, NO_ALLOCATIONS } from "../planning/allocation.ts";
 import { merged } from "../planning/desired.ts";
 import { changesBetween, FAMILY_FLAG } from "./changes.ts";
-import { NO_READING, NOTHING_OBSERVED } from "./observed.ts";
+import { NO_TABLE, NOTHING_OBSERVED } from "./observed.ts";
 
 /** The files in the state folder that several parts of the data plane use. */
 
@@ -41,7 +41,7 @@ export const readExitNetworks = async (state: StateDir): Promise<string[]> =>
 
 /** Saves the host's two safeguards. `arctic-boot-table.service` loads them at boot, so also if the data plane fails to start. */
 export async function saveForBoot(state: StateDir, { table, routes, rules }: DesiredNamespace): Promise<void> {
-  await state.save("boot.nft", table && nftTransaction(table(), NO_READING.table));
+  await state.save("boot.nft", table && nftTransaction(table(), NO_TABLE));
   const refusing = merged({ routes: routes.filter(({ link }) => link === undefined), rules });
   const lines = changesBetween(refusing, NOTHING_OBSERVED).foundations.map(({ line }) => line);
   for (const family of [4, 6]) {

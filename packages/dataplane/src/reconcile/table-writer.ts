@@ -1,26 +1,32 @@
 import { type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
+import type { ReadTable, TableReading } from "../linux/netlink/nft-table.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { Runner } from "../linux/runner.ts";
 import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nftables/nft.ts";
 import { nftDifference } from "../nftables/nft-difference.ts";
 import type { NftSet } from "../nftables/nft-objects.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-import { NO_READING, observeCounts, observeTable, type TableReading } from "./observed.ts";
+import { NO_TABLE, observeCounts } from "./observed.ts";
 
 export interface TableWriterOptions {
   readonly runner: Runner;
   readonly generation: NftGeneration;
   readonly setCounters: SetCounters;
+  readonly readTable: ReadTable;
   readonly log: Log;
+  /** Whether other programs have tables in this namespace. If not, any change of nftables counts as a change of our table. */
+  readonly isShared: boolean;
 }
+
+const READ_ATTEMPTS = 3;
 
 /** The table that was written last, and how to recognise it. */
 interface Written {
   readonly parts: TableParts;
   /** As long as the kernel's counter is the same, no table has changed. */
   readonly generation: number | undefined;
-  /** The digest of its listing. Undefined until the table was listed after writing. */
+  /** The digest of the table just after writing. Undefined if the table was not read then. */
   readonly digest: string | undefined;
 }
 
@@ -31,8 +37,6 @@ export class TableWriter {
   readonly #options: TableWriterOptions;
   #written: Written | undefined;
   #wanted: { readonly partsOf: unknown; readonly parts: TableParts } | undefined;
-  /** The kernel's counter when there was no table. */
-  #absentAt: number | undefined;
   #counts: Counts = new Map();
 
   constructor(options: TableWriterOptions) {
@@ -47,7 +51,7 @@ export class TableWriter {
     if (this.#wanted?.partsOf !== partsOf) this.#wanted = { partsOf, parts: partsOf() };
     const { parts } = this.#wanted;
     const hasWritten = this.#written !== undefined;
-    const before = await this.#verifiedTable();
+    const before = this.#verifiedTable();
     if (before === undefined) {
       await this.#replace(partsOf, parts);
       return hasWritten;
@@ -69,7 +73,7 @@ export class TableWriter {
 
   /** Removes the elements that packets have added to these sets, if the table has them. */
   async flushSets(sets: readonly NftSet[]): Promise<void> {
-    const written = await this.#verifiedTable();
+    const written = this.#verifiedTable();
     const present = sets.filter(({ name }) => written?.parts.sets.some((set) => set.name === name));
     if (written === undefined || present.length === 0) return;
     const lines = present.map(({ kind, name }) => `flush ${kind} inet ${NFT_TABLE} ${name}\n`);
@@ -87,15 +91,14 @@ export class TableWriter {
   }
 
   async remove(): Promise<void> {
-    if (!this.#isAbsent()) await this.#run(NFT_REMOVAL);
-    this.#absentAt = this.#options.generation.read();
+    if (this.#options.generation.hasTable(NFT_TABLE) !== false) await this.#run(NFT_REMOVAL);
     this.#written = undefined;
     this.#counts = new Map();
   }
 
-  /** Whether the table is unchanged since it was written. Lists it only if the kernel's counter has changed. */
-  async isCurrent(): Promise<boolean> {
-    return (await this.#verifiedTable()) !== undefined;
+  /** Whether the table is unchanged since it was written. Reads it only if the kernel's counter has changed. */
+  isCurrent(): boolean {
+    return this.#verifiedTable() !== undefined;
   }
 
   /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
@@ -104,51 +107,46 @@ export class TableWriter {
     return this.#counts;
   }
 
-  /** The first listing after writing gives the digest by which later changes are detected. */
-  async learnDigest(): Promise<void> {
-    const written = this.#written;
-    if (written === undefined || written.digest !== undefined) return;
-    const { runner, generation } = this.#options;
-    const { tableDigest } = await observeTable(runner, generation);
-    if (generation.read() === written.generation && this.#written === written)
-      this.#written = { ...written, digest: tableDigest };
-  }
-
   /** Returns the written table if the kernel still has it. */
-  async #verifiedTable(): Promise<Written | undefined> {
+  #verifiedTable(): Written | undefined {
     const written = this.#written;
     if (written === undefined) return undefined;
     const generation = this.#options.generation.read();
     if (generation !== undefined && generation === written.generation) return written;
-    const { tableDigest } = await this.#observe();
     // Without a digest, a changed table cannot be detected, so it counts as changed.
-    if (tableDigest === undefined || tableDigest !== written.digest) return undefined;
+    if (written.digest === undefined || this.#read()?.digest !== written.digest) return undefined;
     this.#written = { ...written, generation };
     return this.#written;
   }
 
   async #replace(partsOf: (counts?: Counts) => TableParts, parts: TableParts): Promise<void> {
     this.#written = undefined;
-    const { table } = this.#isAbsent() ? NO_READING : await this.#observe();
+    const table = this.#read() ?? NO_TABLE;
     const counts = observeCounts(this.#options.setCounters);
     await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
   }
 
-  #observe(): Promise<TableReading> {
-    return observeTable(this.#options.runner, this.#options.generation);
-  }
-
-  /** No table has changed since ours was removed. */
-  #isAbsent(): boolean {
-    return this.#absentAt !== undefined && this.#absentAt === this.#options.generation.read();
+  /** A reading takes several requests. It is repeated if another program changes nftables between them. */
+  #read(): TableReading | undefined {
+    const { generation, readTable } = this.#options;
+    for (let attempt = 1; ; attempt += 1) {
+      const before = generation.read();
+      const isFinal = (): boolean => attempt === READ_ATTEMPTS || generation.read() === before;
+      try {
+        const reading = readTable(NFT_TABLE);
+        if (isFinal()) return reading;
+      } catch (error) {
+        if (isFinal()) throw error;
+      }
+    }
   }
 
   async #commit(text: string, parts: TableParts, generationBefore: number | undefined): Promise<void> {
     await this.#run(text);
     const generation = this.#options.generation.read();
-    // If the counter advanced by more than one, another program wrote too. Then only a listing can detect changes.
+    // If the counter advanced by more than one, another program wrote too. Then only a reading can detect changes.
     const isOursAlone = generation !== undefined && generation === nextOf(generationBefore);
-    const digest = isOursAlone ? undefined : (await this.#observe()).tableDigest;
+    const digest = isOursAlone && !this.#options.isShared ? undefined : this.#read()?.digest;
     this.#written = { parts, generation: isOursAlone ? generation : undefined, digest };
   }
 

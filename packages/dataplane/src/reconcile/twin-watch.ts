@@ -3,7 +3,9 @@ import * as z from "zod";
 import { formatAddress } from "../addresses/cidr.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
 import { listFrom } from "../contract/tool-json.ts";
-import type { Runner } from "../linux/runner.ts";
+import { type Log, messageOf } from "../linux/log.ts";
+import { probeNeighbour } from "../linux/netlink/neighbour-probes.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { addressesOn } from "../planning/host-links.ts";
 import { SharedAddresses } from "../twins/shared-addresses.ts";
@@ -11,33 +13,37 @@ import { PROBE_EVERY_MS, TwinProbes } from "../twins/twin-probes.ts";
 
 const neighbourSchema = z.object({ dst: z.string(), dev: z.string(), state: z.array(z.string()).catch([]) });
 
+export interface TwinWatchOptions {
+  readonly runner: Runner;
+  readonly log: Log;
+  /** Called when the host gives way or returns. */
+  readonly onChange: () => void;
+}
+
 /** Runs the rounds of {@link TwinProbes}, as long as one of the host's networks has other gateways. */
 export class TwinWatch extends TwinProbes {
   readonly shared = new SharedAddresses();
+  /** Why the last round failed. */
+  error: string | undefined;
+  readonly #options: TwinWatchOptions;
+  #networks: readonly OwnNetwork[] = [];
+  #host: Pick<HostInfo, "links" | "routes"> = { links: [], routes: [] };
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param onChange gets called when the host gives way or returns. */
-  follow(all: readonly OwnNetwork[], host: HostInfo, runner: Runner, onChange: () => void): void {
+  constructor(options: TwinWatchOptions) {
+    super();
+    this.#options = options;
+  }
+
+  follow(all: readonly OwnNetwork[], host: HostInfo): void {
     const own = host.links.flatMap(addressesOn);
     const isOther = (text: string): boolean => !own.some((one) => formatAddress(one) === text);
-    const networks = all.flatMap((one) =>
+    this.#networks = all.flatMap((one) =>
       one.twins === undefined ? [] : { ...one, twins: one.twins.filter(isOther) },
     );
+    this.#host = host;
     this.shared.note(own, performance.now());
-    this.#next = async () => {
-      const { stdout } = await runner.run(["ip", "-j", "neighbour", "show", "nud", "all"]);
-      const rows = listFrom(neighbourSchema, stdout).map((one) => ({
-        address: one.dst,
-        link: one.dev,
-        state: one.state.join(),
-      }));
-      const before = this.yielded;
-      const lines = this.round(networks, host, rows);
-      if (!isDeepStrictEqual(before, this.yielded)) onChange();
-      if (lines.length > 0) await runner.run(["ip", "-force", "-batch", "-"], `${lines.join("\n")}\n`);
-      if (networks.length === 0) this.stop();
-    };
-    if (networks.length > 0) this.#timer ??= setInterval(() => this.#next().catch(() => {}), PROBE_EVERY_MS);
+    if (this.#networks.length > 0) this.#timer ??= setInterval(() => void this.#tick(), PROBE_EVERY_MS);
   }
 
   stop(): void {
@@ -45,5 +51,33 @@ export class TwinWatch extends TwinProbes {
     this.#timer = undefined;
   }
 
-  #next = async (): Promise<void> => {};
+  async #tick(): Promise<void> {
+    const [failure] = await this.#runRound().catch((error: unknown) => [messageOf(error)]);
+    if (this.#networks.length === 0) this.stop();
+    const error =
+      failure && `this gateway cannot probe its LAN, so it may not give way to the other gateway: ${failure}`;
+    if (error !== undefined && this.error === undefined) this.#options.log.warn({ reason: error }, "lan_not_probed");
+    this.error = this.#timer === undefined ? undefined : error;
+  }
+
+  /** Returns the errors of the probes that the kernel has refused. Throws if the neighbour table cannot be read. */
+  async #runRound(): Promise<string[]> {
+    const listing = await runOrThrow(this.#options.runner, ["ip", "-j", "neighbour", "show", "nud", "all"]);
+    const rows = listFrom(neighbourSchema, listing).map(({ dst, dev, state }) => ({
+      address: dst,
+      link: dev,
+      state: state.join(),
+    }));
+    const before = this.yielded;
+    const probes = this.round(this.#networks, this.#host, rows);
+    if (!isDeepStrictEqual(before, this.yielded)) this.#options.onChange();
+    return probes.flatMap((probe) => {
+      try {
+        probeNeighbour(probe);
+        return [];
+      } catch (error) {
+        return [messageOf(error)];
+      }
+    });
+  }
 }

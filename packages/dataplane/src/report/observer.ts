@@ -54,9 +54,9 @@ export class Observer {
   }
 
   #healthFindings(): Promise<Finding[]> {
-    const { runner, sysctls, state } = this.#options;
+    const { runner, setCounters, sysctls, state } = this.#options;
     const read = async () => [
-      ...(await packetLoopFindings(runner)),
+      ...packetLoopFindings(setCounters),
       ...healthFindings(await readHostHealth(runner, sysctls, state.path)),
     ];
     if (this.#health === undefined || performance.now() - this.#health.atMs > HEALTH_EVERY_MS)

@@ -97,7 +97,7 @@ export class DeviceTunnel {
   async leave(): Promise<void> {
     clearTimeout(this.#timer);
     await this.#saveEndpoints();
-    await this.#remove().catch(() => {});
+    await this.#remove();
   }
 
   #saveEndpoints(): Promise<void> {

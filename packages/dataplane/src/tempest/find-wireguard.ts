@@ -1,4 +1,4 @@
-import type { Runner } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { kernelWireguard } from "./kernel-wireguard.ts";
 import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
 import type { Wireguard } from "./wireguard.ts";
@@ -29,6 +29,6 @@ export function openWireguard({ backend }: FoundWireguard, options: UserspaceOpt
 async function hasKernelWireguard(runner: Runner): Promise<boolean> {
   const probe = `arctic-wg${process.pid % 100_000}`;
   const { code } = await runner.run(["ip", "link", "add", "name", probe, "type", "wireguard"]);
-  if (code === 0) await runner.run(["ip", "link", "delete", "dev", probe]);
+  if (code === 0) await runOrThrow(runner, ["ip", "link", "delete", "dev", probe]);
   return code === 0;
 }

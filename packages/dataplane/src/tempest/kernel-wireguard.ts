@@ -1,84 +1,106 @@
 import { runOrThrow } from "../linux/runner.ts";
+import { mayBeOurs } from "../planning/host-links.ts";
+import { findLink, type Wireguard, type WireguardPlace } from "./wireguard.ts";
 import {
-  allowedIpsOf,
-  base64FromKey,
-  keepaliveOf,
-  keyFromBase64,
-  linkExists,
-  newEndpointOf,
+  type DevicePeer,
   plannedEndpoints,
-  type Wireguard,
-  type WireguardConfig,
-  type WireguardPeerStatus,
-  type WireguardPlace,
-} from "./wireguard.ts";
+  type WireguardChanges,
+  type WireguardDevice,
+  wireguardChanges,
+} from "./wireguard-changes.ts";
 
 /** The kernel's WireGuard, controlled by `wg`. The interface outlives this process. */
 export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace): Wireguard {
   const runner = inner?.runner ?? onHost;
-  /** Each peer's endpoint in the last configuration, by public key. A peer that has roamed keeps its present one. */
-  let planned: ReadonlyMap<string, string> = new Map();
+  /** Each peer's endpoint in this process's last configuration, by public key. */
+  let planned: ReadonlyMap<string, string> | undefined;
+  const findOwner = async (): Promise<"nobody" | "arctic" | "other"> => {
+    const link = await findLink(runner, name);
+    if (link === undefined) return "nobody";
+    return inner !== undefined || mayBeOurs(link) ? "arctic" : "other";
+  };
+  const readDevice = async (): Promise<WireguardDevice> =>
+    deviceFromDump(await runOrThrow(runner, ["wg", "show", name, "dump"]));
   return {
     up: async () => {
+      const owner = await findOwner();
+      if (owner === "other")
+        throw new Error(`an interface named ${name} belongs to another program: remove it or give it another name`);
       // The socket belongs to the namespace of the process that creates the interface.
       const where = inner === undefined ? [] : ["netns", inner.path];
-      if (!(await linkExists(runner, name)))
+      if (owner === "nobody")
         await runOrThrow(onHost, ["ip", "link", "add", "name", name, ...where, "type", "wireguard"]);
       return 0;
     },
     configure: async (config) => {
-      // Ubuntu's AppArmor profile lets wg read no file outside /etc/wireguard.
-      await runOrThrow(runner, ["wg", "syncconf", name, "/dev/stdin"], wireguardConfigText(config, planned));
+      const changes = wireguardChanges(await readDevice(), config, planned);
+      if (changes !== undefined) {
+        const key = changes.privateKey?.toString("base64");
+        const { code, stderr } = await runner.run(["wg", "set", name, ...wgSetArguments(changes)], key);
+        if (code !== 0) throw new Error(`wg set ${name} failed with code ${code}: ${stderr.trim() || "no message"}`);
+      }
       planned = plannedEndpoints(config);
     },
     status: async () => {
-      const { code, stdout } = await runner.run(["wg", "show", name, "dump"]);
-      return code === 0 ? statusFromDump(stdout) : new Map();
+      try {
+        const { peers } = await readDevice();
+        return new Map(peers.map((peer) => [peer.publicKey, peer]));
+      } catch (error) {
+        if ((await findOwner()) === "arctic") throw error;
+        return new Map();
+      }
     },
     down: async () => {
-      planned = new Map();
-      if (await linkExists(runner, name)) await runOrThrow(runner, ["ip", "link", "delete", "dev", name]);
+      planned = undefined;
+      if ((await findOwner()) === "arctic") await runOrThrow(runner, ["ip", "link", "delete", "dev", name]);
     },
   };
 }
 
-/** @param planned the endpoints that the interface already has. `wg syncconf` keeps an endpoint that the text omits. */
-export function wireguardConfigText(
-  { privateKey, listenPort, peers }: WireguardConfig,
-  planned: ReadonlyMap<string, string> = new Map(),
-): string {
+/**
+ * The arguments after `wg set NAME`. The private key goes through standard input: it must stay out of the process list, and
+ * Ubuntu's AppArmor profile lets wg read no file outside /etc/wireguard.
+ */
+export function wgSetArguments({ privateKey, listenPort, removed, peers }: WireguardChanges): string[] {
   return [
-    "[Interface]",
-    `PrivateKey = ${Buffer.from(privateKey).toString("base64")}`,
-    `ListenPort = ${listenPort}`,
-    ...peers.flatMap((peer) => {
-      const [allowedIps, endpoint] = [allowedIpsOf(peer), newEndpointOf(peer, planned.get(peer.publicKey))];
-      return [
-        "",
-        "[Peer]",
-        `PublicKey = ${base64FromKey(peer.publicKey)}`,
-        ...(allowedIps.length === 0 ? [] : [`AllowedIPs = ${allowedIps.join(", ")}`]),
-        ...(endpoint === undefined ? [] : [`Endpoint = ${endpoint}`]),
-        `PersistentKeepalive = ${keepaliveOf(peer) || "off"}`,
-      ];
-    }),
-    "",
-  ].join("\n");
+    ...(privateKey === undefined ? [] : ["private-key", "/dev/stdin"]),
+    ...(listenPort === undefined ? [] : ["listen-port", String(listenPort)]),
+    ...removed.flatMap((publicKey) => ["peer", base64FromKey(publicKey), "remove"]),
+    ...peers.flatMap(({ publicKey, endpoint, keepaliveS, allowedIps }) => [
+      "peer",
+      base64FromKey(publicKey),
+      ...(endpoint === undefined ? [] : ["endpoint", endpoint]),
+      ...(keepaliveS === undefined ? [] : ["persistent-keepalive", String(keepaliveS)]),
+      ...(allowedIps === undefined ? [] : ["allowed-ips", allowedIps.join(",")]),
+    ]),
+  ];
 }
 
+const NONE = "(none)";
+
 /** Parses `wg show NAME dump`: a line for the interface, then one for each peer. Tabs separate the fields. */
-export function statusFromDump(text: string): Map<string, WireguardPeerStatus> {
-  const status = new Map<string, WireguardPeerStatus>();
-  for (const line of text.trim().split("\n").slice(1)) {
-    const [publicKey, , endpoint, , handshakeAtS, bytesIn, bytesOut] = line.split("\t");
-    if (publicKey === undefined) continue;
-    status.set(keyFromBase64(publicKey), {
-      endpoint: endpoint === "(none)" ? undefined : endpoint,
-      handshakeAt: Number(handshakeAtS) === 0 ? undefined : Number(handshakeAtS) * 1000,
-      precisionMs: 1000,
-      bytesIn: Number(bytesIn),
-      bytesOut: Number(bytesOut),
-    });
-  }
-  return status;
+export function deviceFromDump(text: string): WireguardDevice {
+  const [first = "", ...lines] = text.trim().split("\n");
+  const [privateKey = NONE, , listenPort] = first.split("\t");
+  return {
+    listenPort: Number(listenPort),
+    privateKey: privateKey === NONE ? "" : Buffer.from(privateKey, "base64").toString("hex"),
+    peers: lines.map(peerFromDump),
+  };
 }
+
+function peerFromDump(line: string): DevicePeer {
+  const [publicKey = "", , endpoint, allowedIps = NONE, handshakeAtS, bytesIn, bytesOut, keepaliveS] = line.split("\t");
+  return {
+    publicKey: Buffer.from(publicKey, "base64").toString("base64url"),
+    endpoint: endpoint === NONE ? undefined : endpoint,
+    allowedIps: allowedIps === NONE ? [] : allowedIps.split(","),
+    handshakeAt: Number(handshakeAtS) === 0 ? undefined : Number(handshakeAtS) * 1000,
+    precisionMs: 1000,
+    bytesIn: Number(bytesIn),
+    bytesOut: Number(bytesOut),
+    keepaliveS: keepaliveS === "off" ? 0 : Number(keepaliveS),
+  };
+}
+
+const base64FromKey = (key: string): string => Buffer.from(key, "base64url").toString("base64");

@@ -1,31 +1,9 @@
 import { connect } from "node:net";
-import {
-  allowedIpsOf,
-  keepaliveOf,
-  newEndpointOf,
-  type WireguardConfig,
-  type WireguardPeer,
-  type WireguardPeerStatus,
-} from "./wireguard.ts";
+import type { DevicePeer, WireguardChanges, WireguardDevice } from "./wireguard-changes.ts";
 
 /** WireGuard's cross-platform configuration protocol, as `wireguard-go` implements it on its unix socket. Keys are in hex. */
 
 const ANSWER_LIMIT_MS = 60_000;
-
-/** The part of a peer's `get=1` output that decides whether it needs a new configuration. */
-export interface UapiPeer extends WireguardPeerStatus {
-  /** Base64url. */
-  readonly publicKey: string;
-  readonly allowedIps: readonly string[];
-  readonly keepaliveS: number;
-}
-
-export interface UapiDevice {
-  readonly listenPort: number;
-  /** Hex. Empty if the device has none. */
-  readonly privateKey: string;
-  readonly peers: readonly UapiPeer[];
-}
 
 /** Sends one request and returns the lines of the answer. Throws an error with the errno if the request was refused. */
 export function uapiRequest(path: string, request: string): Promise<string[]> {
@@ -55,8 +33,8 @@ export function uapiRequest(path: string, request: string): Promise<string[]> {
 }
 
 /** Parses the answer to `get=1`: the device's lines, then a section for each peer that begins with its public key. */
-export function uapiDeviceFrom(lines: readonly string[]): UapiDevice {
-  const device = { listenPort: 0, privateKey: "", peers: [] as UapiPeer[] };
+export function uapiDeviceFrom(lines: readonly string[]): WireguardDevice {
+  const device = { listenPort: 0, privateKey: "", peers: [] as DevicePeer[] };
   let peer = emptyPeer("");
   for (const line of lines) {
     const at = line.indexOf("=");
@@ -88,43 +66,22 @@ const emptyPeer = (publicKey: string) => ({
   keepaliveS: 0,
 });
 
-/**
- * Builds the request that leads from the current device to the configuration. Returns undefined if nothing differs. Sets an
- * endpoint only for a new peer or if the plan has changed it, so that a roaming peer keeps its current one.
- */
-export function uapiChange(
-  device: UapiDevice,
-  config: WireguardConfig,
-  plannedEndpoints: ReadonlyMap<string, string>,
-): string | undefined {
-  const known = new Map(device.peers.map((peer) => [peer.publicKey, peer]));
-  const wanted = new Set(config.peers.map((peer) => peer.publicKey));
-  const privateKey = Buffer.from(config.privateKey).toString("hex");
+/** The request that makes these changes. */
+export function uapiSetRequest({ privateKey, listenPort, removed, peers }: WireguardChanges): string {
   const lines = [
-    ...(device.privateKey === privateKey ? [] : [`private_key=${privateKey}`]),
-    ...(device.listenPort === config.listenPort ? [] : [`listen_port=${config.listenPort}`]),
-    ...device.peers
-      .filter((peer) => !wanted.has(peer.publicKey))
-      .flatMap((peer) => [`public_key=${hexKey(peer.publicKey)}`, "remove=true"]),
-    ...config.peers.flatMap((peer) => peerLines(peer, known.get(peer.publicKey), plannedEndpoints.get(peer.publicKey))),
+    ...(privateKey === undefined ? [] : [`private_key=${privateKey.toString("hex")}`]),
+    ...(listenPort === undefined ? [] : [`listen_port=${listenPort}`]),
+    ...removed.flatMap((publicKey) => [`public_key=${hexKey(publicKey)}`, "remove=true"]),
+    ...peers.flatMap(({ publicKey, endpoint, keepaliveS, allowedIps }) => [
+      `public_key=${hexKey(publicKey)}`,
+      ...(endpoint === undefined ? [] : [`endpoint=${endpoint}`]),
+      ...(keepaliveS === undefined ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
+      ...(allowedIps === undefined
+        ? []
+        : ["replace_allowed_ips=true", ...allowedIps.map((one) => `allowed_ip=${one}`)]),
+    ]),
   ];
-  return lines.length === 0 ? undefined : `set=1\n${lines.join("\n")}\n\n`;
-}
-
-function peerLines(peer: WireguardPeer, found: UapiPeer | undefined, planned: string | undefined): string[] {
-  const [endpoint, keepaliveS, allowedIps] = [
-    newEndpointOf(peer, found && planned),
-    keepaliveOf(peer),
-    allowedIpsOf(peer),
-  ];
-  const lines = [
-    ...(endpoint === undefined ? [] : [`endpoint=${endpoint}`]),
-    ...((found?.keepaliveS ?? 0) === keepaliveS ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
-    ...((found?.allowedIps ?? []).toSorted().join() === allowedIps.toSorted().join()
-      ? []
-      : ["replace_allowed_ips=true", ...allowedIps.map((one) => `allowed_ip=${one}`)]),
-  ];
-  return found !== undefined && lines.length === 0 ? [] : [`public_key=${hexKey(peer.publicKey)}`, ...lines];
+  return `set=1\n${lines.join("\n")}\n\n`;
 }
 
 const hexKey = (key: string): string => Buffer.from(key, "base64url").toString("hex");

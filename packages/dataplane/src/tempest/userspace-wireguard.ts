@@ -4,21 +4,23 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { HUNG, makesProgress, watchForHang } from "../linux/hangs.ts";
 import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../linux/runner.ts";
-import { type UapiDevice, uapiChange, uapiDeviceFrom, uapiRequest } from "./uapi.ts";
+import { uapiDeviceFrom, uapiRequest, uapiSetRequest } from "./uapi.ts";
 import {
-  linkExists,
-  plannedEndpoints,
+  findLink,
   type Wireguard,
   type WireguardConfig,
   type WireguardPeerStatus,
   type WireguardPlace,
 } from "./wireguard.ts";
+import { plannedEndpoints, type WireguardDevice, wireguardChanges } from "./wireguard-changes.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
 const STOP_LIMIT_MS = 2_000;
 /** wireguard-go looks once a second whether an interface in another namespace is up. */
 const NOTICE_MS = 1_000;
+/** It also distinguishes our processes from those that other programs start. */
+const ENVIRONMENT = { PATH: SYSTEM_PATH, LOG_LEVEL: "error", WG_PROCESS_FOREGROUND: "1" };
 
 export interface UserspaceOptions extends WireguardPlace {
   /** Called when `wireguard-go` ended by itself. */
@@ -44,12 +46,10 @@ export class UserspaceWireguard implements Wireguard {
     if (this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null) return 0;
     await this.#removeLeftover();
     const { name, runner, inner } = this.#options;
+    if (await this.#isSocketServed())
+      throw new Error(`an interface named ${name} belongs to another wireguard-go: stop it or give it another name`);
     const child = startProcess("setpriv", [...confinement(), "wireguard-go", "-f", name], {
-      env: {
-        PATH: SYSTEM_PATH,
-        LOG_LEVEL: "error",
-        WG_PROCESS_FOREGROUND: "1",
-      },
+      env: ENVIRONMENT,
       stdio: ["ignore", "pipe", "pipe"],
     });
     let errorOutput = "";
@@ -91,9 +91,8 @@ export class UserspaceWireguard implements Wireguard {
   }
 
   async configure(config: WireguardConfig): Promise<void> {
-    const device = await this.#device();
-    const change = uapiChange(device, config, this.#plannedEndpoints);
-    if (change !== undefined) await uapiRequest(this.#socketPath, change);
+    const changes = wireguardChanges(await this.#device(), config, this.#plannedEndpoints);
+    if (changes !== undefined) await uapiRequest(this.#socketPath, uapiSetRequest(changes));
     this.#plannedEndpoints = plannedEndpoints(config);
   }
 
@@ -111,18 +110,21 @@ export class UserspaceWireguard implements Wireguard {
     await this.#removeLeftover();
   }
 
-  async #device(): Promise<UapiDevice> {
+  async #device(): Promise<WireguardDevice> {
     return uapiDeviceFrom(await uapiRequest(this.#socketPath, "get=1\n\n"));
+  }
+
+  #isSocketServed(): Promise<boolean> {
+    return this.#device().then(
+      () => true,
+      () => false,
+    );
   }
 
   async #answers(child: ChildProcess): Promise<boolean> {
     const endsAt = performance.now() + START_LIMIT_MS;
     while (performance.now() < endsAt && (child.exitCode ?? child.signalCode) === null && child.pid !== undefined) {
-      const answered = await uapiRequest(this.#socketPath, "get=1\n\n").then(
-        () => true,
-        () => false,
-      );
-      if (answered) return true;
+      if (await this.#isSocketServed()) return true;
       await sleep(20);
     }
     return false;
@@ -137,9 +139,10 @@ export class UserspaceWireguard implements Wireguard {
     if (pid !== undefined) {
       process.kill(pid, "SIGKILL");
       const endsAt = performance.now() + STOP_LIMIT_MS;
-      while (performance.now() < endsAt && (await linkExists(runner, name))) await sleep(20);
+      while (performance.now() < endsAt && (await findLink(runner, name)) !== undefined) await sleep(20);
     }
-    await rm(this.#socketPath, { force: true });
+    // Another program's wireguard-go would exit if its socket were removed.
+    if (!(await this.#isSocketServed())) await rm(this.#socketPath, { force: true });
   }
 }
 
@@ -157,15 +160,16 @@ function answersAt(socketPath: string): () => boolean {
   };
 }
 
-/** Finds `wireguard-go -f NAME` in this network namespace. Other namespaces may use the same name. */
+/** Finds a predecessor's `wireguard-go -f NAME` in this network namespace. Other namespaces may use the same name. */
 async function pidOfWireguard(name: string): Promise<number | undefined> {
   const own = await networkNamespaceOf("self");
   for (const entry of await readdir("/proc")) {
     if (!/^[0-9]+$/.test(entry)) continue;
     const command = await readFile(`/proc/${entry}/cmdline`, "utf8").catch(() => "");
-    const [program, ...args] = command.split("\0").filter((part) => part !== "");
-    if (program !== "wireguard-go" || args.at(-1) !== name) continue;
-    if ((await networkNamespaceOf(entry)) === own) return Number(entry);
+    if (command !== `wireguard-go\0-f\0${name}\0`) continue;
+    const variables = (await readFile(`/proc/${entry}/environ`, "utf8").catch(() => "")).split("\0");
+    const isOurs = Object.entries(ENVIRONMENT).every(([key, value]) => variables.includes(`${key}=${value}`));
+    if (isOurs && (await networkNamespaceOf(entry)) === own) return Number(entry);
   }
   return undefined;
 }

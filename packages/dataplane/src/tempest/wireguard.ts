@@ -1,4 +1,5 @@
-import type { Runner } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../linux/runner.ts";
+import { type HostLink, linksFromIp } from "../planning/host-links.ts";
 
 /** The address and UDP port of a WireGuard peer. */
 export interface WireguardEndpoint {
@@ -19,11 +20,11 @@ export interface WireguardPlace {
 export interface Wireguard {
   /** Creates the interface, or uses the existing one. Idempotent. Returns the milliseconds until it can send. */
   up(): Promise<number>;
-  /** Sets the key, port and peers. Sessions of unchanged peers continue. Needs `up`. */
+  /** Sets the key, port and peers, as far as they differ. Sessions of unchanged peers continue. Needs `up`. */
   configure(config: WireguardConfig): Promise<void>;
   /** The status by public key, base64url. Empty while the interface is down. */
   status(): Promise<ReadonlyMap<string, WireguardPeerStatus>>;
-  /** Deletes the interface, also one that a killed predecessor left. Idempotent. */
+  /** Deletes the interface, even if a killed predecessor left it. Another program's interface stays. Idempotent. */
   down(): Promise<void>;
 }
 
@@ -74,27 +75,6 @@ export const KEEPALIVE_S = 25;
 /** WireGuard renews handshakes every two minutes. An older one means that the peer is unreachable. */
 export const HANDSHAKE_FRESH_MS = 180_000;
 
-/** The keepalive interval for a peer in seconds, or 0. */
-export function keepaliveOf(peer: WireguardPeer): number {
-  const isCalled =
-    peer.type === "carrying" ? !peer.isAbsent : peer.type === "roaming" && peer.lastEndpoint !== undefined;
-  return isCalled ? KEEPALIVE_S : 0;
-}
-
-/** The addresses that a peer may use. Without any, it gets no traffic. */
-export function allowedIpsOf(peer: WireguardPeer): readonly string[] {
-  return peer.type === "carrying" ? [`${peer.overlayAddress}/128`] : peer.type === "roaming" ? peer.allowedIps : [];
-}
-
-/** The endpoint to set. Undefined if the peer keeps its present one. */
-export function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string | undefined {
-  if (peer.type !== "carrying") return peer.type === "roaming" ? peer.lastEndpoint : undefined;
-  return planned === endpointText(peer.endpoint) ? undefined : (peer.lastEndpoint ?? endpointText(peer.endpoint));
-}
-
-export const base64FromKey = (key: string): string => Buffer.from(key, "base64url").toString("base64");
-export const keyFromBase64 = (text: string): string => Buffer.from(text, "base64").toString("base64url");
-
 export function endpointText({ address, port }: WireguardEndpoint): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
@@ -108,13 +88,10 @@ export function directEndpoint(text: string | undefined): WireguardEndpoint | un
   return address === undefined || isOverLinks(text) ? undefined : { address, port: Number(port) };
 }
 
-/** Each peer's endpoint in a configuration, by public key. */
-export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {
-  return new Map(
-    peers.flatMap((peer) => (peer.type === "carrying" ? [[peer.publicKey, endpointText(peer.endpoint)] as const] : [])),
-  );
-}
-
-export async function linkExists(runner: Runner, name: string): Promise<boolean> {
-  return (await runner.run(["ip", "link", "show", "dev", name])).code === 0;
+/** Returns undefined if the namespace has no such interface. Throws if `ip` fails. */
+export async function findLink(runner: Runner, name: string): Promise<HostLink | undefined> {
+  const { code, stdout } = await runner.run(["ip", "-j", "address", "show", "dev", name]);
+  // ip fails with the same code for a missing interface as for other reasons. A listing of all interfaces tells them apart.
+  const listing = code === 0 ? stdout : await runOrThrow(runner, ["ip", "-j", "address", "show"]);
+  return linksFromIp(listing).find((link) => link.name === name);
 }

@@ -2,6 +2,7 @@ import { overlaps } from "@arctic/core/match";
 import { type Cidr, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
 import type { ProbedMachines } from "../contract/gateway-report.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
+import type { NeighbourProbe } from "../linux/netlink/neighbour-probes.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { addressesOn, linkInNetworkOf } from "../planning/host-links.ts";
 
@@ -37,8 +38,8 @@ export class TwinProbes {
   #asked: ReadonlySet<string> = new Set();
   #roundsByNetwork = new Map<string, number>();
 
-  /** Takes the outcome of the last round. Returns the lines for `ip -batch` that start the next one. */
-  round(networks: readonly OwnNetwork[], host: Host, neighbours: readonly Neighbour[]): string[] {
+  /** Takes the outcome of the last round. Returns the probes of the next one. */
+  round(networks: readonly OwnNetwork[], host: Host, neighbours: readonly Neighbour[]): NeighbourProbe[] {
     const linkOf = (address: string) => linkInNetworkOf(host.links, address)?.name;
     const rows = neighbours.filter(({ address, link }) => link === linkOf(address));
     const stateByAddress = new Map(rows.map(({ address, state }) => [address, state]));
@@ -77,11 +78,14 @@ export class TwinProbes {
       ];
       for (const address of [...twins.filter(isProbeable), ...samples.flatMap(some)]) asked.add(address);
     }
-    [this.probed, this.yielded, this.#asked] = [{ reached, missed }, yielded, asked];
-    return [...asked].map((address) => {
-      const hasAddress = ["REACHABLE", "STALE", "DELAY", "PROBE"].includes(stateByAddress.get(address) ?? "");
-      return `neighbour ${hasAddress ? "change" : "replace"} ${address} dev ${linkOf(address)} ${hasAddress ? "nud probe" : "use"}`;
-    });
+    this.probed = { reached, missed };
+    this.yielded = yielded;
+    this.#asked = asked;
+    return [...asked].map((address) => ({
+      address,
+      link: linkOf(address) ?? "",
+      isResolved: ["REACHABLE", "STALE", "DELAY", "PROBE"].includes(stateByAddress.get(address) ?? ""),
+    }));
   }
 }
 

@@ -10,8 +10,10 @@ export interface QuickTableAccess {
 }
 
 /** Removes a table of the family `inet`, also one that a killed data plane left. */
-export async function removeTable({ runner, generation }: QuickTableAccess, name: string): Promise<void> {
-  if (generation.hasTable(name) === true) await runner.run(["nft", `delete table inet ${name}`]);
+export async function removeTable({ runner, generation, log }: QuickTableAccess, name: string): Promise<void> {
+  if (generation.hasTable(name) !== true) return;
+  const { code, stderr } = await runner.run(["nft", `delete table inet ${name}`]);
+  if (code !== 0) log.error({ table: name, reason: stderr.trim() }, "table_not_removed");
 }
 
 /** An nftables table with one chain, for rules that follow measurements and must not wait for the reconciler. */

@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
-import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
+import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { decodeStun, encodeStun, type ProbeCounts } from "../pegasus/paths/stun.ts";
-import { UdpPort } from "../pegasus/paths/udp-port.ts";
+import { type Datagram, WildcardUdpPort } from "../pegasus/paths/wildcard-udp-port.ts";
 import { LINE_PROBE_PORT } from "../planning/allocation.ts";
 import { LINE_PROBE_PREFIX } from "../planning/names.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
@@ -14,8 +14,8 @@ import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
  */
 
 export interface UdpProbe {
-  /** One of this host's addresses. */
-  readonly from: string;
+  /** One of this host's addresses. If absent, it is the address at which the peer's own probes arrive, or else the routes choose. */
+  readonly from?: string;
   readonly to: WireguardEndpoint;
   readonly peerId: string;
   /** Whether the peer counts it, and answers with its counts. */
@@ -31,14 +31,21 @@ export interface Answering {
 /** Gets the address that the peer sees. */
 type Answered = (seen: string, counts: ProbeCounts | undefined) => void;
 
+/** A peer's endpoint that has sent counted probes. */
+interface Sender {
+  readonly probes: number;
+  /** The address of this host that it sends to. The tunnel uses the same one. */
+  readonly at: IpAddress;
+}
+
 const MAX_COUNTED_SENDERS = 4_096;
 
 const ANSWER_MS = 5_000;
 
 export class UdpProbes {
   readonly #answering: Answering;
-  readonly #countBySender = new Map<string, number>();
-  readonly #portByAddress = new Map<string, UdpPort>();
+  readonly #senderByEndpoint = new Map<string, Sender>();
+  #port: WildcardUdpPort | undefined;
   /** The oldest first. */
   readonly #waitingById = new Map<string, { readonly sentAt: number; readonly answered: Answered }>();
   #plan: NetworkPlan | undefined;
@@ -48,13 +55,12 @@ export class UdpProbes {
     this.#answering = answering;
   }
 
-  /** Opens a socket on each address, so that an answer leaves by the line of its probe. */
-  listen(addresses: readonly string[], plan: NetworkPlan): void {
+  /** Opens the port if the plan has peers, and closes it otherwise. */
+  follow(plan: NetworkPlan): void {
     this.#plan = plan;
     this.#ownPrefix = prefixFor(plan.peer_id);
-    this.close(addresses);
-    for (const own of addresses.filter((address) => !this.#portByAddress.has(address)))
-      this.#portByAddress.set(own, new UdpPort(own, LINE_PROBE_PORT, (bytes, from) => this.#receive(bytes, from, own)));
+    if (plan.peers.length === 0) this.close();
+    else this.#port ??= new WildcardUdpPort(LINE_PROBE_PORT, (datagram) => this.#receive(datagram));
   }
 
   /** Calls `answered` if the peer answers. */
@@ -72,43 +78,46 @@ export class UdpProbes {
     this.#request(probe, address);
   }
 
-  close(except: readonly string[] = []): void {
-    for (const [address, port] of this.#portByAddress) {
-      if (except.includes(address)) continue;
-      port.close();
-      this.#portByAddress.delete(address);
-    }
+  close(): void {
+    this.#port?.close();
+    this.#port = undefined;
   }
 
   #request({ from, to, peerId, isCounted = false }: UdpProbe, username?: string): string {
     const id = prefixFor(peerId) + randomBytes(4).toString("hex");
     const request = encodeStun({ type: "request", id, isCounted, ...(username === undefined ? {} : { username }) });
-    this.#portByAddress.get(from)?.send(request, to.address, to.port);
+    if (from !== undefined) this.#send(request, to, parseAddress(from));
+    // The host may have lost the address at which the peer's probes arrived.
+    else if (!this.#send(request, to, this.#senderByEndpoint.get(endpointText(to))?.at)) this.#send(request, to);
     return id;
   }
 
-  #receive(bytes: Buffer, from: WireguardEndpoint, own: string): void {
+  #send(bytes: Buffer, to: WireguardEndpoint, source?: IpAddress): boolean {
+    const address = parseAddress(to.address);
+    return address !== undefined && this.#port?.send(bytes, { address, port: to.port }, source) === true;
+  }
+
+  #receive({ bytes, from: seen, at }: Datagram): void {
     const message = decodeStun(bytes);
-    const sender = parseSocketAddress(from.address);
-    if (message === undefined || sender === undefined || from.port === 0) return;
+    if (message === undefined || seen.port === 0) return;
     if (message.type === "response") {
       this.#waitingById.get(message.id)?.answered(formatAddress(message.seen.address), message.counts);
       this.#waitingById.delete(message.id);
       return;
     }
-    if (!message.id.startsWith(this.#ownPrefix) || !this.#answering.answersAt(own)) return;
+    if (!message.id.startsWith(this.#ownPrefix) || !this.#answering.answersAt(formatAddress(at))) return;
+    const from = { address: formatAddress(seen.address), port: seen.port };
     const to = message.username === undefined ? from : this.#invited(from.address, message.username);
-    const counts = message.isCounted === true ? { counts: this.#count(from) } : {};
-    const seen = { address: sender, port: from.port };
+    const counts = message.isCounted === true ? { counts: this.#count(from, at) } : {};
     const response = encodeStun({ type: "response", id: message.id, seen, ...counts });
-    if (to !== undefined) this.#portByAddress.get(own)?.send(response, to.address, to.port);
+    if (to !== undefined) this.#send(response, to, at);
   }
 
-  #count(from: WireguardEndpoint): ProbeCounts {
+  #count(from: WireguardEndpoint, at: IpAddress): ProbeCounts {
     const key = endpointText(from);
-    const probes = (this.#countBySender.get(key) ?? 0) + 1;
-    if (this.#countBySender.size >= MAX_COUNTED_SENDERS) this.#countBySender.clear();
-    this.#countBySender.set(key, probes);
+    const probes = (this.#senderByEndpoint.get(key)?.probes ?? 0) + 1;
+    if (this.#senderByEndpoint.size >= MAX_COUNTED_SENDERS) this.#senderByEndpoint.clear();
+    this.#senderByEndpoint.set(key, { probes, at });
     return { probes, ...this.#answering.countsFor(from) };
   }
 

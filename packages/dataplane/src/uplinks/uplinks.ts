@@ -101,16 +101,10 @@ export class Uplinks {
   /** To be called when the kernel has the routes for this plan and this state of the host. */
   follow(plan: NetworkPlan, hostInfo: HostInfo): void {
     if (this.#isStopped) return;
-    if (this.#names.length === 0) {
-      this.#probes.listen(plan.peers.length === 0 ? [] : ["0.0.0.0", "::"], plan);
-      return;
-    }
+    this.#probes.follow(plan);
+    if (this.#names.length === 0) return;
     this.#known = { plan, hostInfo };
     this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, this.#names, hostInfo)]));
-    this.#probes.listen(
-      [...this.#lineByName.values()].flatMap(({ addresses }) => addresses),
-      plan,
-    );
     this.#tcpTargets = tcpTargets(plan, this.#names, hostInfo);
     this.#selector.tcp.setTargets([...this.#tcpTargets.keys()]);
     this.#endpoints = undefined;
@@ -127,10 +121,10 @@ export class Uplinks {
 
   /** Sends a probe by the best line, unless that is a backup. The peer answers with what it has counted, if it is newer than 0.3. */
   measure({ to, peerId }: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
-    const any = to.address.includes(":") ? "::" : "0.0.0.0";
-    const from = this.#names.length === 0 ? any : sourceFor(this.usable[0], to.address);
-    if (from !== undefined && !this.isBackup())
-      this.#probes.ask({ from, to, peerId, isCounted: true }, (_, counts) => answered(counts));
+    const from = sourceFor(this.usable[0], to.address);
+    if (this.isBackup() || (from === undefined && this.#names.length > 0)) return;
+    const probe = { to, peerId, isCounted: true, ...(from === undefined ? {} : { from }) };
+    this.#probes.ask(probe, (_, counts) => answered(counts));
   }
 
   /** @param count the packets that the tunnel has received from the peer at an endpoint. */
@@ -228,7 +222,7 @@ export class Uplinks {
     return route && sourceFor(this.#lineByName.get(name), to);
   }
 
-  #udpProbe(name: string, key: string): UdpProbe | undefined {
+  #udpProbe(name: string, key: string): (UdpProbe & { readonly from: string }) | undefined {
     const { peerId = "", endpoints = [] } = this.#udpTargets.get(key) ?? {};
     return endpoints.flatMap((to) => {
       const from = this.#probeSource(name, to.address);

@@ -18,7 +18,6 @@ function blindHost(): MemoryRunner {
   return createMemoryRunner((argv) => {
     if (argv.includes("wireguard")) return { code: 2, stderr: "Error: Unknown device type." };
     if (argv[0] === "wireguard-go") return undefined;
-    if (argv[0] === "nft" && argv[1] === "-j") return { code: 1, stderr: "Error: No such file or directory" };
     return argv[0] === "ip" && argv.includes("-j") ? { stdout: "[]" } : {};
   });
 }
@@ -59,6 +58,8 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     generation: { read: () => undefined, hasTable: () => undefined },
     changeWatch: { hasChanged: () => true },
     setCounters: () => [],
+    readTable: () => undefined,
+    removeFormerPolicies: () => {},
     deleteFlows: async () => 0,
     htbCounters: { read: () => new Map() },
     sysctls: memorySysctls({}),
@@ -138,6 +139,7 @@ test.each([
       generation: { read: () => undefined, hasTable: () => undefined },
       changeWatch: { hasChanged: () => true },
       setCounters: () => [],
+      readTable: () => undefined,
       deleteFlows: async () => 0,
       htbCounters: { read: () => new Map() },
       sysctls: memorySysctls({}),

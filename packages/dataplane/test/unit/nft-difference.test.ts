@@ -7,6 +7,7 @@ import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
 import { tableParts } from "../../src/nftables/nft.ts";
 import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
+import { NO_TABLE } from "../../src/reconcile/observed.ts";
 import { TableWriter } from "../../src/reconcile/table-writer.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed, service } from "./support/example.ts";
@@ -51,23 +52,27 @@ test("references are deleted before their targets and created after them", () =>
 function kernel() {
   let generation = 5;
   let isTouched = false;
+  let readings = 0;
   const runner = createMemoryRunner((argv) => {
     if (argv[1] === "-f") generation += 1;
-    if (argv[1] !== "-j") return {};
-    const chain = { chain: { name: isTouched ? "theirs" : "ours" } };
-    return { stdout: JSON.stringify({ nftables: [chain] }) };
+    return {};
   });
   const keeper = new TableWriter({
     runner,
     setCounters: () => [],
-    generation: { hasTable: () => undefined, read: () => generation },
+    generation: { hasTable: () => false, read: () => generation },
+    readTable: () => {
+      readings += 1;
+      return { ...NO_TABLE, digest: isTouched ? "theirs" : "ours" };
+    },
+    isShared: true,
     log: createLog({ format: "json", level: "error" }),
   });
   const others = (touches: boolean): void => {
     generation += 1;
     isTouched = touches;
   };
-  const listings = () => runner.recorded.filter(({ argv }) => argv.includes("table")).length;
+  const listings = () => readings;
   const written = () => runner.recorded.filter(({ argv }) => argv[1] === "-f").map(({ stdin }) => stdin);
   return { keeper, others, listings, written };
 }
@@ -77,29 +82,24 @@ test("an unchanged table is neither listed nor written again", async () => {
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   const before = listings();
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
-  expect(await keeper.isCurrent()).toBe(true);
+  expect(keeper.isCurrent()).toBe(true);
   expect([listings() - before, written().length]).toEqual([0, 1]);
 });
 
-test("after its removal the table is written without listing it, unless another program changed nftables since", async () => {
-  const { keeper, others, listings } = kernel();
+test("a table that does not exist is not removed", async () => {
+  const { keeper, others, written } = kernel();
+  others(false);
   await keeper.remove();
-  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
-  expect(listings()).toBe(0);
-  await keeper.remove();
-  others(true);
-  await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
-  expect(listings()).toBe(1);
+  expect(written()).toEqual([]);
 });
 
 test("changes of other tables and of the data plane's own are distinguished", async () => {
   const { keeper, others, written } = kernel();
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
-  await keeper.learnDigest();
   others(false);
-  expect(await keeper.isCurrent()).toBe(true);
+  expect(keeper.isCurrent()).toBe(true);
   others(true);
-  expect(await keeper.isCurrent()).toBe(false);
+  expect(keeper.isCurrent()).toBe(false);
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(written().at(-1)).toContain("flush table inet arctic");
 });

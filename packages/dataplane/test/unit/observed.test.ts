@@ -1,13 +1,7 @@
 import { expect, test } from "vitest";
 import { linkInNetworkOf, linksFromIp } from "../../src/planning/host-links.ts";
 import { batchErrors } from "../../src/reconcile/namespace-writer.ts";
-import {
-  limitsFromTc,
-  observeKernel,
-  observeTable,
-  routingFromIp,
-  tableFromNft,
-} from "../../src/reconcile/observed.ts";
+import { limitsFromTc, observeKernel, routingFromIp } from "../../src/reconcile/observed.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { link, route } from "./support/example.ts";
 
@@ -139,7 +133,6 @@ test("only the data plane's own rules and routes are observed", async () => {
   expect(observed.limits).toEqual([
     { link: "arx-WEVGEMMVRZ", serviceIndex: 0x2a, bitsPerSecond: 10_000_000, hasQueue: false },
   ]);
-  expect((await observeTable(runner, { hasTable: () => undefined })).tableDigest).toBeUndefined();
 });
 
 test("a tool that fails is an error, not an empty kernel", async () => {
@@ -164,37 +157,22 @@ test("a class with a queue of ours is recognised, and that queue's own class is 
   expect(limitsFromTc("x", text)).toEqual([{ link: "x", serviceIndex: 2, bitsPerSecond: 2e6, hasQueue: true }]);
 });
 
-test("the table's digest depends on its rules, not on handles or counters", () => {
-  const table = (packets: number, handle: number, verdict: string) =>
-    tableFromNft(
-      JSON.stringify({
-        nftables: [
-          { metainfo: { version: "1.0.6" } },
-          { table: { family: "inet", name: "arctic", handle } },
-          {
-            set: {
-              name: "counted",
-              handle,
-              elem: [{ elem: { val: { concat: ["reply", 65554] }, counter: { packets, bytes: packets * 100 } } }],
-            },
-          },
-          { set: { name: "empty", handle } },
-          { chain: { name: "capture", handle } },
-          { rule: { chain: "capture", handle, expr: [{ [verdict]: null }] } },
-        ],
-      }),
-    );
-  expect(table(1, 1, "drop").tableDigest).toBe(table(2, 2, "drop").tableDigest);
-  expect(table(1, 1, "drop").tableDigest).not.toBe(table(1, 1, "accept").tableDigest);
-  expect(table(1, 1, "drop").table).toMatchObject({ chains: ["capture"], sets: ["counted", "empty"] });
-});
-
 test("errors of a batch are assigned to their lines", () => {
   const stderr = 'RTNETLINK answers: File exists\nCommand failed -:2\nCannot find device "x"\nCommand failed -:3\n';
-  expect(batchErrors(stderr, ["one", "two", "three"])).toEqual(
+  expect(batchErrors({ code: 1, stderr }, ["one", "two", "three"])).toEqual(
     new Map([
       ["two", "RTNETLINK answers: File exists"],
       ["three", 'Cannot find device "x"'],
     ]),
   );
+});
+
+test.each([
+  ["an unknown word", 255, 'Error: either "to" is duplicate, or "use" is a garbage.\n', ["one", "two", "three"]],
+  ["an unknown word after a refusal", 1, "File exists\nCommand failed -:2\nWhat is this?\n", ["two", "three"]],
+  ["a missing program", 127, "spawn tc ENOENT", ["one", "two", "three"]],
+  ["a kill", 1, "", ["one", "two", "three"]],
+  ["a warning alone", 0, "Warning: sch_htb: quantum of class 10001 is big.\n", []],
+])("after %s, each line that may not have run has an error", (_, code, stderr, expected) => {
+  expect([...batchErrors({ code, stderr }, ["one", "two", "three"]).keys()]).toEqual(expected);
 });

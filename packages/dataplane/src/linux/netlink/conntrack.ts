@@ -10,6 +10,7 @@ import {
   NLM_F_DUMP,
   NLM_F_REQUEST,
   openNetlink,
+  requestNetlink,
   sendRequest,
 } from "./netlink.ts";
 
@@ -39,12 +40,17 @@ export type DeleteFlows = (isOutdated: (entry: TrackedFlow) => boolean) => Promi
 
 const IPCTNL_MSG_CT_GET = (1 << 8) | 1;
 const IPCTNL_MSG_CT_DELETE = (1 << 8) | 2;
+const IPCTNL_MSG_CT_GET_STATS = (1 << 8) | 5;
 const CTA = { original: 1, reply: 2, status: 3, mark: 8, zone: 18, labels: 22 } as const;
 const CTA_TUPLE = { ip: 1, protocol: 2, zone: 3 } as const;
 const CTA_PROTO = { number: 1, sourcePort: 2, port: 3, icmpId: 4, icmpv6Id: 7 } as const;
 const IPS_EXPECTED = 1;
 const IPS_SEEN_REPLY = 2;
 const NFGENMSG_BYTES = 4;
+
+/** Whether the kernel has the module nf_conntrack_netlink. */
+export const hasConntrackNetlink = (): boolean =>
+  requestNetlink(NETLINK_NETFILTER, IPCTNL_MSG_CT_GET_STATS, NLM_F_REQUEST, Buffer.alloc(NFGENMSG_BYTES)) !== undefined;
 
 export function kernelConntrack(within: Within): DeleteFlows {
   return async (isOutdated) => {

@@ -1,4 +1,13 @@
-import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET, wouldBlock } from "../libc.ts";
+import {
+  lastError,
+  libc,
+  SOCK_CLOEXEC,
+  SOCK_NONBLOCK,
+  SOCK_RAW,
+  SOL_SOCKET,
+  SocketError,
+  wouldBlock,
+} from "../libc.ts";
 
 /** Requests to the kernel and its notifications, by netlink(7). A request takes microseconds, while starting a program takes milliseconds. */
 
@@ -28,6 +37,7 @@ const CTRL_ATTR_FAMILY_NAME = 2;
 const NLA_F_NESTED = 0x8000;
 /** The two highest bits of an attribute's type are flags. */
 const TYPE_MASK = 0x3fff;
+const NLM_F_ACK = 0x4;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
@@ -45,6 +55,24 @@ export function requestNetlink(
   if (fd === undefined) return undefined;
   try {
     return requestOn(fd, type, flags, body);
+  } finally {
+    closeNetlink(fd);
+  }
+}
+
+/**
+ * Sends a request that changes the kernel, and waits for its acknowledgement.
+ * @param what the subject of the request, for the error.
+ * @throws SocketError if the kernel refuses.
+ */
+export function changeByNetlink(family: number, type: number, flags: number, body: Buffer, what: string): void {
+  const fd = openNetlink(family);
+  if (fd === undefined) throw lastError("socket", what);
+  try {
+    if (!sendRequest(fd, type, NLM_F_REQUEST | NLM_F_ACK | flags, body)) throw lastError("send", what);
+    if (Number(libc().recv(fd, answerBuffer, answerBuffer.length, 0)) < 0) throw lastError("recv", what);
+    const errno = -answerBuffer.readInt32LE(HEADER_BYTES);
+    if (errno !== 0) throw new SocketError("netlink", what, errno);
   } finally {
     closeNetlink(fd);
   }

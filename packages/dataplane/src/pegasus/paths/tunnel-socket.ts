@@ -1,17 +1,16 @@
 import { randomBytes } from "node:crypto";
-import { formatAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import { NARROWEST_TUNNEL_BYTES } from "../../planning/names.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
-import { UdpPort } from "./udp-port.ts";
+import { type Datagram, WildcardUdpPort } from "./wildcard-udp-port.ts";
 
 /**
  * Exchanges STUN with other hosts on the port of the tunnel, next to WireGuard. So a NAT treats both alike. nftables puts the
  * tunnel's port into the packets of this socket, and gives STUN that arrives at that port to this socket.
  */
 export class TunnelSocket {
-  readonly #ports: Readonly<Record<4 | 6, UdpPort>>;
+  readonly #port: WildcardUdpPort;
   readonly #isRelay: () => boolean;
   readonly #waitingById = new Map<string, (seen: Endpoint) => void>();
   readonly #askedByName = new Map<string, (from: Endpoint) => void>();
@@ -19,12 +18,7 @@ export class TunnelSocket {
   /** @param isRelay whether to answer requests of any host, as a STUN server. */
   constructor(port: number, isRelay: () => boolean) {
     this.#isRelay = isRelay;
-    const open = (address: string) =>
-      new UdpPort(address, port, (packet, from) => {
-        const sender = parseSocketAddress(from.address);
-        if (sender !== undefined) this.#receive(packet, { address: sender, port: from.port });
-      });
-    this.#ports = { 4: open("0.0.0.0"), 6: open("::") };
+    this.#port = new WildcardUdpPort(port, (datagram) => this.#receive(datagram));
   }
 
   /** Calls `answered` with the address that the other host sees, if it answers. */
@@ -42,23 +36,24 @@ export class TunnelSocket {
     else this.#askedByName.set(username, asked);
   }
 
-  send(packet: Buffer, { address, port }: Endpoint): void {
-    this.#ports[address.family].send(packet, formatAddress(address), port);
+  send(packet: Buffer, to: Endpoint): void {
+    this.#port.send(packet, to);
   }
 
   close(): void {
-    for (const port of Object.values(this.#ports)) port.close();
+    this.#port.close();
   }
 
-  #receive(packet: Buffer, from: Endpoint): void {
-    const message = decodeStun(packet);
+  #receive({ bytes, from, at }: Datagram): void {
+    const message = decodeStun(bytes);
     if (message?.type === "response") {
       this.#waitingById.get(message.id)?.(message.seen);
       this.#waitingById.delete(message.id);
     } else if (message?.type === "request") {
       const asked = this.#askedByName.get(message.username ?? "");
       if (asked === undefined && (message.username !== undefined || !this.#isRelay())) return;
-      this.send(encodeStun({ type: "response", id: message.id, seen: from }, bytesFor(message.username)), from);
+      const response = encodeStun({ type: "response", id: message.id, seen: from }, bytesFor(message.username));
+      this.#port.send(response, from, at);
       asked?.(from);
     }
   }

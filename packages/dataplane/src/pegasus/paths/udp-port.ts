@@ -1,16 +1,14 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
-import { isIPv6 } from "node:net";
 import * as TIMERS from "../flows/timers.ts";
 
-/** A UDP socket on a fixed port. It waits while a former data plane still uses the port, or an IPv6 address is tentative. */
+/** A UDP socket on one IPv4 address. It waits while a former data plane still uses the port. */
 export class UdpPort {
   readonly #socket: Socket;
   #isBound = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(address: string, port: number, receive: (packet: Buffer, from: RemoteInfo) => void) {
-    const type = isIPv6(address) ? "udp6" : "udp4";
-    const socket = createSocket({ type, ipv6Only: type === "udp6" }, receive);
+    const socket = createSocket("udp4", receive);
     const bind = () => socket.bind(port, address);
     socket.on("listening", () => {
       this.#isBound = true;

@@ -12,8 +12,11 @@ function gateway(own: string, twin: string, known: readonly string[]) {
   const real = cidr("10.1.0.0/24");
   const round = (reaches: (from: string, to: string) => boolean) => {
     const rows = [...stateByAddress].map(([address, state]) => ({ address, state, link: "lan0" }));
-    for (const line of probes.round([{ real, seen: real, twins: [twin] }], { links, routes: routesOf(links) }, rows)) {
-      const address = line.split(" ")[2] ?? "";
+    for (const { address } of probes.round(
+      [{ real, seen: real, twins: [twin] }],
+      { links, routes: routesOf(links) },
+      rows,
+    )) {
       stateByAddress.set(address, reaches(own, address) ? "REACHABLE" : "FAILED");
     }
   };

@@ -4,13 +4,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openStateDir } from "../../../src/linux/state-dir.ts";
 import { TunnelController } from "../../../src/tempest/tunnel-controller.ts";
-import {
-  newEndpointOf,
-  plannedEndpoints,
-  type Wireguard,
-  type WireguardConfig,
-  type WireguardPeerStatus,
-} from "../../../src/tempest/wireguard.ts";
+import type { Wireguard, WireguardConfig, WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
+import { plannedEndpoints, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";
 
 /** Key rotation on virtual time, with a peer that has roamed away from its planned endpoint, as a peer behind NAT does. */
 
@@ -30,10 +25,13 @@ const wireguard: Wireguard = {
   configure: async (next) => {
     const planned = config && plannedEndpoints(config);
     const known = statusByKey;
+    const peers = [...known].map(([publicKey, status]) => ({ ...status, publicKey, allowedIps: [], keepaliveS: 0 }));
+    const changes = wireguardChanges({ listenPort: 0, privateKey: "", peers }, next, planned);
     statusByKey = new Map();
     for (const peer of next.peers) {
       const status: WireguardPeerStatus = known.get(peer.publicKey) ?? NO_SESSION;
-      const endpoint = newEndpointOf(peer, planned?.get(peer.publicKey)) ?? status.endpoint;
+      const endpoint =
+        changes?.peers.find(({ publicKey }) => publicKey === peer.publicKey)?.endpoint ?? status.endpoint;
       statusByKey.set(peer.publicKey, { ...status, endpoint });
     }
     config = next;

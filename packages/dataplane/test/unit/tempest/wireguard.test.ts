@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { findWireguard } from "../../../src/tempest/find-wireguard.ts";
-import { statusFromDump, wireguardConfigText } from "../../../src/tempest/kernel-wireguard.ts";
-import { type UapiDevice, uapiChange, uapiDeviceFrom } from "../../../src/tempest/uapi.ts";
+import { deviceFromDump, wgSetArguments } from "../../../src/tempest/kernel-wireguard.ts";
+import { uapiDeviceFrom, uapiSetRequest } from "../../../src/tempest/uapi.ts";
 import type { WireguardPeer } from "../../../src/tempest/wireguard.ts";
+import { type WireguardDevice, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";
 import { createMemoryRunner } from "../../support/memory-runner.ts";
 
 const KEY_HEX = "11".repeat(32);
@@ -18,8 +19,19 @@ const peerOf = (more: Partial<Carrying> = {}): Carrying => ({
 });
 const STANDBY: WireguardPeer = { type: "standby", publicKey: Buffer.from(OTHER_HEX, "hex").toString("base64url") };
 const config = (...peers: WireguardPeer[]) => ({ privateKey: new Uint8Array(32), listenPort: 51_840, peers });
-const EMPTY: UapiDevice = { listenPort: 0, privateKey: "", peers: [] };
+const EMPTY: WireguardDevice = { listenPort: 0, privateKey: "", peers: [] };
 const ZEROS = "00".repeat(32);
+const base64 = (hex: string): string => Buffer.from(hex, "hex").toString("base64");
+
+function uapiChange(...compared: Parameters<typeof wireguardChanges>): string | undefined {
+  const changes = wireguardChanges(...compared);
+  return changes && uapiSetRequest(changes);
+}
+
+function wgSet(...compared: Parameters<typeof wireguardChanges>): string | undefined {
+  const changes = wireguardChanges(...compared);
+  return changes && wgSetArguments(changes).join(" ");
+}
 
 test("a fresh device gets key, port and peers in one request", () => {
   expect(uapiChange(EMPTY, config(peerOf()), new Map())?.split("\n")).toEqual([
@@ -40,11 +52,9 @@ test("a roaming peer is called at its last endpoint, and then keeps the one that
   const roaming = { type: "roaming", publicKey: KEY, allowedIps: ["10.213.0.1/32"] } as const;
   const called = config({ ...roaming, lastEndpoint: "10.9.9.9:1234" });
   expect(uapiChange(EMPTY, called, new Map())).toContain("endpoint=10.9.9.9:1234\npersistent_keepalive_interval=25\n");
-  expect(wireguardConfigText(called)).toContain("Endpoint = 10.9.9.9:1234\nPersistentKeepalive = 25\n");
   expect(uapiChange(uapiDeviceFrom(ANSWER), config(roaming), new Map())).toContain(
     `${KEY_HEX}\npersistent_keepalive_interval=0\n`,
   );
-  expect(wireguardConfigText(config(roaming))).toContain("/32\nPersistentKeepalive = off\n");
 });
 
 const ANSWER = [
@@ -140,43 +150,41 @@ test("a new private key is set, and nothing else changes", () => {
   expect(uapiChange(uapiDeviceFrom(ANSWER), wanted, planned)).toBe(`set=1\nprivate_key=${"07".repeat(32)}\n\n`);
 });
 
-test("the kernel's WireGuard gets a peer's next key without an address", () => {
-  expect(wireguardConfigText(config(peerOf(), STANDBY)).split("\n").slice(-5)).toEqual([
-    "",
-    "[Peer]",
-    `PublicKey = ${Buffer.from(OTHER_HEX, "hex").toString("base64")}`,
-    "PersistentKeepalive = off",
-    "",
-  ]);
+/** WireGuard prints the private key with its fixed bits. */
+const CLAMPED_ZEROS = `${"00".repeat(31)}40`;
+const DUMP = [
+  `${base64(CLAMPED_ZEROS)}\tpublic\t51840\toff`,
+  `${base64(KEY_HEX)}\t(none)\t10.9.9.9:1234\tfd61:7263:7469::b/128\t1700000000\t20\t10\t25\n`,
+].join("\n");
+
+test("the output of wg show is parsed", () => {
+  expect(deviceFromDump("(none)\t(none)\t0\toff\n")).toEqual(EMPTY);
+  expect(deviceFromDump(DUMP)).toEqual({
+    listenPort: 51_840,
+    privateKey: CLAMPED_ZEROS,
+    peers: [{ ...uapiDeviceFrom(ANSWER).peers[0], handshakeAt: 1_700_000_000_000, precisionMs: 1000 }],
+  });
 });
 
-test("the kernel's WireGuard gets the same as a file for wg syncconf", () => {
-  expect(wireguardConfigText(config(peerOf()))).toBe(
-    [
-      "[Interface]",
-      `PrivateKey = ${Buffer.alloc(32).toString("base64")}`,
-      "ListenPort = 51840",
-      "",
-      "[Peer]",
-      `PublicKey = ${Buffer.from(KEY_HEX, "hex").toString("base64")}`,
-      "AllowedIPs = fd61:7263:7469::b/128",
-      "Endpoint = 10.71.2.2:51840",
-      "PersistentKeepalive = 25",
-      "",
-    ].join("\n"),
+test("the kernel's WireGuard gets its private key by standard input, and a peer's next key without an address", () => {
+  expect(wgSet(EMPTY, config(peerOf(), STANDBY), undefined)).toBe(
+    `private-key /dev/stdin listen-port 51840 peer ${base64(KEY_HEX)} endpoint 10.71.2.2:51840 persistent-keepalive 25 ` +
+      `allowed-ips fd61:7263:7469::b/128 peer ${base64(OTHER_HEX)}`,
   );
 });
 
-test("the output of wg show is parsed by key", () => {
-  const dump = `private\tpublic\t51840\toff\n${Buffer.from(KEY_HEX, "hex").toString("base64")}\t(none)\t10.71.2.2:51840\tfd61::b/128\t1700000000\t20\t10\t25\n`;
-  expect(statusFromDump(dump)).toEqual(
-    new Map([
-      [
-        KEY,
-        { endpoint: "10.71.2.2:51840", handshakeAt: 1_700_000_000_000, precisionMs: 1000, bytesIn: 20, bytesOut: 10 },
-      ],
-    ]),
-  );
+test("a change of one peer names no other peer", () => {
+  const planned = new Map([[KEY, "10.71.2.2:51840"]]);
+  expect(wgSet(deviceFromDump(DUMP), config(peerOf(), STANDBY), planned)).toBe(`peer ${base64(OTHER_HEX)}`);
+  expect(wgSet(deviceFromDump(DUMP), config(), planned)).toBe(`peer ${base64(KEY_HEX)} remove`);
+});
+
+test.each([
+  ["a restart of the data plane", peerOf(), undefined],
+  ["a plan that names the endpoint that the peer has roamed to", peerOf({ lastEndpoint: "10.9.9.9:1234" }), new Map()],
+  ["another spelling of an address", peerOf({ overlayAddress: "fd61:7263:7469:0:0:0:0:000b" }), undefined],
+])("%s changes nothing", (_, peer, planned) => {
+  expect(wgSet(deviceFromDump(DUMP), config(peer), planned)).toBeUndefined();
 });
 
 test.each([

@@ -1,0 +1,136 @@
+import { formatCidr, networkOf } from "../addresses/cidr.ts";
+import {
+  endpointText,
+  KEEPALIVE_S,
+  type WireguardConfig,
+  type WireguardPeer,
+  type WireguardPeerStatus,
+} from "./wireguard.ts";
+
+/**
+ * Compares a WireGuard interface with its configuration. Pure.
+ *
+ * Writing a value that has not changed does harm. WireGuard answers each peer from the local address that the peer dialled, and
+ * forgets that address when the peer's endpoint or the interface's firewall mark is written. `wg syncconf` always writes the mark.
+ */
+
+/** The present state of an interface. */
+export interface WireguardDevice {
+  readonly listenPort: number;
+  /** Hex. Empty if the interface has no key. */
+  readonly privateKey: string;
+  readonly peers: readonly DevicePeer[];
+}
+
+export interface DevicePeer extends WireguardPeerStatus {
+  /** Base64url. */
+  readonly publicKey: string;
+  readonly allowedIps: readonly string[];
+  readonly keepaliveS: number;
+}
+
+/** An undefined field keeps its value. */
+export interface WireguardChanges {
+  readonly privateKey: Buffer | undefined;
+  readonly listenPort: number | undefined;
+  /** The public keys of the peers to remove. */
+  readonly removed: readonly string[];
+  readonly peers: readonly PeerChange[];
+}
+
+/** Adds the peer if the interface lacks it. An undefined field keeps its value. */
+export interface PeerChange {
+  readonly publicKey: string;
+  readonly endpoint: string | undefined;
+  readonly keepaliveS: number | undefined;
+  readonly allowedIps: readonly string[] | undefined;
+}
+
+/**
+ * Returns undefined if nothing differs. A peer that has roamed keeps its endpoint until the configuration names another one.
+ * @param planned the result of {@link plannedEndpoints} for the last configuration. Undefined if another process wrote that one.
+ */
+export function wireguardChanges(
+  device: WireguardDevice,
+  config: WireguardConfig,
+  planned: ReadonlyMap<string, string> | undefined,
+): WireguardChanges | undefined {
+  const foundByKey = new Map(device.peers.map((peer) => [peer.publicKey, peer]));
+  const wantedKeys = new Set(config.peers.map((peer) => peer.publicKey));
+  const lastPlanned = planned ?? inheritedEndpoints(config, foundByKey);
+  const privateKey = Buffer.from(config.privateKey);
+  const hasKey = device.privateKey !== "" && clamped(Buffer.from(device.privateKey, "hex")).equals(clamped(privateKey));
+  const hasPort = device.listenPort === config.listenPort;
+  const removed = [...foundByKey.keys()].filter((key) => !wantedKeys.has(key));
+  const peers = config.peers.flatMap(
+    (peer) => peerChange(peer, foundByKey.get(peer.publicKey), lastPlanned.get(peer.publicKey)) ?? [],
+  );
+  if (hasKey && hasPort && removed.length === 0 && peers.length === 0) return undefined;
+  return {
+    privateKey: hasKey ? undefined : privateKey,
+    listenPort: hasPort ? undefined : config.listenPort,
+    removed,
+    peers,
+  };
+}
+
+/** Each peer's endpoint in a configuration, by public key. */
+export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {
+  return new Map(
+    peers.flatMap((peer) => (peer.type === "carrying" ? [[peer.publicKey, endpointText(peer.endpoint)] as const] : [])),
+  );
+}
+
+/** The kernel's interface outlives a killed data plane. Its peers with a session stay where they are. */
+function inheritedEndpoints(config: WireguardConfig, foundByKey: ReadonlyMap<string, DevicePeer>): Map<string, string> {
+  return new Map([...plannedEndpoints(config)].filter(([key]) => foundByKey.get(key)?.handshakeAt !== undefined));
+}
+
+function peerChange(
+  peer: WireguardPeer,
+  found: DevicePeer | undefined,
+  planned: string | undefined,
+): PeerChange | undefined {
+  const endpoint = newEndpointOf(peer, found && planned);
+  const keepaliveS = keepaliveOf(peer);
+  const allowedIps = allowedIpsOf(peer);
+  const changed = {
+    endpoint: endpoint === found?.endpoint ? undefined : endpoint,
+    keepaliveS: keepaliveS === (found?.keepaliveS ?? 0) ? undefined : keepaliveS,
+    allowedIps: canonical(allowedIps) === canonical(found?.allowedIps ?? []) ? undefined : allowedIps,
+  };
+  const isSame = found !== undefined && Object.values(changed).every((value) => value === undefined);
+  return isSame ? undefined : { publicKey: peer.publicKey, ...changed };
+}
+
+/** The endpoint to set. Undefined if the peer keeps its present one. */
+function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string | undefined {
+  if (peer.type !== "carrying") return peer.type === "roaming" ? peer.lastEndpoint : undefined;
+  return planned === endpointText(peer.endpoint) ? undefined : (peer.lastEndpoint ?? endpointText(peer.endpoint));
+}
+
+/** The keepalive interval for a peer in seconds, or 0. */
+function keepaliveOf(peer: WireguardPeer): number {
+  const isCalled =
+    peer.type === "carrying" ? !peer.isAbsent : peer.type === "roaming" && peer.lastEndpoint !== undefined;
+  return isCalled ? KEEPALIVE_S : 0;
+}
+
+/** The addresses that a peer may use. Without any, it gets no traffic. */
+function allowedIpsOf(peer: WireguardPeer): readonly string[] {
+  return peer.type === "carrying" ? [`${peer.overlayAddress}/128`] : peer.type === "roaming" ? peer.allowedIps : [];
+}
+
+/** WireGuard lists each network once, in its own order and spelling. */
+function canonical(cidrs: readonly string[]): string {
+  const networks = cidrs.flatMap((text) => networkOf(text) ?? []).map(formatCidr);
+  return [...new Set(networks)].sort().join();
+}
+
+/** WireGuard stores a private key with five bits fixed (RFC 7748, section 5). */
+function clamped(key: Buffer): Buffer {
+  const copy = Buffer.from(key);
+  copy.writeUInt8(copy.readUInt8(0) & 248, 0);
+  copy.writeUInt8((copy.readUInt8(31) & 127) | 64, 31);
+  return copy;
+}

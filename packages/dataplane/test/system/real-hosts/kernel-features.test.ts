@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
+import { KernelModules } from "../../../src/diagnose/kernel-modules.ts";
+import { desiredState } from "../../../src/gateway/desired-state.ts";
+import { probeNeighbour } from "../../../src/linux/netlink/neighbour-probes.ts";
+import { createRunner, type Runner } from "../../../src/linux/runner.ts";
+import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
+import { missingForWorld } from "../support/world.ts";
+import { testNamespace } from "./namespace.ts";
+
+/** The real programs, but a word of their input names something that the kernel does not have. */
+function runnerWithout(word: string): Runner {
+  const runner = createRunner();
+  return { run: (argv, stdin) => runner.run(argv, stdin?.replace(new RegExp(`\\b${word}\\b.*`), "absent")) };
+}
+
+const desiredFor = (...services: Parameters<typeof plan>[0]) =>
+  desiredState(plan(services), hostInfoFor(plan(services)), CONFIG);
+
+describeUnlessMissing(await missingForWorld(), "the features of a host's kernel", () => {
+  test("no module is reported on a host that has them all", async () => {
+    expect(await new KernelModules(createRunner()).findings(desiredFor(onLan("entry")))).toEqual([]);
+  });
+
+  test.each([
+    ["macvlan", "macvlan"],
+    ["veth", "veth"],
+    ["vxlan", "vxlan"],
+    ["sch_htb", "htb"],
+    ["nft_tproxy", "tproxy"],
+  ])("a missing module %s is named, and no other", async (module, word) => {
+    const findings = await new KernelModules(runnerWithout(word)).findings(desiredFor(routed("entry"), onLan("entry")));
+    expect(findings).toMatchObject([{ code: "module_missing", text: expect.stringContaining(`modprobe ${module},`) }]);
+  });
+
+  test("a missing module that no service needs is only a note", async () => {
+    const unlimited = { ...routed("entry"), bandwidth_limit_mbps: 0 };
+    const findings = await new KernelModules(runnerWithout("htb")).findings(desiredFor(unlimited));
+    expect(findings).toMatchObject([{ code: "optional_module_missing", severity: "info" }]);
+  });
+
+  test.each(["192.0.2.2", "2001:db8::2"])("the neighbour %s is probed without the program ip", async (address) => {
+    const { shell, within } = await testNamespace();
+    const machine = await testNamespace();
+    const configure = (last: number) => `ip link set lan0 up; ip address add 192.0.2.${last}/24 dev lan0
+      ip address add 2001:db8::${last}/64 dev lan0 nodad`;
+    await shell(`ip link add lan0 type veth peer name lan0 netns ${machine.world.name("host")}; ${configure(1)}`);
+    await machine.shell(configure(2));
+    const stateAfterProbe = (isResolved: boolean) => {
+      within(() => probeNeighbour({ address, link: "lan0", isResolved }));
+      return shell(`ip neighbour show ${address}`);
+    };
+    await expect.poll(() => stateAfterProbe(false), { timeout: 30_000 }).toContain("REACHABLE");
+    await machine.shell("ip address flush dev lan0");
+    await stateAfterProbe(true);
+    await expect.poll(() => shell(`ip neighbour show ${address}`), { timeout: 10_000 }).toContain("FAILED");
+    await expect(async () => stateAfterProbe(true)).rejects.toThrow(`${address} on lan0: EINVAL`);
+  });
+});

@@ -1,0 +1,35 @@
+import { closeSync, openSync } from "node:fs";
+import { onTestFinished } from "vitest";
+import { enterNamespace, openOwnNamespace, type Within } from "../../../src/linux/namespace.ts";
+import { makeHosts, type World } from "../support/world.ts";
+
+export interface TestNamespace {
+  readonly world: World<"host">;
+  /** Runs a shell script there. */
+  shell(script: string): Promise<string>;
+  /** Runs code of this process there. */
+  readonly within: Within;
+}
+
+/** Creates a network namespace that ends with the test. */
+export async function testNamespace(): Promise<TestNamespace> {
+  const world = await makeHosts(["host"]);
+  const outside = openOwnNamespace();
+  const inside = openSync(`/run/netns/${world.name("host")}`, "r");
+  onTestFinished(async () => {
+    for (const fd of [outside, inside]) closeSync(fd);
+    await world.destroy();
+  });
+  return {
+    world,
+    shell: (script) => world.inside("host", "sh", "-ec", script),
+    within: (work) => {
+      enterNamespace(inside);
+      try {
+        return work();
+      } finally {
+        enterNamespace(outside);
+      }
+    },
+  };
+}
