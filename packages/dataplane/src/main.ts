@@ -173,12 +173,13 @@ function withDenialLog(options: DataplaneOptions): DataplaneOptions {
 async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> {
   const state = await openStateDir(config.stateDir);
   const namespace = openInnerNamespace(state.path);
+  const access = kernelAccess();
   const place = { hasInnerNamespace: namespace !== undefined, namespacePath: namespace?.path };
   return {
     ...config,
-    ...kernelAccess(),
+    ...access,
     inner: namespace && (await innerAccess(namespace)),
-    returnPath: returnPathKeeper(),
+    returnPath: returnPathKeeper(access.runner, log),
     version: await ownVersion(),
     state,
     startPegasus,

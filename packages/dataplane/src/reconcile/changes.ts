@@ -14,12 +14,21 @@ import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, O
 /** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
 export interface Change {
   readonly line: string;
+  /** Present if `ip` needs the family as an option. */
+  readonly family?: 4 | 6;
   readonly owner: string;
 }
 
+export interface LinkRemoval extends Change {
+  readonly link: string;
+}
+
+/** The arguments of `ip` or `tc` that make this change alone. */
+export const argumentsOf = ({ family, line }: Change): string => (family === undefined ? line : `-${family} ${line}`);
+
 export interface Changes {
   /** Links to delete or to create again. First, so that no link remains without its rules. */
-  readonly linkRemovals: readonly Change[];
+  readonly linkRemovals: readonly LinkRemoval[];
   /** New links, still down. The alias belongs here: after a crash, a link without it would look like another program's. */
   readonly creations: readonly Change[];
   /** Rules, the veth, and routes that lead into it, refuse or deliver locally. Before nftables, whose marked packets need them. */
@@ -64,10 +73,10 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
   ];
   return {
     linkRemovals: [
-      ...gone.map((link) => ofHost(`link delete dev ${link.name}`)),
+      ...gone.map((link) => removeLink(link.name, "host")),
       ...desired.links
         .filter((link) => recreated.has(link.name) && linksByName.has(link.name))
-        .map((link) => ({ line: `link delete dev ${link.name}`, owner: link.owner })),
+        .map((link) => removeLink(link.name, link.owner)),
     ],
     creations: [
       ...ofLinks.flatMap(({ creations }) => creations),
@@ -78,10 +87,10 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
     additions: missing((object) => !isFoundation(object)),
     limits: limitChanges(desired, observed, lost),
     removals: [
-      ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleLine("delete", rule)),
+      ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleChange("delete", rule, "host")),
       // A route in the same place was replaced already.
       ...routesWithout(routes, desired.routes, isSamePlace).map(deleteRoute),
-    ].map(ofHost),
+    ],
   };
 }
 
@@ -112,13 +121,10 @@ function without<A, B>(items: readonly A[], others: readonly B[], keyOf: (item: 
   return items.filter((item) => !keys.has(keyOf(item)));
 }
 
-const ofHost = (line: string): Change => ({ line, owner: "host" });
+const removeLink = (link: string, owner: string): LinkRemoval => ({ line: `link delete dev ${link}`, link, owner });
 
 const isFoundation = ({ link }: { readonly link?: string }): boolean =>
   link === undefined || link === "lo" || link === VETH.host.name;
-
-/** A line begins with it if `ip` needs the family as an option. */
-export const FAMILY_FLAG = /^-[46] /;
 
 const nameOf = (link: { readonly name: string }): string => link.name;
 
@@ -255,7 +261,7 @@ const isSameRoute = (one: Route, other: Route): boolean =>
 function addRoute(route: DesiredRoute): Change {
   const { type, destination, gateway, link, metric, table, owner } = route;
   const line = [
-    `-${route.family} route replace`,
+    "route replace",
     ...(type === "unicast" ? [] : [type]),
     destination,
     ...(gateway === undefined ? [] : [`via ${gateway}`]),
@@ -265,14 +271,14 @@ function addRoute(route: DesiredRoute): Change {
     ...(table === undefined ? [] : [`table ${table}`]),
     `proto ${ROUTE_PROTOCOL}`,
   ].join(" ");
-  return { line, owner };
+  return { line, family: route.family, owner };
 }
 
-function deleteRoute(route: ObservedRoute): string {
+function deleteRoute(route: ObservedRoute): Change {
   const { type, destination, gateway, metric, table } = route;
   const link = linkOf(route);
-  return [
-    `-${route.family} route delete`,
+  const line = [
+    "route delete",
     ...(type === "unicast" ? [] : [type]),
     destination,
     ...(gateway === undefined ? [] : [`via ${gateway}`]),
@@ -281,6 +287,7 @@ function deleteRoute(route: ObservedRoute): string {
     `table ${table}`,
     `proto ${ROUTE_PROTOCOL}`,
   ].join(" ");
+  return { line, family: route.family, owner: "host" };
 }
 
 /** The key is equal for rules with the same line, and much cheaper to compute than the line. */
@@ -290,9 +297,9 @@ function ruleKey(rule: ObservedRule): string {
   return `${family} ${priority} ${action} ${source} ${destination} ${inLink} ${outLink} ${sport} ${dport} ${protocol} ${rule.isInVrf === true} ${marked}`;
 }
 
-const addRule = (rule: DesiredRule): Change => ({ line: ruleLine("add", rule), owner: rule.owner });
+const addRule = (rule: DesiredRule): Change => ruleChange("add", rule, rule.owner);
 
-function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
+function ruleChange(verb: "add" | "delete", rule: ObservedRule, owner: string): Change {
   const { family, priority, action, mark, mask } = rule;
   const fields = {
     from: rule.source,
@@ -310,7 +317,8 @@ function ruleLine(verb: "add" | "delete", rule: ObservedRule): string {
     ...(rule.isInVrf === true ? ["l3mdev"] : []),
     ...(mark === undefined || mask === undefined ? [] : [markMatch(mark, mask)]),
   ];
-  return [`-${family} rule ${verb}`, ...match, `${action} priority ${priority} protocol ${ROUTE_PROTOCOL}`].join(" ");
+  const line = [`rule ${verb}`, ...match, `${action} priority ${priority} protocol ${ROUTE_PROTOCOL}`].join(" ");
+  return { line, family, owner };
 }
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;

@@ -11,7 +11,7 @@ import type { Runner, RunResult } from "../linux/runner.ts";
 import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { type DesiredObjects, type DesiredSysctl, hasSameObjects } from "../planning/desired.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-import { type Change, type Changes, changesBetween, FAMILY_FLAG } from "./changes.ts";
+import { argumentsOf, type Change, type Changes, changesBetween, type LinkRemoval } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";
 import { TableWriter } from "./table-writer.ts";
 
@@ -106,7 +106,7 @@ export class NamespaceWriter {
     this.#observedWithGro = this.#observed;
     this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
     return {
-      added: [...changes.creations, ...changes.foundations, ...changes.additions].map(({ line }) => line),
+      added: [...changes.creations, ...changes.foundations, ...changes.additions].map(argumentsOf),
       lostTables: isTableLost ? [`table inet ${NFT_TABLE}`] : [],
       hasChanged: hasLines || this.table.writes !== writes,
     };
@@ -115,7 +115,7 @@ export class NamespaceWriter {
   async pending(desired: DesiredObjects): Promise<Pending[]> {
     const { creations, foundations, additions, limits } = await this.#compare(desired);
     return [...creations, ...foundations, ...additions, ...limits].map((change) => {
-      const error = this.#errorsByLine.get(change.line);
+      const error = this.#errorsByLine.get(argumentsOf(change));
       return error === undefined ? change : { ...change, error };
     });
   }
@@ -140,7 +140,7 @@ export class NamespaceWriter {
   }
 
   runTc(changes: readonly Change[]): Promise<void> {
-    return this.#runLines(["tc"], changes.map(lineOf));
+    return this.#runBatch(["tc"], changes);
   }
 
   async #compare(desired: DesiredObjects): Promise<Changes> {
@@ -165,18 +165,21 @@ export class NamespaceWriter {
   }
 
   async #runIp(changes: readonly Change[]): Promise<void> {
-    const byFamily = Map.groupBy(changes.map(lineOf), (line) => FAMILY_FLAG.exec(line)?.[0].trim());
+    const byFamily = Map.groupBy(changes, ({ family }) => family);
     // Links and addresses have no family. Routes need them, but the families are independent.
-    const linkLines = byFamily.get(undefined) ?? [];
-    while (linkLines.length > 0)
-      await this.#runLines(["ip"], linkLines.splice(0, this.#isInner ? linkLines.length : LINK_CHANGES_AT_ONCE));
-    await Promise.all(["-4", "-6"].map((family) => this.#runLines(["ip", family], byFamily.get(family) ?? [])));
+    const ofLinks = byFamily.get(undefined) ?? [];
+    while (ofLinks.length > 0)
+      await this.#runBatch(["ip"], ofLinks.splice(0, this.#isInner ? ofLinks.length : LINK_CHANGES_AT_ONCE));
+    await Promise.all(
+      ([4, 6] as const).map((family) => this.#runBatch(["ip", `-${family}`], byFamily.get(family) ?? [])),
+    );
   }
 
-  async #runLines(command: readonly string[], lines: readonly string[]): Promise<void> {
-    if (lines.length === 0) return;
-    const texts = lines.map((line) => line.replace(FAMILY_FLAG, ""));
-    const result = await this.access.runner.run([...command, "-force", "-batch", "-"], `${texts.join("\n")}\n`);
+  async #runBatch(command: readonly string[], changes: readonly Change[]): Promise<void> {
+    if (changes.length === 0) return;
+    const input = changes.map(({ line }) => `${line}\n`).join("");
+    const result = await this.access.runner.run([...command, "-force", "-batch", "-"], input);
+    const lines = changes.map(argumentsOf);
     const errors = batchErrors(result, lines);
     for (const [line, error] of errors) this.#errorsByLine.set(line, error);
     for (const line of lines) logCommand(this.#log, command[0] ?? "", line, errors.get(line));
@@ -195,15 +198,13 @@ export class NamespaceWriter {
 }
 
 /** The kernel pauses for tens of milliseconds after each deletion, but only once for a group of links. */
-function inOneGroup(deletions: readonly Change[]): readonly Change[] {
+function inOneGroup(deletions: readonly LinkRemoval[]): readonly Change[] {
   if (deletions.length < 2) return deletions;
   return [
-    ...deletions.map(({ line, owner }) => ({ line: `${line.replace("link delete", "link set")} group 1`, owner })),
+    ...deletions.map(({ link, owner }) => ({ line: `link set dev ${link} group 1`, owner })),
     { line: "link delete group 1", owner: "host" },
   ];
 }
-
-const lineOf = ({ line }: Change): string => line;
 
 /**
  * Returns the errors of `ip -force -batch` or `tc -force -batch`, by line. Each error ends with `Command failed -:LINE`. But a word

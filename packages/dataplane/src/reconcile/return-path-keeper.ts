@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
-import { openPipe } from "../linux/runner.ts";
+import type { Log } from "../linux/log.ts";
+import { openPipe, type Runner } from "../linux/runner.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { hookText, setText } from "../nftables/nft-objects.ts";
 import { RETURN_PATH_TABLE } from "../planning/names.ts";
@@ -20,21 +21,33 @@ export interface ReturnPathKeeper {
 /** Every release finds the keepers of the others by this prefix. */
 const PREFIX = "way-back";
 
-export function returnPathKeeper(): ReturnPathKeeper {
+export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
   let keepers: readonly Keeper[] | undefined;
   return {
     set: async (parts) => {
-      const command = parts && commandFor(parts);
+      const command = parts && commandFor(parts, RETURN_PATH_TABLE);
       const found = (keepers ?? findKeepers(PREFIX)).filter(isKeeping);
       const kept = command === undefined ? undefined : found.find(({ label }) => label === labelOf(command));
       await Promise.all(found.filter((keeper) => keeper !== kept).map(endKeeper));
       keepers = [kept ?? (command === undefined ? undefined : start(command))].filter((keeper) => keeper !== undefined);
+      if (parts !== undefined && kept === undefined) await logRefusal(parts, runner, log);
     },
   };
 }
 
+/** The keeper outlives this process, so nobody reads its errors. A dry run under another name shows them. */
+async function logRefusal(parts: TableParts, runner: Runner, log: Log): Promise<void> {
+  const { code, stderr } = await runner.run(
+    ["nft", "--check", "-f", "-"],
+    commandFor(parts, `${RETURN_PATH_TABLE}_check`),
+  );
+  if (code === 0) return;
+  const reason = "nft flush ruleset may end this exit's connections. The table that prevents it needs Linux 5.13";
+  log.warn({ reason, error: stderr.trim().split("\n")[0] }, "return_path_not_kept");
+}
+
 /** `nft -i` reads one command from each line. */
-function commandFor({ sets, chains }: TableParts): string {
+function commandFor({ sets, chains }: TableParts, table: string): string {
   const texts = [
     ...sets.map((set) => `${setText(set)};`),
     ...chains.map(({ name, hook, rules }) => {
@@ -42,7 +55,7 @@ function commandFor({ sets, chains }: TableParts): string {
       return `chain ${name} { ${statements.join("; ")}; };`;
     }),
   ];
-  return `table inet ${RETURN_PATH_TABLE} { flags owner; ${texts.join(" ")} }\n`;
+  return `table inet ${table} { flags owner; ${texts.join(" ")} }\n`;
 }
 
 /** Other chains need another keeper. */

@@ -6,7 +6,7 @@ import { sysctlJournalSchema } from "../linux/sysctl.ts";
 import { nftTransaction } from "../nftables/nft.ts";
 import { allocationsSchema, NO_ALLOCATIONS } from "../planning/allocation.ts";
 import { merged } from "../planning/desired.ts";
-import { changesBetween, FAMILY_FLAG } from "./changes.ts";
+import { changesBetween } from "./changes.ts";
 import { NO_TABLE, NOTHING_OBSERVED } from "./observed.ts";
 
 /** The files in the state folder that several parts of the data plane use. */
@@ -43,9 +43,9 @@ export const readExitNetworks = async (state: StateDir): Promise<string[]> =>
 export async function saveForBoot(state: StateDir, { table, routes, rules }: DesiredNamespace): Promise<void> {
   await state.save("boot.nft", table && nftTransaction(table(), NO_TABLE));
   const refusing = merged({ routes: routes.filter(({ link }) => link === undefined), rules });
-  const lines = changesBetween(refusing, NOTHING_OBSERVED).foundations.map(({ line }) => line);
+  const { foundations } = changesBetween(refusing, NOTHING_OBSERVED);
   for (const family of [4, 6]) {
-    const own = lines.filter((line) => line.startsWith(`-${family} `)).map((line) => line.replace(FAMILY_FLAG, ""));
+    const own = foundations.filter((change) => change.family === family).map(({ line }) => line);
     await state.save(`boot.ip${family}`, own.length === 0 ? undefined : own.join("\n"));
   }
 }

@@ -3,7 +3,7 @@ import type { PlanService } from "../../src/contract/plan.ts";
 import { desiredState } from "../../src/gateway/desired-state.ts";
 import { nftTable, nftTransaction, tableParts } from "../../src/nftables/nft.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import { changesBetween } from "../../src/reconcile/changes.ts";
+import { argumentsOf, changesBetween } from "../../src/reconcile/changes.ts";
 import { NOTHING_OBSERVED, type ObservedKernel } from "../../src/reconcile/observed.ts";
 import { CONFIG, hostInfoFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
 import { changesText, commandsText, tablesText } from "./support/kernel-text.ts";
@@ -143,7 +143,7 @@ test("a link whose address changes gets its routes again, because the kernel del
     links: [...NOTHING.links, held],
     routes: [{ ...route, link: made.name }],
   });
-  const lines = additions.map(({ line }) => line).filter((line) => line.includes(made.name));
+  const lines = additions.map(argumentsOf).filter((line) => line.includes(made.name));
   expect(lines).toEqual([
     `address delete 10.71.1.99/24 dev ${made.name}`,
     `address add 10.71.1.50/24 dev ${made.name} metric 4000`,

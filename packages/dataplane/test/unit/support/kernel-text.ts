@@ -1,7 +1,7 @@
 import type { DesiredNamespace, DesiredState } from "../../../src/gateway/desired-state.ts";
 import { nftTable } from "../../../src/nftables/nft.ts";
 import type { HostLink } from "../../../src/planning/host-links.ts";
-import { type Changes, changesBetween } from "../../../src/reconcile/changes.ts";
+import { argumentsOf, type Changes, changesBetween } from "../../../src/reconcile/changes.ts";
 import { NOTHING_OBSERVED, type ObservedKernel } from "../../../src/reconcile/observed.ts";
 import { link } from "./example.ts";
 
@@ -30,9 +30,9 @@ export function commandsText({ host, inner }: DesiredState, links: readonly Host
 
 export function changesText({ linkRemovals, creations, foundations, additions, limits, removals }: Changes): string {
   return [
-    ...[...linkRemovals, ...creations, ...foundations, ...additions].map(({ line }) => `ip ${line}`),
+    ...[...linkRemovals, ...creations, ...foundations, ...additions].map((change) => `ip ${argumentsOf(change)}`),
     ...limits.map(({ line }) => `tc ${line}`),
-    ...removals.map(({ line }) => `ip ${line}`),
+    ...removals.map((change) => `ip ${argumentsOf(change)}`),
     "",
   ].join("\n");
 }
