@@ -2,6 +2,7 @@ import { must } from "../command.ts";
 import { DEBIAN, type Machine } from "../emulator.ts";
 import { GATEWAY } from "../network.ts";
 import { testDevice } from "./device-test.ts";
+import { testHost } from "./host-test.ts";
 import { installByPodman } from "./podman.ts";
 import type { System } from "./system-test.ts";
 
@@ -50,6 +51,7 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
   "oldest-kernel": {
     machine: { ...DEBIAN, name: "oldest", packages: ["linux-image-cloud-amd64/bullseye"], olderSuite: "bullseye" },
     setUp: "uname -r | grep '^5\\.10\\.'",
+    moreChecks: testHost,
     proofs: KERNEL_WIREGUARD,
   },
   selinux: {
