@@ -7,10 +7,12 @@ import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "
 import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
 import {
   configure,
+  dialAtSecondary,
   type Gateway,
   makeSites,
   type Place,
   PYTHON,
+  SECONDARY_UPLINK,
   type Sites,
   STRANGER,
   shell,
@@ -34,6 +36,8 @@ export interface Scenario {
   readonly configured: "before" | "after";
   readonly event: keyof typeof EVENTS;
   readonly mode: "masquerading" | "transparent";
+  /** The address of the exit that its peers know. */
+  readonly dialled: "primary" | "secondary";
 }
 
 interface Build {
@@ -102,6 +106,7 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
     configured: choose(["before", "after"] as const),
     event: choose(keysOf(EVENTS)),
     mode: choose(["masquerading", "transparent"] as const),
+    dialled: choose(["primary", "secondary"] as const),
   };
 }
 
@@ -122,7 +127,12 @@ export async function compare(scenario: Scenario): Promise<string[]> {
   return withCleanup(cleanUp, async () => {
     const [plainSites, sites] = await Promise.all(making);
     const isTransparent = scenario.mode === "transparent";
-    join = await arcticJoin(sites, path, ROUTES[scenario.routes], isTransparent);
+    const isSecondary = scenario.dialled === "secondary";
+    const [, wrongReplies] = isSecondary
+      ? await Promise.all([dialAtSecondary(plainSites), dialAtSecondary(sites)])
+      : [];
+    const addresses = isSecondary ? { ...UPLINK, exit: SECONDARY_UPLINK } : UPLINK;
+    join = await arcticJoin(sites, path, ROUTES[scenario.routes], isTransparent, addresses);
     const builds = [
       { sites: plainSites, join: plainJoin(plainSites, path, ROUTES[scenario.routes], isTransparent), scenario },
       { sites, join, scenario },
@@ -139,12 +149,13 @@ export async function compare(scenario: Scenario): Promise<string[]> {
     await join.kill();
     harmed.push(...(await harm("after a kill")));
     const clear = await clearPackets();
+    const misaddressed = (await wrongReplies?.()) ?? [];
     await join.cleanUp();
     harmed.push(...(await harm("after the clean-up")));
     // An address that comes back is listed last.
     if (scenario.event !== "exit-address-gone")
       harmed.push(...(await harmTo(() => settingsOf(builds[1]), untouched.settings, "after the clean-up")));
-    return [...harmed, ...before.differences, ...traced, ...after, ...logs, ...clear];
+    return [...harmed, ...before.differences, ...traced, ...after, ...logs, ...clear, ...misaddressed];
   });
 }
 

@@ -9,20 +9,38 @@ const names = Object.keys(ALL_CONFIGURATIONS) as ConfigurationName[];
 
 /** The exit loses its address while a server still sends to it, and a wide route leads to the uplink. */
 const LOST_ADDRESS: Scenario = {
-  ...{ entry: "blank", exit: "wide-route", layout: "gateways" },
-  ...{ routes: "everything", configured: "after", event: "exit-address-gone", mode: "masquerading" },
+  entry: "blank",
+  exit: "wide-route",
+  layout: "gateways",
+  routes: "everything",
+  configured: "after",
+  event: "exit-address-gone",
+  mode: "masquerading",
+  dialled: "primary",
 };
 
 /** The exit's firewall assigns a helper, so the client's connections have no zone. They must keep that through a flush. */
 const RELOADED_HELPER: Scenario = {
-  ...{ entry: "blank", exit: "shorewall", layout: "gateways" },
-  ...{ routes: "destination", configured: "after", event: "firewall-reload", mode: "transparent" },
+  entry: "blank",
+  exit: "shorewall",
+  layout: "gateways",
+  routes: "destination",
+  configured: "after",
+  event: "firewall-reload",
+  mode: "transparent",
+  dialled: "primary",
 };
 
 /** Both gateways have the same address on a VPN, and the exit sends its ICMP errors from it. */
 const SAME_ADDRESS: Scenario = {
-  ...{ entry: "wg-quick", exit: "wg-quick", layout: "one-armed" },
-  ...{ routes: "source-and-destination", configured: "before", event: "rules-flushed", mode: "transparent" },
+  entry: "wg-quick",
+  exit: "wg-quick",
+  layout: "one-armed",
+  routes: "source-and-destination",
+  configured: "before",
+  event: "rules-flushed",
+  mode: "transparent",
+  dialled: "primary",
 };
 
 const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER, SAME_ADDRESS];

@@ -17,7 +17,7 @@ import {
 } from "../../../packages/dataplane/test/system/support/plans.ts";
 import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
 import { programArguments } from "../../support/programs.ts";
-import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell, UPLINK } from "./sites.ts";
+import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell } from "./sites.ts";
 
 /** The two ways to join the sites. */
 export interface Join {
@@ -125,12 +125,16 @@ const LOG_LINES = 8;
 const ENDS = ["entry", "exit"] as const;
 const serviceId = (leg: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${leg}`;
 
-/** Starts a data plane on each gateway. `connect` gives each leg of the path a service. */
+/**
+ * Starts a data plane on each gateway. `connect` gives each leg of the path a service.
+ * @param addresses at which the gateways dial each other.
+ */
 export async function arcticJoin(
   sites: Sites,
   path: readonly Gateway[],
   routes: readonly Partial<PlanRoute>[],
   isTransparent: boolean,
+  addresses: Readonly<Record<Gateway, string>>,
 ): Promise<ArcticJoin> {
   const running = new Map<Gateway, { child: Child; client: DataplaneClient }>();
   const launch = (gateway: Gateway, ...more: string[]): Child => {
@@ -170,7 +174,7 @@ export async function arcticJoin(
         ] as const;
         const own = ends.flatMap(({ other, ...end }) => (other === undefined ? [] : [{ other, ...end }]));
         const peers = own.map(async ({ other }) =>
-          planPeer(PEER_IDS[other], other, [UPLINK[other]], await clientOf(other).identity()),
+          planPeer(PEER_IDS[other], other, [addresses[other]], await clientOf(other).identity()),
         );
         const services = own.map(({ role, leg, other }) => service(serviceId(leg), role, PEER_IDS[other], more));
         await clientOf(gateway).apply(planOf(PEER_IDS[gateway], await Promise.all(peers), services));

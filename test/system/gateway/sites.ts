@@ -19,6 +19,8 @@ export type Gateway = "entry" | "hub" | "exit";
 export type Sites = World<Place>;
 
 export const UPLINK = { entry: "10.70.0.11", hub: "10.70.0.12", exit: "10.70.0.13" } as const;
+/** The exit has this address, too, if a scenario dials it there. */
+export const SECONDARY_UPLINK = "10.70.0.113";
 /** Debian's own, without its site packages. The probes start it hundreds of times. */
 export const PYTHON = ["/usr/bin/python3", "-S"] as const;
 export const STRANGER = "10.70.0.66";
@@ -160,5 +162,27 @@ export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> 
     const text = await shell(sites, "wire", "nft list table bridge watch");
     const [count, flows] = [/packets (\d+)/.exec(text)?.[1], text.match(/"\w+"( \. [\w.:-]+){4}/g) ?? []];
     return count === "0" ? [] : [`${count} packets crossed the wire in the clear: ${flows.join(", ")}`];
+  };
+}
+
+/**
+ * Gives the exit a secondary address. Like the NAT of a gateway that dials this address, the wire drops the tunnel's packets from the
+ * exit's primary one. The result tells whether any of them was a reply.
+ */
+export async function dialAtSecondary(sites: Sites): Promise<() => Promise<string[]>> {
+  await shell(sites, "exit", `ip address add ${SECONDARY_UPLINK}/24 dev wan0`);
+  const fromPrimary = `ip saddr ${UPLINK.exit} udp sport 51840 udp dport 51840`;
+  // The first two bytes of a STUN response, and of WireGuard's handshake response.
+  const table = `table bridge dialled {
+    chain sent {
+      type filter hook prerouting priority 0;
+      ${fromPrimary} @th,64,16 { 0x0101, 0x0200 } counter
+      ${fromPrimary} drop
+    }
+  }`;
+  await sites.inside("wire", "nft", "-f", await sites.file("dialled.nft", table));
+  return async () => {
+    const count = /packets (\d+)/.exec(await shell(sites, "wire", "nft list table bridge dialled"))?.[1];
+    return count === "0" ? [] : [`${count} replies to requests at ${SECONDARY_UPLINK} left from ${UPLINK.exit}`];
   };
 }
