@@ -7,20 +7,25 @@ import type { openTeam } from "@arctic/team";
 import * as z from "zod";
 import { releaseCheckout } from "../test/support/programs.ts";
 import { median, type Row, report, row } from "./support/report.ts";
+import { fill, joinInChromium } from "./support/team-join.ts";
 
-/** Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow. */
+/**
+ * Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow. Then compares a
+ * join in Chromium with a join in Node. `--chromium-only` leaves out the first part.
+ */
 
 const { values } = parseArgs({
   options: {
     records: { type: "string", multiple: true, default: ["10000", "100000"] },
     rounds: { type: "string", default: "3" },
+    "chromium-records": { type: "string", default: "20000" },
+    "chromium-only": { type: "boolean" },
     json: { type: "boolean" },
     /** Makes one measurement of this checkout, in a process of its own. */
     checkout: { type: "string" },
   },
 });
 const PARTS = ["start-up", "sync"] as const;
-const WRITTEN_AT_ONCE = 500;
 
 interface Cost {
   readonly ms: number;
@@ -45,10 +50,7 @@ async function measure(checkout: string, records: number, folder: string): Promi
     if (items.list().length !== records) throw new Error(`${items.list().length} of ${records} items are there`);
   };
   let anna = await open("anna");
-  for (let from = 0; from < records; from += WRITTEN_AT_ONCE) {
-    const length = Math.min(WRITTEN_AT_ONCE, records - from);
-    await Promise.all(Array.from({ length }, (_, count) => anna.items.put(`item-${from + count}`, { count })));
-  }
+  await fill(anna.items, records);
   await anna.close();
   const startUp = await costOf(async () => {
     anna = await open("anna");
@@ -100,8 +102,10 @@ function rowsOf(part: keyof Costs, sizes: readonly { records: number; both: [Cos
 }
 
 if (values.checkout === undefined) {
-  const sizes = values.records.map((records) => ({ records: Number(records), both: compare(records) }));
-  report(PARTS.flatMap((part) => rowsOf(part, sizes)));
+  const compared = values["chromium-only"] ? [] : values.records;
+  const sizes = compared.map((records) => ({ records: Number(records), both: compare(records) }));
+  const inChromium = await joinInChromium(Number(values["chromium-records"]), Number(values.rounds));
+  report([...PARTS.flatMap((part) => rowsOf(part, sizes)), inChromium]);
 } else {
   const folder = mkdtempSync(join(tmpdir(), "arctic-bench-team-"));
   try {

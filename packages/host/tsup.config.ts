@@ -8,6 +8,8 @@ export default defineConfig({
   // node:sqlite has no name without its prefix.
   removeNodeProtocol: false,
   external: [/^node:/, "bun:sqlite"],
+  // Without this, chunks import each other for side effects, and bundlers warn that the package declares none.
+  treeshake: { moduleSideEffects: false },
   dts: true,
   sourcemap: true,
   clean: true,

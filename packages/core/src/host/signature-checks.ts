@@ -59,12 +59,17 @@ export class SignatureChecks {
     if (!message.ok || !("records" in message.value)) return;
     const shaped = message.value.records.map(checkRecordShape);
     const records = shaped.flatMap((record) => (record.ok && !isHeld(record.value) ? [record.value] : []));
-    await this.#verifyAsync(records, checkRecordProof);
+    const verified = await this.#verifyAsync(records, checkRecordProof);
+    const keys = new Set<string>();
     let faults = 0;
     for (const record of records) {
-      // The node ends a link with more faults.
-      if (!checkRecordProof(this.crypto, record).ok && ++faults > LIMITS.refusalsPerMinute) return;
-      await this.#rest();
+      if (!verified.has(record)) {
+        // The node ends a link with more faults.
+        if (!checkRecordProof(this.crypto, record).ok && ++faults > LIMITS.refusalsPerMinute) return;
+        await this.#rest();
+      }
+      if (keys.has(record.key)) continue;
+      keys.add(record.key);
       isAcceptableKey(bytesFromBase64url(record.key) ?? new Uint8Array(), this.crypto);
       await this.#rest();
     }
@@ -83,23 +88,25 @@ export class SignatureChecks {
     }
   }
 
-  /** Lets the runtime compute the signatures that checks will ask for, as far as it can. */
-  async #verifyAsync<T>(items: readonly T[], check: (crypto: Crypto, item: T) => unknown): Promise<void> {
+  /** Lets the runtime compute the signatures that checks will ask for, as far as it can. Returns the items with a valid signature. */
+  async #verifyAsync<T>(items: readonly T[], check: (crypto: Crypto, item: T) => unknown): Promise<ReadonlySet<T>> {
     const { verifyAsync } = this.#options;
-    if (verifyAsync === undefined) return;
-    const remember = async (signed: Signed) => {
+    const verified = new Set<T>();
+    if (verifyAsync === undefined) return verified;
+    const remember = async (item: T, signed: Signed) => {
       const result = await verifyAsync(...signed);
-      this.#once(inputOf(signed), () => result);
+      if (this.#once(inputOf(signed), () => result)) verified.add(item);
     };
     const running: Promise<void>[] = [];
-    const verify = (...signed: Signed) => running.push(remember(signed).catch(() => undefined)) > 0;
     for (const item of items) {
+      const verify = (...signed: Signed) => running.push(remember(item, signed).catch(() => undefined)) > 0;
       check({ ...this.crypto, verify }, item);
       // A browser handles all results that wait before it turns to the page again.
       if (running.length >= MOST_RUNNING) await Promise.all(running.splice(0));
       await this.#rest();
     }
     await Promise.all(running);
+    return verified;
   }
 
   /** Pauses if the present slice is over. */
