@@ -10,7 +10,9 @@ export default defineConfig({
   // The client contains the few parts of core that it uses. Core and its libraries would add 6 MB to an installation.
   noExternal: [/^@arctic\/core/],
   dts: {
-    compilerOptions: { paths: { "@arctic/core": ["../core/dist/index.d.ts"], "@arctic/core/*": ["../core/dist/*.d.ts"] } },
+    compilerOptions: {
+      paths: { "@arctic/core": ["../core/dist/index.d.ts"], "@arctic/core/*": ["../core/dist/*.d.ts"] },
+    },
   },
   clean: true,
   esbuildOptions(options) {

@@ -8,6 +8,7 @@ import { root } from "../support/pinned-node.mjs";
 import { Failure, main, step } from "../support/progress.mjs";
 import { pathOfPinnedNode, runOrFail } from "../support/run.mjs";
 import { setup } from "../support/setup.mjs";
+import { runLibraryExamples } from "./library-examples.mjs";
 
 const RUNTIMES = { Node: ["node"], Bun: ["bun"], Deno: ["deno", "run", "--allow-all"] };
 /** The output of the quick start. */
@@ -17,6 +18,7 @@ const WAIT_MS = 60_000;
 /** `npm run runtimes`: installs the packed packages as a user does, and runs the quick start of packages/team in Node, Bun and Deno. */
 await main(async () => {
   await setup();
+  await runLibraryExamples();
   const folder = await mkdtemp(join(tmpdir(), "arctic-runtimes-"));
   try {
     await step("install the packages, bun and deno in an empty project", () => install(folder));

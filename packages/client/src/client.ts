@@ -18,6 +18,7 @@ import {
 } from "@arctic/core";
 import { accessMethods } from "./access.ts";
 import { systemClock } from "./base/clock.ts";
+import { type ChangesOptions, followChanges, type ResourceChange, type Resources, type SyncState } from "./changes.ts";
 import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
 import { ApiError } from "./http/error.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
@@ -42,6 +43,20 @@ export type Client = ReturnType<typeof createClient>;
 /** Receives a new secret before the request that activates it is sent, so that the caller has it even if the reply is lost. */
 export type OnSecret = (client: { readonly client_id: ClientId; readonly client_secret: string }) => void;
 
+/**
+ * Creates a client. It connects at the first call. Throws a TypeError for a malformed endpoint or client id.
+ *
+ * @example
+ * ```ts
+ * const client = createClient({
+ *   endpoints: ["hq.example.com:8080"],
+ *   trust: { type: "ca_file", path: "ca.pem" },
+ *   auth: { type: "credentials", clientId, clientSecret },
+ * });
+ * await client.putRule("ssh", { from: ["office"], to: ["servers"], ports: ["tcp/22"] });
+ * client.close();
+ * ```
+ */
 export function createClient(options: ClientOptions) {
   return clientOver(new Session(options), { peer: options.peer, idempotencyKey: undefined });
 }
@@ -86,6 +101,11 @@ function clientOver(session: Session, extra: CallHeaders) {
   };
 
   const { methods, approved } = accessMethods(session, extra);
+  const allPeers = (query: QueryOf<"listPeers"> = {}): Promise<Peer[]> =>
+    allPages(
+      (cursor) => call("listPeers", { query: { ...query, ...cursor } }),
+      (page) => page.peers,
+    );
 
   return {
     ...methods,
@@ -124,11 +144,7 @@ function clientOver(session: Session, extra: CallHeaders) {
 
     listPeers: (query: QueryOf<"listPeers"> = {}) => call("listPeers", { query }),
     /** All pages of `listPeers`. */
-    allPeers: (query: QueryOf<"listPeers"> = {}): Promise<Peer[]> =>
-      allPages(
-        (cursor) => call("listPeers", { query: { ...query, ...cursor } }),
-        (page) => page.peers,
-      ),
+    allPeers,
     getPeer: (peerId: PeerId) => call("getPeer", { params: { peer_id: peerId } }),
     /**
      * Adds the peer that answers at the address, and then names it `name`. If `expect_key` is set, the peer must have that key.
@@ -262,6 +278,29 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Streams changes, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed. */
     events: (options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<ClusterEvent, void, undefined> =>
       session.events(extra, options.signal),
+
+    /**
+     * Streams typed changes of networks, rules, devices and peers. The existing ones come first as `added`, and then `synced`. If the
+     * connection is lost later, it yields `disconnected`, tries all endpoints until one answers, and yields what has changed meanwhile.
+     * Changes in quick succession may arrive as one. Throws if the first attempt fails, or if an agent refuses the caller.
+     *
+     * @example
+     * ```ts
+     * for await (const change of client.changes({ types: ["device"] }))
+     *   if (change.type === "device") console.log(change.action, change.value.name, change.value.address);
+     * ```
+     */
+    changes: <T extends keyof Resources = keyof Resources>(
+      options: ChangesOptions<T> = {},
+    ): AsyncGenerator<ResourceChange<T> | SyncState, void, undefined> => {
+      const source = {
+        events: (signal: AbortSignal) => session.events(extra, signal),
+        lists: { network: methods.allNetworks, rule: methods.allRules, device: methods.allDevices, peer: allPeers },
+        reconnect: () => call("listPeers", { query: { is_local: "true" } }),
+        closed: session.closed,
+      };
+      return followChanges(source, options);
+    },
 
     /** A client with the same connections and credentials, whose calls are relayed to another peer. */
     viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),

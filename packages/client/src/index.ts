@@ -1,14 +1,18 @@
 /** The typed client of the agent's HTTP API. */
+
+export type { ClientId, License, PeerId, ServiceId, SignedRecord } from "@arctic/core";
 export { parseScope, ROLES, SCOPES, type Scope, scopeName } from "@arctic/core";
+export type { ChangesOptions, ResourceChange, Resources, SyncState } from "./changes.ts";
 export { type Client, createClient, type FoundPeer, type OnSecret } from "./client.ts";
 export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
 export type { DeletedPeer, KeptToken, TokenStore } from "./http/deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./http/endpoint.ts";
-export { ApiError, ConnectionError, TlsMismatchError } from "./http/error.ts";
+export { ApiError, ConnectionError, type ErrorCode, TlsMismatchError } from "./http/error.ts";
 export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./http/opening.ts";
 export type { ClientAuth, ClientOptions } from "./http/session.ts";
 export { differencesOf, settingsText } from "./portable/describe.ts";
 export { hideSecrets } from "./portable/hide-secrets.ts";
+export { type Membership, redeemTicket } from "./redeem-ticket.ts";
 export {
   type AccessStatus,
   type AccessVerdict,

@@ -1,8 +1,24 @@
-/** The agent refused the request. `code` is one of the API's codes, or one that this client does not know. */
+import type { ProblemCode } from "../schema/problem.ts";
+
+/** The codes of the API, and `REPLY_MALFORMED` for a reply that the client cannot use. A newer agent may send other codes. */
+export type ErrorCode = ProblemCode | "REPLY_MALFORMED";
+
+/**
+ * The agent refused the request.
+ *
+ * @example
+ * ```ts
+ * try {
+ *   await client.deleteRule("ssh");
+ * } catch (error) {
+ *   if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
+ * }
+ * ```
+ */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
-  readonly code: string;
+  readonly code: ErrorCode;
   readonly details: unknown;
   readonly endpoint: string;
 
@@ -10,7 +26,7 @@ export class ApiError extends Error {
     super(message);
     this.endpoint = endpoint;
     this.status = status;
-    this.code = code;
+    this.code = code as ErrorCode;
     this.details = details;
   }
 }

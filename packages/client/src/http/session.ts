@@ -74,6 +74,7 @@ export class Session {
   #working: Endpoint | undefined;
   readonly #signer: Signer | undefined;
   #customerId: CustomerId | undefined;
+  #closing = new AbortController();
 
   constructor(options: ClientOptions) {
     if (options.endpoints.length === 0) throw new TypeError("a client needs at least one endpoint");
@@ -164,7 +165,14 @@ export class Session {
     return sign(this.#signer.decider(this.#customerId));
   }
 
+  /** Aborts at the next `close`. */
+  get closed(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   close(): void {
+    this.#closing.abort();
+    this.#closing = new AbortController();
     for (const connection of this.#connections) connection.close();
   }
 
