@@ -48,6 +48,7 @@ export {
   gatewaysFrom,
   hasFeature,
   hostRoutesInto,
+  isFollower,
   rulesAsCarried,
   twinAddresses,
 } from "./access/gateways.ts";

@@ -41,6 +41,11 @@ export function isEnded({ state }: Pick<Peer, "state">): boolean {
   return state === "left" || state === "revoked";
 }
 
+/** Whether the peer is a member that runs an agent. A follower takes no requests and carries no traffic. */
+export function isAgent(peer: Pick<Peer, "state" | "is_follower">): boolean {
+  return !isEnded(peer) && peer.is_follower !== true;
+}
+
 export function configurationOf({
   peers,
   services,

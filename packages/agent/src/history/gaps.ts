@@ -2,7 +2,7 @@
 
 import { differencesOf } from "@arctic/client/portable";
 import type { Change, History, Peer } from "@arctic/client/schema";
-import { isEnded } from "./configuration.ts";
+import { isAgent } from "./configuration.ts";
 
 /** Reads the latest page of another peer's history. Resolves to `undefined` if that peer does not answer. */
 export type HistoryReader = (peer: Peer) => Promise<History | undefined>;
@@ -75,7 +75,7 @@ async function findPeer(
   read: HistoryReader,
   isWanted: (history: History, peer: Peer) => boolean,
 ): Promise<Peer | undefined> {
-  const others = peers.filter((peer) => !peer.is_local && !isEnded(peer) && !peer.is_down && !peer.is_agent_down);
+  const others = peers.filter((peer) => !peer.is_local && isAgent(peer) && !peer.is_down && !peer.is_agent_down);
   while (others.length > 0) {
     const asked = others.splice(0, PEERS_ASKED_AT_ONCE);
     const answers = await Promise.all(asked.map(async (peer) => ({ peer, history: await read(peer) })));

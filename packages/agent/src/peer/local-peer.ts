@@ -20,7 +20,7 @@ import {
   type Rejection,
   type SignedRecord,
 } from "@arctic/core";
-import type { Policy } from "@arctic/core/access";
+import { isFollower, type Policy } from "@arctic/core/access";
 import { Driver, type StoreError } from "@arctic/core/host";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
@@ -231,6 +231,15 @@ export class LocalPeer {
   /** All members except this peer. */
   otherMembers(): PeerView[] {
     return this.node.peers.list().filter(({ standing }) => standing === "member");
+  }
+
+  /** The other members without the followers, which embed core and run no agent. */
+  otherAgents(): PeerView[] {
+    return this.otherMembers().filter(({ peerId }) => !this.isFollower(peerId));
+  }
+
+  isFollower(peer: PeerId): boolean {
+    return isFollower(this.bodyOf(peer));
   }
 
   peerRecord(peer: PeerId): LiveRecord | undefined {

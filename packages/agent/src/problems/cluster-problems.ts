@@ -30,7 +30,7 @@ export interface ClusterView {
 
 export function problemsOf(given: ClusterView): ClusterProblem[] {
   const members = given.peers.filter(({ state, is_local }) => is_local || (state !== "left" && state !== "revoked"));
-  const view = { ...given, peers: members };
+  const view = { ...given, peers: members.filter(({ is_follower }) => is_follower !== true) };
   const finders = [
     peersDown,
     hostFaults,

@@ -1,8 +1,7 @@
 import type { Peer, Service } from "@arctic/agent/client";
-import { accessOf, wireguardKeyText } from "@arctic/agent/client/portable";
+import { accessOf, isAgent, wireguardKeyText } from "@arctic/agent/client/portable";
 import { lanNameOf } from "@arctic/core/access";
 import { EXIT, Failure } from "../host/failure.ts";
-import { isEnded } from "../session/pick.ts";
 import type { ObservedAccess } from "./access-plan.ts";
 import { escapeVariables } from "./variables.ts";
 
@@ -20,7 +19,7 @@ export function composeFrom(
   access?: Omit<ObservedAccess, "requiresApproval">,
   leaveOut: (what: string) => void = () => {},
 ): ComposeValue {
-  const members = peers.filter((peer) => !isEnded(peer)).sort(byName);
+  const members = peers.filter(isAgent).sort(byName);
   requireUniqueNames("peer", members);
   requireUniqueNames("service", services);
   const names = new Map(members.map((peer) => [peer.id, peer.name]));

@@ -1,5 +1,5 @@
 import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/agent/client";
-import { isEnded } from "../session/pick.ts";
+import { isAgent } from "@arctic/agent/client/portable";
 
 /** A member's answer, or why there is none. `needsOperator`: it answers only requests that an operator's secret signs. */
 export type MemberReply<T> =
@@ -9,13 +9,13 @@ export type MemberReply<T> =
 /** Each answer may take a while, and one peer relays all of them. */
 const CONCURRENCY = 16;
 
-/** Asks every member the same question, through the called peer. Members that left or were revoked are not asked. */
+/** Asks every member the same question, through the called peer. Followers, and members that left or were revoked, are not asked. */
 export async function askMembers<T>(
   client: Client,
   peers: readonly Peer[],
   ask: (member: Client, peer: Peer) => Promise<T>,
 ): Promise<MemberReply<T>[]> {
-  const queue = peers.filter((peer) => !isEnded(peer)).entries();
+  const queue = peers.filter(isAgent).entries();
   const answers: MemberReply<T>[] = [];
   const worker = async () => {
     for (const [index, peer] of queue) answers[index] = await answerOf(peer, () => ask(client.viaPeer(peer.id), peer));

@@ -1,9 +1,8 @@
 /** What `arctic status` shows, from the answers of one peer. Pure. */
 
 import type { Device, Network, Peer, Report, Service } from "@arctic/agent/client";
-import { type ClusterProblem, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
+import { type ClusterProblem, type ClusterView, isAgent, problemsOf } from "@arctic/agent/client/portable";
 import { networkState } from "../access/view.ts";
-import { isEnded } from "../session/pick.ts";
 
 export interface Answers extends ClusterView {
   readonly report: Report;
@@ -98,7 +97,7 @@ function worstFirst<T extends { readonly name: string; readonly state: string }>
 }
 
 function membersOf(peers: readonly Peer[]): Peer[] {
-  return peers.filter((peer) => !isEnded(peer));
+  return peers.filter(isAgent);
 }
 
 function namesIn(peers: readonly Peer[]): (id: string) => string {

@@ -1,4 +1,5 @@
 import type { Peer } from "@arctic/agent/client";
+import { isAgent } from "@arctic/agent/client/portable";
 import {
   type Config,
   type KnownClient,
@@ -12,7 +13,6 @@ import { readConfig, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
-import { isEnded } from "./pick.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -52,7 +52,7 @@ function isSame(a: Config, b: Config): boolean {
 
 /** The configuration entry of a peer. Empty if the peer has left or its certificate is not known yet. */
 export function knownPeerFrom(peer: Peer): KnownPeer[] {
-  if (peer.tls_fingerprint === undefined || isEnded(peer)) return [];
+  if (peer.tls_fingerprint === undefined || !isAgent(peer)) return [];
   const endpoints = peer.address === undefined ? peer.addresses : [peer.address, ...peer.addresses];
   return [
     {

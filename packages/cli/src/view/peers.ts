@@ -12,7 +12,7 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
       { head: "address", cell: (peer) => peer.address ?? peer.addresses[0] ?? "-" },
       { head: "seen", cell: (peer) => (peer.is_local ? "now" : agoText(peer.last_seen_at, now)) },
       { head: "traffic", cell: (peer) => trafficText(peer, peers) },
-      { head: "version", cell: (peer) => peer.agent_version ?? "-" },
+      { head: "version", cell: (peer) => peer.agent_version || "-" },
       { head: "id", cell: (peer) => peer.id },
       { head: "revoked", cell: (peer) => revocationText(peer) ?? "" },
     ],
@@ -23,10 +23,11 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
 
 /** Whether the peer can carry traffic, and the path that the answering peer's services use. */
 function trafficText(
-  { state, is_down, has_dataplane, path, relay_id, udp_over_tcp }: Peer,
+  { state, is_down, is_follower, has_dataplane, path, relay_id, udp_over_tcp }: Peer,
   peers: readonly Peer[],
 ): string {
   if (state === "left" || state === "revoked") return "no";
+  if (is_follower === true) return "no: a follower";
   if (!has_dataplane) return "no data plane";
   if (is_down === true || (state !== "connected" && state !== "idle"))
     return state === "unreachable" && is_down !== true ? "unknown" : "no";
@@ -62,6 +63,6 @@ export function peerFields(peer: Peer, now: number): string {
     ["relay", peer.is_relay ? "yes: it relays traffic between members that cannot reach each other" : undefined],
     ["revoked", revocationText(peer)],
     ["created", peer.created_at],
-    ["agent", peer.agent_version],
+    ["agent", peer.is_follower === true ? "none: it embeds core, and follows the cluster" : peer.agent_version],
   ]);
 }

@@ -51,6 +51,8 @@ const peerSchema = z.object({
   is_down: z.boolean().optional(),
   /** Present if it is down, but its data plane still answers other peers. */
   is_agent_down: z.boolean().optional(),
+  /** Present for a program that embeds core and runs no agent. It has no API, carries no traffic, and never counts as down. */
+  is_follower: z.boolean().optional(),
   /** Some faults of its site as texts. `faults` has all of them. */
   problems: z.array(z.string()).optional(),
   /** What is wrong on its host and on its paths, as the peer last reported it. */

@@ -57,6 +57,15 @@ export function hasFeature(
   return Array.isArray(features) && features.includes(feature);
 }
 
+/**
+ * True for a member that embeds core and runs no agent. Its record has an empty `agent_version`, or shows in another way that no
+ * agent wrote it: agents have a certificate, and list their features since version 0.3.
+ */
+export function isFollower(body: PeerBody | undefined): boolean {
+  if (body === undefined || "features" in body || body.pegasus !== undefined || body.tunnel !== undefined) return false;
+  return !/^0\.[0-2]\./.test(body.agent_version) || /^0+$/.test(body.tls_fingerprint);
+}
+
 function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): Gateway {
   const absent = { name: peer, needsProxy: false, links: [], faults: [] };
   if (hasEnded)
@@ -66,6 +75,12 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
     };
   if (body === undefined) return { ...absent, isAwaited: true, problem: `the gateway ${peer} has not joined yet` };
   const { name } = body;
+  if (isFollower(body))
+    return {
+      ...absent,
+      name,
+      problem: `the gateway ${name} runs no agent: name another one with arctic networks update --peer`,
+    };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
   const problem = hasFeature(body, "access")
     ? undefined

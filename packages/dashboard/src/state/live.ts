@@ -201,7 +201,7 @@ async function readLicense(): Promise<void> {
 async function readReport(peer: string): Promise<void> {
   const report = await request<Report>("GET", "/v1/report", { peer });
   const { peers, reportByPeer } = currentState();
-  if (peers.some(({ id, is_down }) => id === peer && is_down === true)) return;
+  if (peers.some(({ id, is_down, is_follower }) => id === peer && (is_down || is_follower))) return;
   const previous = reportByPeer.get(peer)?.report;
   update({ reportByPeer: new Map(reportByPeer).set(peer, { report, previous }) });
 }
@@ -225,7 +225,7 @@ async function pollReports(own: string, signal: AbortSignal): Promise<void> {
   });
   let isFirstRound = true;
   await loop(async () => {
-    const others = currentState().peers.filter(({ id, is_down }) => id !== own && is_down !== true);
+    const others = currentState().peers.filter((peer) => peer.id !== own && !peer.is_down && !peer.is_follower);
     for (const { id } of others) {
       await readReport(id).catch(() => undefined);
       if (!isFirstRound) await sleep(OTHER_REPORTS_EVERY_MS / others.length);

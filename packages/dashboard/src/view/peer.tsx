@@ -22,14 +22,14 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
           rows={[
             ["Addresses", peer.addresses.join(", ")],
             ["Networks", reported?.report.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
-            ["Agent", peer.agent_version],
+            ["Agent", peer.is_follower ? "none: it embeds core, and follows the cluster" : peer.agent_version],
             ["Last seen", peer.is_down === true && peer.last_seen_at && new Date(peer.last_seen_at).toLocaleString()],
             ["Data plane", !peer.has_dataplane && "none, so it carries no traffic"],
             ["Id", <code>{peer.id}</code>],
           ]}
         />
         {reported !== undefined && <Checks checks={reported.report.checks} />}
-        {peer.is_down !== true && <HostCheck peer={peer} />}
+        {peer.is_down !== true && !peer.is_follower && <HostCheck peer={peer} />}
       </Card>
       <Uplinks uplinks={reported?.report.uplinks} />
       {reported !== undefined && reported.report.links.length > 0 && (

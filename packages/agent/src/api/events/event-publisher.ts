@@ -127,7 +127,7 @@ function peerEvents(peer: LocalPeer, only?: PeerId): ClusterEvent[] {
             peer_id: view.peerId,
             name: peer.nameOf(view.peerId),
             state: stateOfPeer(view),
-            ...(isDown(view) ? { is_down: true } : {}),
+            ...(isDown(view) && !peer.isFollower(view.peerId) ? { is_down: true } : {}),
           },
         ],
   );

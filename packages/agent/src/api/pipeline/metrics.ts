@@ -119,7 +119,7 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
   const [sent, resent] = [counter("peer_segments_sent_total"), counter("peer_segments_resent_total")];
   for (const view of peer.node.peers.list()) {
     members.inc({ standing: view.standing });
-    if (view.standing !== "member") continue;
+    if (view.standing !== "member" || peer.isFollower(view.peerId)) continue;
     const labels = { peer_id: view.peerId };
     names.set({ ...labels, name: peer.nameOf(view.peerId) }, 1);
     linked.set(labels, view.link === undefined ? 0 : 1);

@@ -81,7 +81,7 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
 }
 
 function peersWithout(peer: LocalPeer, feature: "access" | "revocations"): AccessStatus["outdated_peers"] {
-  return peer.otherMembers().flatMap(({ peerId }) => {
+  return peer.otherAgents().flatMap(({ peerId }) => {
     const body = peer.bodyOf(peerId);
     return body === undefined || hasFeature(body, feature) ? [] : [{ peer_id: peerId, name: body.name }];
   });

@@ -146,7 +146,7 @@ function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefin
   if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
     throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
   if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
-  const outdated = peer.otherMembers().filter(({ peerId }) => !hasFeature(peer.bodyOf(peerId), "names"));
+  const outdated = peer.otherAgents().filter(({ peerId }) => !hasFeature(peer.bodyOf(peerId), "names"));
   if (outdated.length === 0) return { first_name, former: [...former] };
   const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
   throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
@@ -184,6 +184,12 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
   );
   if (stranger !== undefined)
     throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+  const follower = network.peer_ids.find((id) => peer.isFollower(id));
+  if (follower !== undefined)
+    throw new Problem(
+      "INVALID_REQUEST",
+      `body.peer_ids: ${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`,
+    );
   const problem = peer.policy.access.problemOfNetwork(network, before?.name);
   if (problem !== undefined) throw new Problem("CONFLICT", `the network ${name} ${problem}`);
 }

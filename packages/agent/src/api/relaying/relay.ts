@@ -57,6 +57,8 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
   if (request.hops > MAX_HOPS)
     throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} links to reach ${to}`);
   if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
+  if (peer.isFollower(to))
+    throw new Problem("INVALID_REQUEST", `${peer.nameOf(to)} is a follower: it runs no agent, and takes no requests`);
   if (await staysUnlinked(peer, to)) throw unreachable(to);
   const outcome = await peer.call(to, JSON.stringify({ format: 1, ...request }));
   if (outcome.type === "answered") return answerFrom(to, request, outcome.body);

@@ -105,7 +105,7 @@ function statusOf(peer: LocalPeer): ClusterStatus {
 function differencesOf(peer: LocalPeer, members: readonly PeerView[]): ClusterStatus["differences"] {
   const isFullMesh = members.length + 1 <= LIMITS.fullMeshPeers;
   return members.flatMap((view) => {
-    const reason = differenceOf(peer, view, isFullMesh);
+    const reason = peer.isFollower(view.peerId) ? undefined : differenceOf(peer, view, isFullMesh);
     return reason === undefined ? [] : [{ peer_id: view.peerId, reason }];
   });
 }

@@ -55,7 +55,7 @@ function check(name: string, faults: readonly Fault[], warning?: string): Check 
 }
 
 function unreached(peer: LocalPeer): string | undefined {
-  const others = peer.otherMembers();
+  const others = peer.otherAgents();
   if (others.length > 0 && others.every((view) => view.link === undefined))
     return "there is no link to any other member at the moment";
   const away = others

@@ -208,12 +208,14 @@ function ownPeer(peer: LocalPeer): Peer {
 
 function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutAgent(peer)): Peer {
   const { problems = [], faults } = stateReportOfPeer(peer, view.peerId) ?? {};
+  const isFollower = peer.isFollower(view.peerId);
   return {
     ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
     id: view.peerId,
     ...(view.publicKey === undefined ? {} : { public_key: view.publicKey }),
     is_local: false,
-    ...(isDown(view) ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
+    ...(isFollower && { is_follower: true }),
+    ...(isDown(view) && !isFollower ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
     state: stateOfPeer(view),
     ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
     problems,

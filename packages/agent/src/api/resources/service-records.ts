@@ -76,7 +76,7 @@ export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => State
     };
     const whole = stateOfEnds(endAt(record.owner), endAt(bodyOf(record).target_peer_id as PeerId));
     if (local.local_role !== "none") return { ...local, ...whole, local_state };
-    isCutOff ??= peer.otherMembers().every(({ link }) => link === undefined);
+    isCutOff ??= peer.otherAgents().every(({ link }) => link === undefined);
     return { ...local, ...(isCutOff ? CUT_OFF : whole) };
   };
 }

@@ -196,6 +196,8 @@ function requireTarget(peer: LocalPeer, target: PeerId): void {
 }
 
 function requireMember(peer: LocalPeer, id: PeerId, field: string): void {
+  if (peer.isFollower(id))
+    throw new Problem("INVALID_REQUEST", `body.${field}: ${peer.nameOf(id)} runs no agent, so it carries no traffic`);
   if (peer.node.peers.isMember(id)) return;
   throw new Problem("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
 }

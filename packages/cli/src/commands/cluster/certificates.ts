@@ -1,7 +1,7 @@
 import { ConnectionError, fetchCertificate, type Peer } from "@arctic/agent/client";
+import { isAgent } from "@arctic/agent/client/portable";
 import { EXIT } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { isEnded } from "../../session/pick.ts";
 import { timeoutMsOf } from "../../session/session.ts";
 import { say } from "../../view/output.ts";
 
@@ -16,7 +16,7 @@ export default class ClusterCertificates extends ClusterCommand {
     const { flags } = await this.parse(ClusterCertificates);
     const { client, config } = await this.connect(flags);
     const timeoutMs = Math.min(timeoutMsOf(flags, config), 5_000);
-    const members = (await client.allPeers()).filter((peer) => !isEnded(peer));
+    const members = (await client.allPeers()).filter(isAgent);
     const found = await Promise.all(
       members.map(async ({ name, ...peer }) => ({ name, certificate: await certificateOf(peer, timeoutMs) })),
     );

@@ -17,6 +17,7 @@ export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../.
 export {
   type Configuration,
   configurationOf,
+  isAgent,
   isEnded,
   peersIn,
   reasonForReplacing,
