@@ -12,7 +12,6 @@ import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
 import { OperationQueue } from "../../packages/dataplane/src/operation-queue.ts";
 import { RELAY_ENGINE } from "../../packages/dataplane/src/pegasus/contract.ts";
 import { MemoryBudget } from "../../packages/dataplane/src/pegasus/flows/memory-budget.ts";
-import { FlowStream } from "../../packages/dataplane/src/pegasus/paths/flow-stream.ts";
 import { PeerNetwork } from "../../packages/dataplane/src/pegasus/paths/peer-network.ts";
 import { openLinkIdentity } from "../../packages/dataplane/src/pegasus/workers/identity-store.ts";
 import { initialExitStates, pegasusPlanFrom } from "../../packages/dataplane/src/pegasus-plan.ts";
@@ -25,6 +24,7 @@ import { TunnelController } from "../../packages/dataplane/src/tempest/tunnel-co
 import { loadTunnelKey } from "../../packages/dataplane/src/tempest/tunnel-key.ts";
 import { UserspaceWireguard } from "../../packages/dataplane/src/tempest/userspace-wireguard.ts";
 import { HUB, lanOf } from "./site-plan.ts";
+import { askOverLink, type Failure } from "./tcp-request.ts";
 
 /**
  * The data plane of a branch, cut down to what the hub sees of it: Pegasus' links, and a wireguard-go with Tempest's control.
@@ -32,9 +32,9 @@ import { HUB, lanOf } from "./site-plan.ts";
  */
 
 export interface BranchDataplane {
-  /** Each resolves to whether the server's echo arrived in time. */
-  askByTcp(limitMs: number): Promise<boolean>;
-  askByUdp(limitMs: number): Promise<boolean>;
+  /** Each waits for the server's echo. */
+  askByTcp(limitMs: number): Promise<Failure>;
+  askByUdp(limitMs: number): Promise<Failure>;
 }
 
 const REQUEST = Buffer.alloc(1000, 7);
@@ -98,30 +98,19 @@ export async function startBranchDataplane(number: number, folder: string): Prom
   let requests = 0;
   return {
     askByUdp: tunnel.ask,
-    askByTcp: (limitMs) =>
-      new Promise((resolve) => {
-        const hub = entry && links.linksTo(entry.peer_id);
-        if (entry === undefined || hub === undefined) return resolve(false);
-        requests += 1;
-        const request = {
-          ...{ serviceId: entry.service_id, transparent: entry.fully_transparent, byInterface: false },
-          ...{
-            source: endpoint(client, 10_000 + (requests % 50_000)),
-            destination: endpoint(HUB.server, HUB.echoPort),
-          },
-        };
-        hub.whenUp(limitMs, (mux) => {
-          if (mux === undefined) return resolve(false);
-          const stream = new FlowStream(mux.open(request), () => {});
-          const timer = setTimeout(() => stream.destroy(), limitMs);
-          stream.on("error", () => {}).on("data", () => resolve(true));
-          stream.on("close", () => {
-            clearTimeout(timer);
-            resolve(false);
-          });
-          stream.end(REQUEST);
-        });
-      }),
+    askByTcp: async (limitMs) => {
+      const hub = entry && links.linksTo(entry.peer_id);
+      if (entry === undefined || hub === undefined) return "the branch's plan has no route to the hub";
+      requests += 1;
+      const request = {
+        serviceId: entry.service_id,
+        transparent: entry.fully_transparent,
+        byInterface: false,
+        source: endpoint(client, 10_000 + (requests % 50_000)),
+        destination: endpoint(HUB.server, HUB.echoPort),
+      };
+      return askOverLink(hub, request, REQUEST, limitMs);
+    },
   };
 }
 
@@ -171,14 +160,16 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
   const answeredByNumber = new Map<number, () => void>();
   let asked = 0;
   const receive = (bytes: Buffer): void => answeredByNumber.get(bytes.readUInt32BE())?.();
-  const ask = async (limitMs: number): Promise<boolean> => {
-    if (socket === undefined) return false;
+  const ask = async (limitMs: number): Promise<Failure> => {
+    if (socket === undefined) return "the branch has no tunnel";
     if (asked === 0) socket.on("message", receive);
     const [own, bytes] = [++asked, Buffer.from(REQUEST)];
     bytes.writeUInt32BE(own);
     socket.send(bytes, HUB.echoPort, HUB.server, () => {});
-    const answered = new Promise<boolean>((resolve) => answeredByNumber.set(own, () => resolve(true)));
-    return Promise.race([answered, sleep(limitMs, false)]).finally(() => answeredByNumber.delete(own));
+    const answered = new Promise<Failure>((resolve) => answeredByNumber.set(own, () => resolve(undefined)));
+    return Promise.race([answered, sleep(limitMs, "no answer to a datagram")]).finally(() =>
+      answeredByNumber.delete(own),
+    );
   };
   return { publicKey: key.publicKey, apply: (plan: NetworkPlan) => queue.add(() => apply(plan)), ask };
 }

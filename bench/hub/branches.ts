@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type BranchDataplane, startBranchDataplane } from "./branch-dataplane.ts";
 import { answerCommands } from "./commands.ts";
+import type { Failure } from "./tcp-request.ts";
 
 /** A process with the data planes of several branches, and their requests. */
 
@@ -8,8 +9,16 @@ export type Command =
   | { readonly type: "start"; readonly numbers: readonly number[]; readonly folder: string }
   /** Waits until every branch has had an answer by TCP and by UDP. Returns each one's two times; `null` for no answer. */
   | { readonly type: "reach"; readonly limitMs: number }
-  /** Every branch sends a request by TCP and one by UDP each second. Returns their times; `null` for a failed one. */
+  /** Every branch sends a request by TCP and one by UDP each second. Returns their {@link Outcome}s. */
   | { readonly type: "requests"; readonly seconds: number };
+
+export type Protocol = "TCP" | "UDP";
+
+export interface Outcome {
+  readonly protocol: Protocol;
+  readonly ms: number;
+  readonly failure?: Failure;
+}
 
 const REQUEST_LIMIT_MS = 5000;
 const RETRY_MS = 500;
@@ -21,18 +30,19 @@ async function reachedAfterMs(ask: BranchDataplane["askByTcp"], limitMs: number)
   const startedAt = performance.now();
   let afterMs: number | null = null;
   for (; afterMs === null && performance.now() < startedAt + limitMs; await sleep(RETRY_MS))
-    void ask(REQUEST_LIMIT_MS).then((isAnswered) => {
-      if (isAnswered) afterMs ??= performance.now() - startedAt;
+    void ask(REQUEST_LIMIT_MS).then((failure) => {
+      if (failure === undefined) afterMs ??= performance.now() - startedAt;
     });
   return afterMs;
 }
 
-function requests(ask: BranchDataplane["askByTcp"], seconds: number): Promise<number | null>[] {
+function requests(protocol: Protocol, ask: BranchDataplane["askByTcp"], seconds: number): Promise<Outcome>[] {
   const offsetMs = Math.random() * 1000;
   return Array.from({ length: seconds }, async (_, second) => {
     await sleep(offsetMs + second * 1000);
     const startedAt = performance.now();
-    return (await ask(REQUEST_LIMIT_MS)) ? performance.now() - startedAt : null;
+    const failure = await ask(REQUEST_LIMIT_MS);
+    return { protocol, ms: performance.now() - startedAt, failure };
   });
 }
 
@@ -47,7 +57,12 @@ async function perform(command: Command): Promise<unknown> {
         branches.map((branch) => Promise.all(asksOf(branch).map((ask) => reachedAfterMs(ask, command.limitMs)))),
       );
     case "requests":
-      return Promise.all(branches.flatMap(asksOf).flatMap((ask) => requests(ask, command.seconds)));
+      return Promise.all(
+        branches.flatMap(({ askByTcp, askByUdp }) => [
+          ...requests("TCP", askByTcp, command.seconds),
+          ...requests("UDP", askByUdp, command.seconds),
+        ]),
+      );
   }
 }
 

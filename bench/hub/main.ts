@@ -4,6 +4,7 @@ import { processorSeconds, residentMb } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { numberFlag } from "../support/flags.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
+import type { Outcome, Protocol } from "./branches.ts";
 import { type BranchProcess, openStar, type Star } from "./testbed.ts";
 
 /** Headquarters with live branches: idle, under traffic from all, after its restart, and when half of them vanish and return. */
@@ -40,10 +41,22 @@ async function reach(processes: readonly BranchProcess[], limitMs: number): Prom
 }
 
 async function requests(processes: readonly BranchProcess[]) {
-  const asked = processes.map((one) => one.ask<(number | null)[]>({ type: "requests", seconds }));
+  const asked = processes.map((one) => one.ask<Outcome[]>({ type: "requests", seconds }));
   const all = (await Promise.all(asked)).flat();
-  const times = all.filter((ms) => ms !== null).sort((a, b) => a - b);
-  return { failed: all.length - times.length, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
+  const times = all.flatMap(({ ms, failure }) => (failure === undefined ? ms : [])).sort((a, b) => a - b);
+  const failed = all.filter(({ failure }) => failure !== undefined);
+  return { failed, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
+}
+
+/** The failed requests of each protocol, and one row for each cause of TCP's. */
+function failureRows(title: (protocol: Protocol) => string, failed: readonly Outcome[]): Row[] {
+  const { TCP = [], UDP = [] } = Object.groupBy(failed, ({ protocol }) => protocol);
+  const byCause = Map.groupBy(TCP, ({ failure }) => failure);
+  return [
+    limited(title("TCP"), "requests", TCP.length, 0.5),
+    ...[...byCause].map(([cause, own]) => shown(`of these: ${cause}`, "requests", own.length)),
+    limited(title("UDP"), "requests", UDP.length, 0.5),
+  ];
 }
 
 /** The result of the work, and the hub's share of a processor meanwhile. */
@@ -79,8 +92,8 @@ async function measure(star: Star): Promise<Row[]> {
     shown(`a hub with ${sites} live sites, idle: processor, with its agent`, "% of a core", idle),
     shown("the same: resident memory", "MB", idleMb),
     shown("two requests a second from each site: processor", "% of a core", busy),
-    limited("the same: failed requests", "requests", before.failed + others.failed, 0.5),
-    limited("half of the sites vanish: failed requests of the others", "requests", during.failed, 0.5),
+    ...failureRows((protocol) => `the same: failed ${protocol} requests`, [...before.failed, ...others.failed]),
+    ...failureRows((protocol) => `half of the sites vanish: failed ${protocol} requests of the others`, during.failed),
     row("the same: their p99", "ms", during.p99, "before", before.p99, { atMost: 2 }),
     shown("the same: processor", "% of a core", outage),
     limited("they return: all carry TCP and UDP again", "s", returnS, 5),
