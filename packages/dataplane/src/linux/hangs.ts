@@ -39,15 +39,21 @@ export function makesProgress(pid: number | undefined): () => boolean {
   };
 }
 
-/** One turn of an event loop does not take this much CPU time. A tick of /proc is 10 ms. */
-const ENDLESS_LOOP_TICKS = 2000;
+/** One turn of an event loop does not take this much CPU time. */
+const ENDLESS_LOOP_CPU_MS = 20_000;
+/** The unit of the times in /proc. */
+const TICK_MS = 10;
 
 /**
  * The sign of life of a process that sends messages from its event loop. Without a message, it is alive while it makes progress,
  * until it has used so much CPU time that it must be in an endless loop. So a busy host may delay it for any time.
  * @param wasHeard whether a message has arrived since its last call.
  */
-export function runsEventLoop(pid: number | undefined, wasHeard: () => boolean): () => boolean {
+export function runsEventLoop(
+  pid: number | undefined,
+  wasHeard: () => boolean,
+  mostCpuMs = ENDLESS_LOOP_CPU_MS,
+): () => boolean {
   let silence: { readonly ticks: number; readonly isWorking: () => boolean } | undefined;
   return () => {
     if (wasHeard()) {
@@ -57,7 +63,7 @@ export function runsEventLoop(pid: number | undefined, wasHeard: () => boolean):
     const { ticks } = schedulingOf(pid);
     if (ticks === undefined) return false;
     silence ??= { ticks, isWorking: makesProgress(pid) };
-    return silence.isWorking() && ticks - silence.ticks < ENDLESS_LOOP_TICKS;
+    return silence.isWorking() && (ticks - silence.ticks) * TICK_MS < mostCpuMs;
   };
 }
 

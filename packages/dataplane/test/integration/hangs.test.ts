@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { HUNG, isStopped, makesProgress, watchForHang } from "../../src/linux/hangs.ts";
+import { HUNG, isStopped, makesProgress, runsEventLoop, watchForHang } from "../../src/linux/hangs.ts";
 import { createRunner } from "../../src/linux/runner.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
@@ -40,6 +40,40 @@ test("a program that computes does not hang, however long it takes, until it is 
     while (!isStopped(child.pid)) await sleep(1);
     vi.advanceTimersByTime(11_000);
     expect(onHang).toHaveBeenCalledOnce();
+  } finally {
+    child.kill("SIGKILL");
+  }
+});
+
+test("a silent worker that waits for the CPU or computes does not hang, but a stopped one does", async () => {
+  const child = spawn("sh", ["-c", "echo started; while :; do :; done"]);
+  try {
+    await once(child.stdout, "data");
+    const onHang = vi.fn();
+    watchForHang(
+      runsEventLoop(child.pid, () => false),
+      onHang,
+    );
+    vi.advanceTimersByTime(100_000);
+    expect(onHang).not.toHaveBeenCalled();
+    child.kill("SIGSTOP");
+    while (!isStopped(child.pid)) await sleep(1);
+    vi.advanceTimersByTime(11_000);
+    expect(onHang).toHaveBeenCalledOnce();
+  } finally {
+    child.kill("SIGKILL");
+  }
+});
+
+test("a silent worker shows no life once it has used up its CPU time, until its next message", async () => {
+  const child = spawn("sh", ["-c", "echo started; while :; do :; done"]);
+  try {
+    await once(child.stdout, "data");
+    const wasHeard = vi.fn(() => false);
+    const showsLife = runsEventLoop(child.pid, wasHeard, 50);
+    while (showsLife()) await sleep(10);
+    wasHeard.mockReturnValueOnce(true);
+    expect([showsLife(), showsLife()]).toEqual([true, true]);
   } finally {
     child.kill("SIGKILL");
   }
