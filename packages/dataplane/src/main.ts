@@ -8,6 +8,7 @@ import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
+import { hasCtTimeouts } from "./gateway/ruleset/udp-timeouts.ts";
 import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
@@ -175,6 +176,7 @@ async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> 
   const namespace = openInnerNamespace(state.path);
   const access = kernelAccess();
   const place = { hasInnerNamespace: namespace !== undefined, namespacePath: namespace?.path };
+  const abilities = { cannotRewritePorts: isInUserNamespace(), hasCtTimeouts: await hasCtTimeouts(access.runner) };
   return {
     ...config,
     ...access,
@@ -184,7 +186,7 @@ async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> 
     state,
     startPegasus,
     log,
-    host: { ...config, ...place, cannotRewritePorts: isInUserNamespace() },
+    host: { ...config, ...place, ...abilities },
   };
 }
 

@@ -19,6 +19,7 @@ import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
 import { forwardingFrom } from "./routing/forwarding.ts";
 import { hostRouting } from "./routing/host-routing.ts";
 import { hostTable, keptTable, relayTable } from "./ruleset/host-table.ts";
+import { replacedUdpTimeout } from "./ruleset/udp-timeouts.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
@@ -165,18 +166,13 @@ function hostEnd(
 }
 
 /** Settings of the whole host. */
-function hostSysctls(
-  { services }: NetworkPlan,
-  { baseSysctl }: HostInfo,
-  { hasInnerNamespace }: HostConfig,
-): DesiredSysctl[] {
+function hostSysctls({ services }: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredSysctl[] {
   // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
-  const switches = [TCP_MTU_PROBING, ...(hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
-    (path) => baseSysctl(path) === "0",
+  const switches = [TCP_MTU_PROBING, ...(config.hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
+    (path) => hostInfo.baseSysctl(path) === "0",
   );
-  // A NAT must remember a silent UDP client for two minutes (RFC 4787), and an exit is one.
-  const isNat = !hasInnerNamespace || services.some(({ role }) => role === "exit");
-  const isShort = isNat && Number(baseSysctl(UDP_TIMEOUT) ?? UDP_TIMEOUT_S) < Number(UDP_TIMEOUT_S);
+  const hasExits = services.some(({ role }) => role === "exit");
+  const isShort = replacedUdpTimeout(hasExits, hostInfo, config) !== undefined;
   const settings = [
     ...switches.map((path) => ({ path, value: "1" })),
     ...(isShort ? [{ path: UDP_TIMEOUT, value: UDP_TIMEOUT_S }] : []),

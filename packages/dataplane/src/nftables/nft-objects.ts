@@ -32,9 +32,9 @@ export const PRIORITY = { raw: -300, conntrack: -200, mangle: -150, dstnat: -100
 export const hookText = ({ hook, type, priority }: Hook): string =>
   `type ${type} hook ${hook} priority ${priority}; policy accept`;
 
-/** A named set or map. */
+/** A named set or map, or a named timeout policy, which has no elements. */
 export interface NftSet {
-  readonly kind: "set" | "map";
+  readonly kind: "set" | "map" | "ct timeout";
   readonly name: string;
   /** The text after the opening brace, without the last semicolon. */
   readonly type: string;

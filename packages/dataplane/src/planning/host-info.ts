@@ -29,6 +29,8 @@ export interface HostConfig {
   readonly routeTable?: number | undefined;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
   readonly cannotRewritePorts?: boolean;
+  /** Whether the kernel can give a tracked connection a timeout of its own. */
+  readonly hasCtTimeouts?: boolean;
 }
 
 /** The state of the host. */

@@ -16,6 +16,7 @@ import { lookupsFrom } from "./route-lookups.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps } from "./stun.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
+import { replacedUdpTimeout, udpTimeoutParts } from "./udp-timeouts.ts";
 import { untrackedReplyChains } from "./untracked-replies.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 
@@ -52,6 +53,8 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   ];
   if (hasExits) parts.push(UDP_ANSWERS, { sets: [], chains: untrackedReplyChains(table.legs, uplinksOf(hostInfo)) });
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
+  const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
+  if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
   if (hasDevices) parts.push(deviceParts(table, site, exitPolicy));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   return staged(parts, bystanderExemptions(links));

@@ -76,7 +76,13 @@ export const STAGES = [
     priority: FIRST,
     steps: ["clear_marks", BYSTANDERS, "forwarded", "untracked_replies", "passing", "device_forward"],
   },
-  { name: "forward_last", hook: "forward", type: "filter", priority: LAST, steps: [BYSTANDERS, "datagrams"] },
+  {
+    name: "forward_last",
+    hook: "forward",
+    type: "filter",
+    priority: LAST,
+    steps: [BYSTANDERS, "udp_timeout", "datagrams"],
+  },
   { name: "output_raw", hook: "output", type: "filter", priority: PRIORITY.raw, steps: ["stun_out"] },
   // NAT routes the packet anew, and drops it if the host has no route to the client. So the return path also comes before it.
   {
