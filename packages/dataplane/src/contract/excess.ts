@@ -13,7 +13,7 @@ export interface ExcessClient {
 }
 
 /** The token bucket of each client's connection attempts. Connections to a server that has just answered do not count. */
-export const ATTEMPT_RATE = { perSecond: 500, burst: 2000 } as const;
+export const ATTEMPT_RATE = { perSecond: 250, burst: 500 } as const;
 
 /** The prefix with which the kernel logs a sample of the SYNs that it keeps away from Pegasus. */
 export const EXCESS_LOG_PREFIX = "excess";

@@ -29,9 +29,8 @@ const CONNECT = `
 `;
 /** Begins many connections, and waits. */
 const SCAN = `
-import resource, socket, time
-resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
-sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(1100)]
+import socket, time
+sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(400)]
 for port, one in enumerate(sockets, 10000):
   one.connect_ex(("10.71.3.2", port))
 time.sleep(1000)
