@@ -8,7 +8,6 @@ import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
-import { hasCtTimeouts } from "./gateway/ruleset/udp-timeouts.ts";
 import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
@@ -19,6 +18,7 @@ import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/p
 import { runOrThrow } from "./linux/runner.ts";
 import { notifyReady } from "./linux/sd-notify.ts";
 import { openStateDir } from "./linux/state-dir.ts";
+import { hasCtTimeouts } from "./nftables/udp-timeouts.ts";
 import { holdFormerWorkers } from "./pegasus/workers/former-workers.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { returnPathKeeper } from "./reconcile/return-path-keeper.ts";

@@ -5,6 +5,7 @@ import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type Counts, joinedParts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
+import { replacedUdpTimeout } from "../nftables/udp-timeouts.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
 import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-networks.ts";
@@ -19,7 +20,6 @@ import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
 import { forwardingFrom } from "./routing/forwarding.ts";
 import { hostRouting } from "./routing/host-routing.ts";
 import { hostTable, keptTable, relayTable } from "./ruleset/host-table.ts";
-import { replacedUdpTimeout } from "./ruleset/udp-timeouts.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */

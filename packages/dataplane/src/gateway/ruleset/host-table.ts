@@ -2,6 +2,7 @@ import type { Site } from "../../contract/gateway-report.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import { joinedParts, type TableParts } from "../../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
+import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
 import { type HostConfig, type HostInfo, uplinksOf } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
@@ -16,7 +17,6 @@ import { lookupsFrom } from "./route-lookups.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps } from "./stun.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
-import { replacedUdpTimeout, udpTimeoutParts } from "./udp-timeouts.ts";
 import { untrackedReplyChains } from "./untracked-replies.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 

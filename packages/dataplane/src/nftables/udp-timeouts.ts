@@ -1,10 +1,9 @@
-import type { Runner } from "../../linux/runner.ts";
-import type { TableParts } from "../../nftables/nft.ts";
-import { expiring, FAMILIES, FAMILY, type NftSet, setOf, setText } from "../../nftables/nft-objects.ts";
-import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
-import { UDP_TIMEOUT } from "../../planning/names.ts";
-import { UDP_TIMEOUT_S } from "../../planning/veth.ts";
-import { step } from "./stages.ts";
+import type { Runner } from "../linux/runner.ts";
+import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import { UDP_TIMEOUT } from "../planning/names.ts";
+import { UDP_TIMEOUT_S } from "../planning/veth.ts";
+import type { TableParts } from "./nft.ts";
+import { expiring, FAMILIES, FAMILY, type NftSet, setOf, setText } from "./nft-objects.ts";
 
 /**
  * An exit raises the host's UDP timeout to two minutes, as RFC 4787 asks of a NAT. But each flow holds a port for that long, and
@@ -46,7 +45,7 @@ export function udpTimeoutParts(usualSeconds: number): TableParts {
   const meters = FAMILIES.map((family) =>
     setOf(`udp_rate${family}`, `${FAMILY[family].type} . inet_service; ${expiring("1m")}`, []),
   );
-  return { sets: [timeout, ...meters], chains: [step("udp_timeout", rules)] };
+  return { sets: [timeout, ...meters], chains: [{ name: "udp_timeout", rules }] };
 }
 
 /** Whether the kernel was built with CONFIG_NF_CONNTRACK_TIMEOUT. The check changes nothing. */
