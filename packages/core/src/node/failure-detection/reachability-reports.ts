@@ -162,10 +162,12 @@ export class ReachabilityReports {
 
   /** This peer's own record for a heartbeat, unless it was sent on the link before. */
   forHeartbeat(link: Link): SerializedRecord[] {
+    const sent = this.#sentVersion.of(link);
+    // A guest's link begins to count with its first heartbeat.
+    if (sent.version === undefined) this.#isOutdated = true;
     const isOld = this.#own === undefined || this.#state.now.monotonic >= this.#own.madeAt + 5 * SECOND_MS;
     // A new record would take the changes that wait for `#publish`, and only this link would hear of them.
     if (isOld && this.#isOutdated && !this.#state.timers.has(REPORT_TIMER)) this.#issue();
-    const sent = this.#sentVersion.of(link);
     if (this.#own === undefined || sent.version === this.#own.version) return [];
     sent.version = this.#own.version;
     return [this.#own];
