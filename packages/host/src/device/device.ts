@@ -163,6 +163,7 @@ export class Device {
         this.#observer?.onPeers();
       },
       linked: () => this.linked(),
+      digest: () => Object.values(this.node.registry.hashes).join(),
       synced: (withinMs) => this.engine.synced(withinMs),
     });
     if (options.connection !== undefined) this.#connect(options.connection);
@@ -210,7 +211,7 @@ export class Device {
     const { store, terms, close } = this.#parts;
     const records = store.adopt(entries);
     if ((store.get("profile") as Profile | undefined)?.device.peerId === this.id) {
-      this.engine.mergeSaved(records);
+      this.engine.mergeSaved(records.filter((record) => !this.holds(record)));
       return;
     }
     this.#warnings.warn("duplicate_device", `another tab has joined the ${terms.team} anew: reload this page`);

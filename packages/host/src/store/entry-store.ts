@@ -78,9 +78,10 @@ export class EntryStore implements Store {
     const records: SignedRecord[] = [];
     for (const [key, text] of entries) {
       const value = text === undefined ? undefined : objectIn(text);
+      const isRecord = value !== undefined && key.startsWith(RECORD_PREFIX);
       if (value === undefined) this.#saved.delete(key);
-      else this.#saved.set(key, value);
-      if (value !== undefined && key.startsWith(RECORD_PREFIX)) records.push(value as SignedRecord);
+      else if (!isRecord || !this.#isSettled(key, value as SignedRecord)) this.#saved.set(key, value);
+      if (isRecord) records.push(value as SignedRecord);
     }
     return records;
   }

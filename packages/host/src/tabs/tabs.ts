@@ -15,15 +15,19 @@ export interface Tab {
   onChange(): void;
   /** The peers with which this tab has a link. */
   linked(): readonly string[];
+  /** A hash of the records that this tab holds. */
+  digest(): string;
   /** Resolves to true once the peers that this tab is linked with hold the same records. */
   synced(withinMs: number): Promise<boolean>;
 }
 
 type Message =
   | { readonly type: "saved"; readonly keys: readonly string[] }
+  /** A tab may have missed an announcement, so all tabs read the whole database. */
+  | { readonly type: "reread" }
   | { readonly type: "ping" }
   /** The leader's state. It also answers a ping. */
-  | { readonly type: "status"; readonly linked: readonly string[]; readonly isOnline: boolean }
+  | { readonly type: "status"; readonly linked: readonly string[]; readonly isOnline: boolean; readonly digest: string }
   | { readonly type: "online"; readonly isOnline: boolean }
   /** Asks the leader to read all announced entries, and perhaps to sync. */
   | { readonly type: "ask"; readonly id: string; readonly syncWithinMs: number | undefined }
@@ -44,6 +48,9 @@ export class Tabs {
   #linked: readonly string[] = [];
   /** The keys that other tabs have announced, and that this tab has not read yet. */
   readonly #unread = new Set<string>();
+  #isAllUnread = false;
+  /** The last digests of the leader and of this tab, if they differed, and for how many pings they have not changed. */
+  #difference: { readonly digests: string; pings: number } | undefined;
   #reading: Promise<void> = Promise.resolve();
   readonly #onConfirmedById = new Map<string, () => void>();
   #isPingAnswered = true;
@@ -58,6 +65,8 @@ export class Tabs {
       this.#linked = [];
       this.#tab?.onChange();
       this.report();
+      // A browser may drop the messages for a suspended tab.
+      if (this.#tab !== undefined) void this.#readAll();
     });
     channel.addEventListener("message", ({ data }) => void this.#receive(data));
   }
@@ -118,7 +127,9 @@ export class Tabs {
 
   /** Tells the other tabs of the leader's links. */
   report(): void {
-    if (this.isLeader) this.#post({ type: "status", linked: this.#tab?.linked() ?? [], isOnline: this.#isOnline });
+    if (!this.isLeader) return;
+    const linked = this.#tab?.linked() ?? [];
+    this.#post({ type: "status", linked, isOnline: this.#isOnline, digest: this.#tab?.digest() ?? "" });
   }
 
   /** Lets the leader sync. Resolves to true once this tab has the result, or to false after a few seconds at most. */
@@ -156,11 +167,14 @@ export class Tabs {
       case "saved":
         for (const key of message.keys) this.#unread.add(key);
         return this.#readAnnounced();
+      case "reread":
+        return this.#readAll();
       case "ping":
         return this.report();
       case "status":
         this.#isPingAnswered = true;
         if (this.isLeader) return;
+        this.#compare(message.digest);
         this.#linked = message.linked;
         this.#isOnline = message.isOnline;
         return this.#tab?.onChange();
@@ -181,14 +195,28 @@ export class Tabs {
     }
   }
 
+  #compare(leadersDigest: string): void {
+    const own = this.#tab?.digest() ?? leadersDigest;
+    const digests = `${leadersDigest} ${own}`;
+    if (own === leadersDigest) this.#difference = undefined;
+    else if (digests !== this.#difference?.digests) this.#difference = { digests, pings: 0 };
+  }
+
+  #readAll(): Promise<void> {
+    this.#isAllUnread = true;
+    return this.#readAnnounced();
+  }
+
   /** Resolves once this tab has read all announced entries. If the database fails, the next ping tries again. */
   #readAnnounced(): Promise<void> {
     const read = async () => {
-      if (this.#tab === undefined || this.#isClosed || this.#unread.size === 0) return;
+      const isAll = this.#isAllUnread;
+      if (this.#tab === undefined || this.#isClosed || (this.#unread.size === 0 && !isAll)) return;
       const keys = [...this.#unread];
       this.#unread.clear();
-      const entries = await this.#database.readKeys(keys).catch(() => undefined);
-      if (entries === undefined) for (const key of keys) this.#unread.add(key);
+      this.#isAllUnread = false;
+      const entries = await (isAll ? this.#database.read() : this.#database.readKeys(keys)).catch(() => undefined);
+      if (entries === undefined) this.#isAllUnread = true;
       else if (!this.#isClosed) this.#tab.onSaved(entries);
     };
     this.#reading = this.#reading.then(read, read);
@@ -199,6 +227,11 @@ export class Tabs {
     if (!this.#isPingAnswered) this.lead();
     this.#isPingAnswered = this.isLeader;
     if (!this.isLeader) this.#post({ type: "ping" });
+    // A difference that lasts is not a write on its way. If reading does not end it, reading again would not either.
+    if (this.#difference !== undefined && ++this.#difference.pings === 2) {
+      this.#post({ type: "reread" });
+      this.#isAllUnread = true;
+    }
     void this.#readAnnounced();
     this.#cancelPing = clock.after(PING_MS, () => this.#ping());
   }

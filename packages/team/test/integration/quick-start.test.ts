@@ -1,4 +1,4 @@
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer as createWebServer } from "node:http";
@@ -36,6 +36,47 @@ describe("the quick start of the README, in a project that has the packed packag
     }
   });
 });
+
+describe("the host and the team, in the same project", () => {
+  it("run the example of the host's README", async () => {
+    const [example = ""] = programsIn("packages/host/README.md");
+    const path = project.write("host.ts", example.replace("7946", String(await freePort())));
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [path], { cwd: project.folder });
+    expect(stderr + stdout).toBe("{ host: '10.0.0.5', port: 443 } 2\n");
+  });
+
+  it("compile under exactOptionalPropertyTypes, with values that are declared as interfaces", () => {
+    const inRepository = (path: string) => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
+    const compilerOptions = {
+      strict: true,
+      exactOptionalPropertyTypes: true,
+      skipLibCheck: false,
+      noEmit: true,
+      module: "nodenext",
+      types: ["node"],
+      typeRoots: [inRepository("node_modules/@types")],
+    };
+    project.write("tsconfig.json", JSON.stringify({ compilerOptions, files: [project.write("typed.ts", typed)] }));
+    const tsc = [inRepository("node_modules/typescript/bin/tsc"), "-p", project.folder];
+    expect(spawnSync(process.execPath, tsc, { encoding: "utf8" })).toMatchObject({ stdout: "", status: 0 });
+  });
+});
+
+const typed = `
+  import { defineKind, openNode } from "@arctic/host";
+  import { openTeam } from "@arctic/team";
+  import * as z from "zod";
+  interface Service { readonly host: string; readonly port?: number }
+  const schema = z.object({ host: z.string(), port: z.number().optional() });
+  const web: Service = { host: "web" };
+  const { INVITE: invite, STORE: store, NAME: name } = process.env;
+  const node = await openNode({ store, name, invite, listen: { host: name }, kinds: { services: defineKind("service", schema) } });
+  const team = await openTeam({ store, name, invite, collections: { services: schema } });
+  await Promise.all([node.services.put("web", web), team.services.put("web", web)]);
+  export const hosts: (string | undefined)[] = [node.services.get("web")?.host, team.services.list()[0]?.value.host];
+  // @ts-expect-error
+  await node.services.put("web", { host: 1 });
+`;
 
 const recipes = [
   ...readFileSync(fileURLToPath(new URL("../../RECIPES.md", import.meta.url)), "utf8").matchAll(
