@@ -44,9 +44,18 @@ export async function fill(items: Collection<{ count: number }, unknown>, record
 
 /** The medians of interleaved rounds. The member that sends the items runs in this process. */
 export async function joinInChromium(records: number, rounds: number): Promise<Row> {
-  const { outputFiles } = await build({ stdin: { contents: NEWCOMER, resolveDir: ROOT }, bundle: true, write: false, logLevel: "error" });
+  const { outputFiles } = await build({
+    stdin: { contents: NEWCOMER, resolveDir: ROOT },
+    bundle: true,
+    write: false,
+    logLevel: "error",
+  });
   const server = createServer(({ url }, response) =>
-    response.end(url === "/page.js" ? outputFiles[0]?.text : '<!doctype html><meta charset="utf-8"><script src="/page.js"></script>'),
+    response.end(
+      url === "/page.js"
+        ? outputFiles[0]?.text
+        : '<!doctype html><meta charset="utf-8"><script src="/page.js"></script>',
+    ),
   ).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -73,7 +82,10 @@ export async function joinInChromium(records: number, rounds: number): Promise<R
 async function inNode(options: Join): Promise<number> {
   const program = `${NEWCOMER} console.log(await joinTeam(JSON.parse(process.env.JOIN)));`;
   const env = { ...process.env, NODE_OPTIONS: "", JOIN: JSON.stringify(options) };
-  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { cwd: ROOT, env });
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], {
+    cwd: ROOT,
+    env,
+  });
   return Number(stdout);
 }
 

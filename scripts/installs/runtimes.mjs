@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { root } from "../support/pinned-node.mjs";
+import { pinnedNode, root } from "../support/pinned-node.mjs";
 import { Failure, main, step } from "../support/progress.mjs";
 import { pathOfPinnedNode, runOrFail } from "../support/run.mjs";
 import { setup } from "../support/setup.mjs";
@@ -15,9 +15,12 @@ const RUNTIMES = { Node: ["node"], Bun: ["bun"], Deno: ["deno", "run", "--allow-
 const EXPECTED = /id: ["']drill["'].*name: ["']Drill["'],\s+count: 2/s;
 const WAIT_MS = 60_000;
 
-/** `npm run runtimes`: installs the packed packages as a user does, and runs the quick start of packages/team in Node, Bun and Deno. */
+/**
+ * `npm run runtimes`: installs the packed packages as a user does. Runs the quick start of packages/team and the registry in Node, Bun and
+ * Deno, and the React example in Chromium.
+ */
 await main(async () => {
-  await setup();
+  await setup({ debian: ["chromium"] });
   await runLibraryExamples();
   const folder = await mkdtemp(join(tmpdir(), "arctic-runtimes-"));
   try {
@@ -26,6 +29,9 @@ await main(async () => {
     writeFileSync(join(folder, "quick-start.ts"), program);
     for (const [name, command] of Object.entries(RUNTIMES))
       for (const start of ["first", "second"]) await step(`${name}, ${start} start`, () => run(folder, command));
+    for (const [name, command] of Object.entries(RUNTIMES))
+      await step(`${name}, the registry`, () => playExample(folder, "registry", command));
+    await step("Chromium, the React example", () => playExample(folder, "react", []));
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
@@ -36,11 +42,22 @@ async function install(folder) {
   await runOrFail("npm", ["pack", ...workspaces, `--pack-destination=${folder}`]);
   const tarballs = readdirSync(folder).map((name) => `./${name}`);
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  await runOrFail("npm", ["install", ...tarballs, "zod", "bun", "deno"], { cwd: folder });
+  await runOrFail("npm", ["install", ...tarballs, "zod", "react", "react-dom", "esbuild", "bun", "deno"], {
+    cwd: folder,
+  });
+}
+
+function environmentIn(folder) {
+  return { ...process.env, PATH: `${join(folder, "node_modules/.bin")}:${pathOfPinnedNode()}`, NO_COLOR: "1" };
+}
+
+async function playExample(folder, name, runtime) {
+  const program = join(root, "scripts/installs/examples.mjs");
+  await runOrFail(pinnedNode(), [program, folder, name, ...runtime], { env: environmentIn(folder) });
 }
 
 async function run(folder, [command, ...args]) {
-  const env = { ...process.env, PATH: `${join(folder, "node_modules/.bin")}:${pathOfPinnedNode()}`, NO_COLOR: "1" };
+  const env = environmentIn(folder);
   const running = spawn(command, [...args, "quick-start.ts"], { cwd: folder, env, stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   const isDone = new Promise((resolve) => {

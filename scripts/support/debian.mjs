@@ -49,6 +49,7 @@ export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
   pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
   dashboard: ["chromium"],
+  "team-scale": ["chromium"],
   wan: [...trafficPackages, "kcptun"],
   office: [...trafficPackages, "samba", "smbclient"],
   relay: trafficPackages,
