@@ -1,5 +1,5 @@
 import type { Flow, FlowHandler } from "../../../packages/dataplane/src/pegasus/flows/flow.ts";
-import type { OpenRequest, ResetCode } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
+import type { EndpointReport, OpenRequest, ResetCode } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
 
 /** Joins two flows without a link, to measure the relay engine alone on one unencrypted hop. */
 export function crossedFlows(request: OpenRequest): readonly [Flow, Flow] {
@@ -27,6 +27,16 @@ class CrossedFlow implements Flow {
 
   attach(handler: FlowHandler): void {
     this.handler = handler;
+  }
+
+  farEndpoint(): EndpointReport {
+    return { presence: "present", sendsKeepalives: false };
+  }
+
+  reportEndpoint(): void {}
+
+  checkPath(): boolean {
+    return true;
   }
 
   accept(): void {

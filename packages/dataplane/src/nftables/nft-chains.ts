@@ -5,6 +5,7 @@ import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts"
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { denyRest } from "./access-chains.ts";
+import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
 import { hiddenHopChains } from "./hidden-hop.ts";
@@ -43,6 +44,7 @@ export function chains(ruleset: Ruleset): Chain[] {
     })),
     ...entryChains(ruleset),
     ...excessChains(ruleset),
+    ...ENDPOINT_CHAINS,
     ...ruleset.serviceLinks.map((capture) => ({
       name: `service_${capture.serviceIndex}`,
       rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset),
@@ -124,6 +126,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
       rules: [
         `iifname "${ruleset.tunnelInterface}" return`,
         `iifname ${VXLAN_LINKS} goto from_tunnel`,
+        ...DROP_MUTED_INPUT,
         TAKE_OPEN_CONNECTIONS,
         `meta l4proto { icmp, ${ICMPV6} } socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`,
         ...toConnected(ruleset),
@@ -157,6 +160,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         `oifname ${TO_HOST} meta l4proto tcp notrack`,
         `oifname "${tunnelInterface}" notrack`,
         ...untrackedRules(ruleset),
+        ...SIGNALS_AND_MUTED_OUTPUT,
       ],
     },
     {

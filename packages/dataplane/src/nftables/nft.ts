@@ -2,6 +2,7 @@ import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { accessParts } from "./access-chains.ts";
+import { ENDPOINT_SETS } from "./endpoint-chains.ts";
 import { EXCESS_SETS } from "./excess-chains.ts";
 import { chains } from "./nft-chains.ts";
 import {
@@ -17,7 +18,6 @@ import {
   setOf as set,
   setText,
 } from "./nft-objects.ts";
-import { ANSWERED_EXPIRY } from "./pegasus-chains.ts";
 import { ANSWER_MAPS } from "./udp-answers.ts";
 
 /** For maps whose elements the kernel adds and removes while it processes packets. */
@@ -143,14 +143,12 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       ),
       intervalSet("forbidden", family, ruleset.forbidden),
       intervalSet("site", family, ruleset.siteNetworks),
-      ...(ruleset.packetLogGroup === undefined
-        ? []
-        : [set(`answered${family}`, `mark . ${FAMILY[family].type} . inet_service; ${ANSWERED_EXPIRY}`, [])]),
       intervalSet("host", family, ruleset.hostAddresses),
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
     ]),
     ...ANSWER_MAPS,
     ...EXCESS_SETS,
+    ...ENDPOINT_SETS,
     ...ruleset.entryMaps.map((entry) => matchMap("entry", entry)),
     ...exitMapsWithPrefix(ruleset.exitMaps).map(({ map: exit, prefix }) => matchMap(prefix, exit)),
   ];

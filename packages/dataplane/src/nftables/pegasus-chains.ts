@@ -1,18 +1,18 @@
 import { markText, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
+import { FORGET_FAILED_SERVERS } from "./endpoint-chains.ts";
 import { meterAttempt } from "./excess-chains.ts";
-import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
+import { type Chain, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
 
 /**
- * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last minute. Else it
- * drops the first packet and gives Pegasus a copy. When the exit has connected, Pegasus sends that packet again, through
- * the loopback interface.
+ * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last second
+ * (endpoint-chains.ts). Otherwise it drops the SYN and gives Pegasus a copy. When the exit has connected, Pegasus sends that
+ * packet again, through the loopback interface.
  */
 
 const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = IS_SYN;
-export const ANSWERED_EXPIRY = expiring("1m");
 
 /** A new connection may follow another one of the same client, whose socket still exists. So this leaves out first packets. */
 export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`;
@@ -30,6 +30,7 @@ export function tproxyRules(port: number, { packetLogGroup: group }: Capture): s
       ? []
       : [
           `meta l4proto tcp meta mark set meta mark & 0xfffffff0 | ${markText(TPROXY_MARK)}`,
+          ...FORGET_FAILED_SERVERS,
           ...FAMILIES.flatMap((family) => {
             const isAttempt = `${IS_FIRST_PACKET} meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family}`;
             return [

@@ -81,6 +81,10 @@ const VETH_CHAINS: readonly Chain[] = [
     ...FAMILIES.map(
       (family) => `tcp flags & (syn | ack) == syn | ack update @servers${family} { ${FAMILY[family].ip} saddr }`,
     ),
+    // After a reboot, Pegasus sends such an ACK to each end of a lost connection. The reset that follows must pass.
+    ...FAMILIES.map(
+      (family) => `tcp flags == ack tcp window 0 update @servers${family} { ${FAMILY[family].ip} saddr }`,
+    ),
     "tcp flags & rst == rst ct state invalid goto unknown_server",
     "tcp flags & (rst | ack) == rst ct direction reply ct status & assured == 0 goto unknown_server",
   ]),

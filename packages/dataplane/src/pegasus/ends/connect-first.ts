@@ -26,6 +26,8 @@ export interface ConnectFirstOptions {
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
   splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
+  /** Reports that the exit has connected. The SYN is sent again with this mark. */
+  connected(service: PegasusService, packet: FirstPacket, mark: number): void;
   /** Counts an attempt that has failed after this time. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
   /** Reports that a connection has come back to this entry. */
@@ -145,7 +147,7 @@ class PendingConnection {
         }
         exit.pending = new PendingFlow(
           mux.open(request),
-          () => ifCurrent(() => this.#answer()),
+          () => ifCurrent(() => this.#answer(service)),
           (code) => ifCurrent(() => this.#fail(code)),
         );
       }),
@@ -191,9 +193,10 @@ class PendingConnection {
     else this.#options.splice(socket, exit.service, exit.pending);
   }
 
-  #answer(): void {
+  #answer(service: PegasusService): void {
     const { packet, mark } = this.#client;
     sendPacket(packet, mark);
+    this.#options.connected(service, packet, mark);
     this.#isAnswered = true;
     this.#waitForClient(TIMERS.clientAnswerMs);
   }

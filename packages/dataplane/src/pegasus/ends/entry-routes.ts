@@ -6,7 +6,7 @@ import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table
 import { PEER_MASK, peerMark } from "../../planning/mark.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { OpenRequest } from "../flows/frame.ts";
+import type { Endpoint, OpenRequest } from "../flows/frame.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { factsOf } from "./flow-filter.ts";
 import { mappingFtp, refusingActiveFtp } from "./ftp.ts";
@@ -96,6 +96,17 @@ export class EntryRoutes {
       atThisSite(before.#table, source.address).value === atThisSite(this.#table, source.address).value &&
       now.fullyTransparent === service.fullyTransparent
     );
+  }
+
+  /** The client of a connection that this plan would carry to the peer. Undefined for any other connection. */
+  clientOfCarried(request: OpenRequest, peerId: string): Endpoint | undefined {
+    const service = this.#servicesById.get(request.serviceId);
+    if (service?.peerId !== peerId || service.refuse !== undefined) return undefined;
+    const client = { ...request.source, address: this.clientOf(service, request) };
+    if (forbiddenKindOf(client.address) !== undefined) return undefined;
+    if (request.byInterface) return service.interface === undefined ? undefined : client;
+    const verdict = this.#decide(request, client.address);
+    return verdict.type === "carried" && verdict.legs.includes(service) ? client : undefined;
   }
 
   /** Whether the client would reach an exit that is up, if it connected again. */

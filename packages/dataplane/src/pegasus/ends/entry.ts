@@ -8,6 +8,10 @@ import type { Flow } from "../flows/flow.ts";
 import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS, type Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { systemClock } from "../link/system-network.ts";
+import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
+import { FreshEvidence } from "../liveness/fresh-evidence.ts";
+import type { HalfOpenResets } from "../liveness/half-open-resets.ts";
 import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import { watchAcceptQueue } from "../shares/accept-queue.ts";
@@ -20,6 +24,7 @@ import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
 import { signalProxyOnly, TUNNELS_TCP_SINCE } from "./excess-signals.ts";
 import { Failover } from "./failover.ts";
 import { FTP_PORT } from "./ftp.ts";
+import { renewEvidence, revokeEvidence } from "./kernel-signals.ts";
 import { LoopDetector } from "./loop-detector.ts";
 import { type Opening, readFirstPacket } from "./syn-packet.ts";
 
@@ -33,6 +38,8 @@ export interface EntryOptions extends EntryRoutesOptions {
   readonly packetLog: PacketLog | undefined;
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
+  readonly endpoints: EndpointWatch<net.Socket>;
+  readonly halfOpen: HalfOpenResets;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
   limitOf(service: ServiceEnd): Limiter;
@@ -58,6 +65,7 @@ export class Entry {
   #routes: EntryRoutes;
   readonly #failover: Failover;
   readonly #connectFirst: ConnectFirst;
+  readonly #evidence: FreshEvidence;
   readonly #loops = new LoopDetector();
 
   constructor(options: EntryOptions) {
@@ -77,6 +85,12 @@ export class Entry {
       },
       onStillDown: (serviceId) => this.#resetIfRerouted(serviceId, () => true),
     });
+    this.#evidence = new FreshEvidence({
+      clock: systemClock,
+      isLinked: (peerId) => options.linksOf(peerId)?.mux !== undefined,
+      renew: renewEvidence,
+      revoke: revokeEvidence,
+    });
     this.#connectFirst = new ConnectFirst({
       shares,
       roomAt: (service) => this.#roomAt(service),
@@ -88,7 +102,9 @@ export class Entry {
       findMux: (service, take) => this.#findMux(service, take),
       splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow).handler),
       looped: (service, { destination }) => metrics.reportLoop(service, formatEndpoint(destination)),
+      connected: (service, { destination }, mark) => this.#evidence.connectedFirst(service, destination, mark),
       failed: (service, request, code, afterMs) => {
+        if (code !== "cancelled") this.#evidence.failed(service, request.destination, false);
         metrics.countConnect(service, outcomeOf(code));
         if (code !== "cancelled") metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[code]}`);
         options.flowLog?.addRefused(request, code, afterMs);
@@ -129,6 +145,12 @@ export class Entry {
       if (!this.#routes.stillCarries(flow.service, flow.request, before)) flow.reset("cancelled");
     this.#failover.apply(this.#routes.services);
     await this.#servers.listenOn(this.#routes.ports);
+  }
+
+  /** Resets the client of a connection that an exit has lost, if this host has forgotten it. */
+  abort(request: OpenRequest, peerId: string): void {
+    const client = this.#routes.clientOfCarried(request, peerId);
+    if (client !== undefined) this.#options.halfOpen.add({ source: request.destination, destination: client, mark: 0 });
   }
 
   stopListening(): void {
@@ -229,12 +251,14 @@ export class Entry {
     const watcher = this.#options.metrics.countFlow(service, {
       connected: () => {
         flow.isConnected = true;
+        this.#evidence.connectedLater(service, request.destination);
       },
       finished: (reason) => {
         this.#flows.delete(flow);
         shares.count(client, "descriptors", -1);
         if (reason === "overloaded" && !flow.isConnected) shares.refusedByExit(client);
         if (reason !== undefined && reason !== "cancelled") {
+          if (!flow.isConnected) this.#evidence.failed(service, request.destination, true);
           this.#options.metrics.refuse(service, `${formatEndpoint(request.destination)}: ${REASONS[reason]}`);
         }
       },
@@ -243,6 +267,7 @@ export class Entry {
       end: { type: "accepted", socket },
       flow: request.destination.port === FTP_PORT ? this.#routes.asFtp(open) : open,
       limit: this.#options.limitOf(service),
+      endpoint: { watch: this.#options.endpoints, host: request.source.address.value },
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
     const flow: EntryFlow = { service, request, client, open, isConnected: false, reset: (code) => splice.reset(code) };

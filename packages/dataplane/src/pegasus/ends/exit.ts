@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { formatAddress } from "../../addresses/cidr.ts";
 import type { Carried } from "../../contract/decide.ts";
 import { takeInnerSocket } from "../../linux/inner-sockets.ts";
@@ -8,6 +9,8 @@ import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { bindTransparent, describeEndpoint } from "../link/socket.ts";
+import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
+import type { HalfOpenResets } from "../liveness/half-open-resets.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { FairShares } from "../shares/fair-shares.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
@@ -25,6 +28,8 @@ export interface ExitOptions {
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
   readonly host: HostAddresses;
+  readonly endpoints: EndpointWatch<Socket>;
+  readonly halfOpen: HalfOpenResets;
   limitOf(service: ServiceEnd): Limiter;
 }
 
@@ -94,6 +99,16 @@ export class Exit {
     flow.reset("not_admitted");
   }
 
+  /** Resets the server of a connection that an entry has lost, if this host has forgotten it. */
+  abort(request: OpenRequest, linkFingerprint: string): void {
+    const verdict = this.#filter(request, linkFingerprint);
+    // Such a connection had a port of the host, which the entry does not know.
+    const isFromHost = !request.transparent && !this.#options.hasInnerNamespace;
+    if (verdict.type !== "carried" || isFromHost) return;
+    const destination = { ...request.destination, address: verdict.destination };
+    this.#options.halfOpen.add({ source: request.source, destination, mark: markOf(request) });
+  }
+
   #splice(flow: Flow, request: OpenRequest, linkFingerprint: string, verdict: Carried): void {
     const [service] = verdict.legs;
     const server = { ...request.destination, address: verdict.destination };
@@ -108,6 +123,7 @@ export class Exit {
       end: dialFor({ ...request, destination: server }, this.#options.hasInnerNamespace),
       flow: server.port === FTP_PORT ? mappingFtp(flow, server.address, request.destination.address) : flow,
       limit: this.#options.limitOf(service),
+      endpoint: { watch: this.#options.endpoints, host: server.address.value },
       watcher: this.#options.metrics.countFlow(service, {
         connected: () => {},
         finished: (reason) => {
@@ -138,6 +154,8 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
   ["connect_failed", "could not be connected to"],
 ]);
 
+const markOf = ({ transparent }: OpenRequest): number => (transparent ? 0 : MASQUERADE_MARK);
+
 /**
  * Connects from the client's own address, and from its port unless that is taken. So the host's firewall sees the client. The
  * host then masquerades the connection, unless it is transparent.
@@ -145,7 +163,7 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
 function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
   const { source, destination, transparent, dscp, hopLimit } = request;
   const { family } = destination.address;
-  const mark = transparent ? 0 : MASQUERADE_MARK;
+  const mark = markOf(request);
   const sources: readonly DialSource[] =
     transparent || hasInnerNamespace
       ? [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take))

@@ -65,4 +65,7 @@ const sameAs = (flow: Flow): Omit<Flow, "write"> => ({
   end: (isBroken) => flow.end(isBroken),
   reset: (code) => flow.reset(code),
   consume: (bytes) => flow.consume(bytes),
+  farEndpoint: () => flow.farEndpoint(),
+  reportEndpoint: (report) => flow.reportEndpoint(report),
+  checkPath: (nowMs, withinMs) => flow.checkPath(nowMs, withinMs),
 });

@@ -96,7 +96,7 @@ const ICMP = {
 /** The exit's kernel reports both errors alike. A hop limit up to this has probably run out, and traceroute must go on. */
 const LOW_HOP_LIMIT = 16;
 const QUOTED_BYTES = 120;
-const ERROR_HOP_LIMIT = 64;
+const HOP_LIMIT = 64;
 
 /** The ICMP error for a client whose destination cannot be reached. It comes from that address, as a reset would. */
 export function unreachableError(first: FirstPacket): Pick<FirstPacket, "bytes" | "destination"> {
@@ -105,16 +105,38 @@ export function unreachableError(first: FirstPacket): Pick<FirstPacket, "bytes" 
   const kind = first.header.hopLimit <= LOW_HOP_LIMIT ? expired : unreachable;
   const icmp = Buffer.concat([Buffer.from([...kind, 0, 0, 0, 0, 0, 0]), first.bytes.subarray(0, QUOTED_BYTES)]);
   icmp.writeUInt16BE(checksumOf(family === 4 ? [icmp] : [...pseudoHeader(first, protocol, icmp.length), icmp]), 2);
-  // For IPv4, the kernel fills in the length and the checksum.
+  const header = ipHeader(first.destination, first.source, protocol, icmp.length);
+  return { bytes: Buffer.concat([header, icmp]), destination: first.source };
+}
+
+/** A TCP segment without data, and with a window of 0. */
+export function emptySegment(
+  ends: Opening,
+  flags: number,
+  sequence: number,
+): Pick<FirstPacket, "bytes" | "destination"> {
+  const { source, destination } = ends;
+  const tcp = Buffer.alloc(TCP_HEADER_BYTES);
+  tcp.writeUInt16BE(source.port, 0);
+  tcp.writeUInt16BE(destination.port, 2);
+  tcp.writeUInt32BE(sequence, 4);
+  tcp.set([(TCP_HEADER_BYTES / 4) << 4, flags], 12);
+  tcp.writeUInt16BE(checksumOf([...pseudoHeader(ends, IPPROTO_TCP, tcp.length), tcp]), CHECKSUM_AT);
+  return { bytes: Buffer.concat([ipHeader(source, destination, IPPROTO_TCP, tcp.length), tcp]), destination };
+}
+
+/** For IPv4, the kernel fills in the length and the checksum. */
+function ipHeader(source: Endpoint, destination: Endpoint, protocol: number, payloadBytes: number): Buffer {
+  const { family } = source.address;
   const header = Buffer.alloc(family === 4 ? IPV4_HEADER_BYTES : IPV6_HEADER_BYTES);
   const { protocolAt, hopLimitAt, sourceAt, addressBytes } = LAYOUTS[family];
   header[0] = family === 4 ? 0x45 : 0x60;
-  if (family === 6) header.writeUInt16BE(icmp.length, 4);
+  if (family === 6) header.writeUInt16BE(payloadBytes, 4);
   header[protocolAt] = protocol;
-  header[hopLimitAt] = ERROR_HOP_LIMIT;
-  header.set(addressToBytes(first.destination.address), sourceAt);
-  header.set(addressToBytes(first.source.address), sourceAt + addressBytes);
-  return { bytes: Buffer.concat([header, icmp]), destination: first.source };
+  header[hopLimitAt] = HOP_LIMIT;
+  header.set(addressToBytes(source.address), sourceAt);
+  header.set(addressToBytes(destination.address), sourceAt + addressBytes);
+  return header;
 }
 
 const IPPROTO_RAW = 255;

@@ -1,5 +1,5 @@
 import { keep, type PooledBuffer } from "./buffer-pool.ts";
-import { type FlowRequest, ProtocolError, type ResetCode, SENT_DATA_BYTES } from "./frame.ts";
+import { type EndpointReport, type FlowRequest, ProtocolError, type ResetCode, SENT_DATA_BYTES } from "./frame.ts";
 import { ReceiveWindow, SendWindow, type Windows } from "./window.ts";
 
 /** One proxied TCP connection within a session. Each direction ends separately; a reset ends both. */
@@ -28,6 +28,12 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   reset(code: ResetCode): void;
   /** Reports that `bytes` of the received data were passed on, so that the sender may send as many more. */
   consume(bytes: number): void;
+  /** The other gateway's last report on its client or server. */
+  farEndpoint(): EndpointReport;
+  /** Tells the other gateway about this side's client or server. Before version 5 of the protocol, it does nothing. */
+  reportEndpoint(report: EndpointReport): void;
+  /** Returns false while the other gateway is silent. Asks it for a sign of life if the last one is older than `withinMs`. */
+  checkPath(nowMs: number, withinMs: number): boolean;
 }
 
 export interface FlowHandler {
@@ -40,6 +46,8 @@ export interface FlowHandler {
   reset(code: ResetCode): void;
   /** The queue has room again after `write` returned false. */
   writable(): void;
+  /** {@link Flow.farEndpoint} has changed. */
+  reported?(): void;
 }
 
 /** The mux's interface for its flows. */
@@ -50,6 +58,8 @@ export interface FlowMux {
   /** Sends the credit that is due. */
   credit(flow: MuxFlow, outOfOrderBytes: number): void;
   reset(flow: MuxFlow, code: ResetCode): void;
+  report(flow: MuxFlow, report: EndpointReport): void;
+  checkPath(nowMs: number, withinMs: number): boolean;
   /** Adds to the mux's count of queued bytes. Negative if bytes left the queue. */
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
@@ -59,6 +69,8 @@ export interface FlowMux {
   nowMs(): number;
   roundTripMs(): number;
 }
+
+const NO_REPORT: EndpointReport = { presence: "present", sendsKeepalives: false };
 
 const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
@@ -82,6 +94,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** The scheduler's queue that holds the flow. */
   waitsIn: Set<MuxFlow> | undefined;
   readonly #mux: FlowMux;
+  #farEndpoint = NO_REPORT;
   #handler: FlowHandler | undefined;
   #queue: PooledBuffer[] = [];
   #queuedBytes = 0;
@@ -220,6 +233,18 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     this.#sendCredit();
   }
 
+  farEndpoint(): EndpointReport {
+    return this.#farEndpoint;
+  }
+
+  reportEndpoint(report: EndpointReport): void {
+    if (!this.#isReset && !this.isOver) this.#mux.report(this, report);
+  }
+
+  checkPath(nowMs: number, withinMs: number): boolean {
+    return this.#mux.checkPath(nowMs, withinMs);
+  }
+
   #sendCredit(): void {
     if (this.#receiving === "open") this.#mux.credit(this, this.#outOfOrderBytes);
   }
@@ -259,6 +284,11 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     if (!this.#isWriterWaiting || this.#queuedBytes > (this.#mux.isBacklogged() ? 0 : QUEUE_LOW_BYTES)) return;
     this.#isWriterWaiting = false;
     this.#handler?.writable();
+  }
+
+  receiveReport(report: EndpointReport): void {
+    this.#farEndpoint = report;
+    if (!this.#isReset) this.#handler?.reported?.();
   }
 
   receiveAccept(): void {

@@ -1,6 +1,6 @@
 import { buffers, type PooledBuffer } from "./buffer-pool.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { decodeRequest, encodeRequest, type FlowRequest, SERVICE_ID } from "./request.ts";
+import { decodeRequest, encodeRequest, type FlowRequest, type OpenRequest, SERVICE_ID } from "./request.ts";
 import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type Windows } from "./window.ts";
 
 export { ProtocolError } from "./protocol-error.ts";
@@ -26,6 +26,19 @@ export const RESET_CODES = {
 } as const;
 export type ResetCode = keyof typeof RESET_CODES;
 
+/**
+ * Whether a client or server answers its gateway. `doubtful`: it ignores keepalives, but has never answered one. ENDPOINT frames
+ * contain the index.
+ */
+const PRESENCES = ["present", "doubtful", "silent"] as const;
+export type Presence = (typeof PRESENCES)[number];
+
+/** What a gateway knows about its own end of a flow. */
+export interface EndpointReport {
+  readonly presence: Presence;
+  readonly sendsKeepalives: boolean;
+}
+
 export type Frame =
   /** `received` counts all bytes that arrived on the channel. The flow id is 0. */
   | { readonly type: "ack"; readonly received: number }
@@ -38,6 +51,9 @@ export type Frame =
   | ({ readonly type: "pool" } & PoolGrant)
   /** The sender gives up credit of the pool that it has not used. */
   | { readonly type: "return"; readonly bytes: number }
+  /** A connection of an earlier session was lost, and the receiver's end may not know it. The flow id is 0. */
+  | { readonly type: "abort"; readonly request: OpenRequest }
+  | ({ readonly type: "endpoint"; readonly flowId: number } & EndpointReport)
   | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows?: Windows }
   | { readonly type: "accept"; readonly flowId: number }
   /** `offset` is the position in the flow. `bytes` is not empty, and the receiver may keep it until it calls `giveBack`. */
@@ -60,6 +76,7 @@ const OFFSET_BYTES = 6;
 /** Two windows, the DSCP and the hop limit. */
 const START_BYTES = 8;
 const POOL_BYTES = 7;
+const ENDPOINT_BYTES = 2;
 const FIN_BYTES = OFFSET_BYTES + 1;
 /** Limits how long a bulk flow can delay the others on its channel. */
 export const MAX_DATA_BYTES = 64 * 1024;
@@ -70,12 +87,26 @@ const SERVICE_ID_BYTES = 30;
 const MAX_PONG_SERVICES = 1000;
 
 const TYPES = {
-  ...{ open: 1, accept: 2, data: 3, credit: 4, fin: 5, reset: 6, ack: 7, goaway: 8 },
-  ...{ ping: 9, pong: 10, start: 11, pool: 12, return: 13, hold: 14 },
+  open: 1,
+  accept: 2,
+  data: 3,
+  credit: 4,
+  fin: 5,
+  reset: 6,
+  ack: 7,
+  goaway: 8,
+  ping: 9,
+  pong: 10,
+  start: 11,
+  pool: 12,
+  return: 13,
+  hold: 14,
+  endpoint: 15,
+  abort: 16,
 } as const;
 /** The types of frames that name no flow. */
 const SESSION_TYPES: ReadonlySet<number> = new Set(
-  (["ack", "goaway", "ping", "pong", "pool", "return"] as const).map((name) => TYPES[name]),
+  (["ack", "goaway", "ping", "pong", "pool", "return", "abort"] as const).map((name) => TYPES[name]),
 );
 const codesByNumber: ReadonlyMap<number, ResetCode> = new Map(
   Object.entries(RESET_CODES).map(([code, number]) => [number, code as ResetCode]),
@@ -157,6 +188,17 @@ export function encodeReset(flowId: number, code: ResetCode): Buffer {
   const frame = header(TYPES.reset, flowId, 1, 1);
   frame.writeUInt8(RESET_CODES[code], HEADER_BYTES);
   return frame;
+}
+
+export function encodeEndpoint(flowId: number, { presence, sendsKeepalives }: EndpointReport): Buffer {
+  const frame = header(TYPES.endpoint, flowId, ENDPOINT_BYTES, ENDPOINT_BYTES);
+  frame.set([PRESENCES.indexOf(presence), sendsKeepalives ? 1 : 0], HEADER_BYTES);
+  return frame;
+}
+
+export function encodeAbort(request: OpenRequest): Buffer {
+  const frame = encodeRequest(request, HEADER_BYTES);
+  return writeHeader(frame, TYPES.abort, 0, frame.length - HEADER_BYTES);
 }
 
 /** A DATA frame whose data is still arriving. */
@@ -245,7 +287,10 @@ function checkHeader(type: number, length: number, flowId: number): void {
 function payloadBounds(type: number): readonly [number, number] {
   switch (type) {
     case TYPES.open:
+    case TYPES.abort:
       return [1, MAX_OPEN_BYTES];
+    case TYPES.endpoint:
+      return [ENDPOINT_BYTES, ENDPOINT_BYTES];
     case TYPES.start:
       return [START_BYTES + 1, START_BYTES + MAX_OPEN_BYTES];
     case TYPES.data:
@@ -280,6 +325,16 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
       const windows = { fromOpener: decodeWindow(payload, 0), toOpener: decodeWindow(payload, 3) };
       const request = decodeRequest(payload.subarray(START_BYTES), payload[6], payload[7]);
       return { type: "open", flowId, request, windows };
+    }
+    case TYPES.abort: {
+      const request = decodeRequest(payload);
+      if ("type" in request) throw new ProtocolError("an ABORT names no connection");
+      return { type: "abort", request };
+    }
+    case TYPES.endpoint: {
+      const presence = PRESENCES[payload.readUInt8(0)];
+      if (presence === undefined) throw new ProtocolError("an ENDPOINT has an unknown state");
+      return { type: "endpoint", flowId, presence, sendsKeepalives: payload[1] !== 0 };
     }
     case TYPES.pool:
       return { type: "pool", bytes: payload.readUInt32BE(0), startWindow: decodeWindow(payload, 4) };

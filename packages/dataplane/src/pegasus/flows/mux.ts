@@ -2,8 +2,10 @@ import type { Clock } from "./clock.ts";
 import { CreditPool } from "./credit-pool.ts";
 import { type Flow, type FlowMux, MuxFlow } from "./flow.ts";
 import {
+  encodeAbort,
   encodeAccept,
   encodeCredit,
+  encodeEndpoint,
   encodeGoaway,
   encodeHold,
   encodeOpen,
@@ -12,6 +14,7 @@ import {
   encodeReset,
   type FlowRequest,
   type Frame,
+  type OpenRequest,
   ProtocolError,
 } from "./frame.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
@@ -41,6 +44,10 @@ export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
   readonly lostServiceIds?: () => readonly string[];
   /** Called with the other side's lost services when it answers {@link Mux.ping}. */
   readonly onPong?: (lostServiceIds: readonly string[]) => void;
+  /** Called for each connection that the other side has lost with an earlier session. */
+  readonly onAbort?: (request: OpenRequest) => void;
+  /** See {@link Flow.checkPath}. Default: the path counts as alive. */
+  readonly checkPath?: Flow["checkPath"];
   /** Called if too many control frames wait because the other side does not read them. The caller closes the session. */
   readonly onStuck: () => void;
 }
@@ -61,6 +68,7 @@ export class Mux {
   #highestId = 0;
   #queuedBytes = 0;
   #bufferedBytes = 0;
+  #hasLivenessFrames = false;
   #isClosed = false;
 
   constructor(options: MuxOptions) {
@@ -99,6 +107,21 @@ export class Mux {
   /** Makes all flows share a pool of credit, as the protocol does from version 3 on. Call it before the first flow. */
   usePool(): void {
     this.#pool.start();
+  }
+
+  /** Allows ENDPOINT and ABORT, which the protocol has from version 5 on. */
+  useLivenessFrames(): void {
+    this.#hasLivenessFrames = true;
+  }
+
+  /** The connections that the other side may still have, including those whose RESET it has not answered. */
+  get connections(): OpenRequest[] {
+    return [...this.#flowsById.values()].flatMap(({ request }) => ("type" in request ? [] : [request]));
+  }
+
+  /** Names a connection that was lost with an earlier session. An older peer is not told. */
+  abort(request: OpenRequest): void {
+    if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeAbort(request));
   }
 
   /** Call it every few seconds. */
@@ -140,6 +163,9 @@ export class Mux {
         return;
       case "pong":
         this.#options.onPong?.(frame.lostServiceIds);
+        return;
+      case "abort":
+        this.#options.onAbort?.(frame.request);
         return;
       case "pool":
         this.#pool.grant(frame);
@@ -215,6 +241,9 @@ export class Mux {
         if (flow.isOver) this.#forget(flow);
         else this.#holdIfStalled(flow);
         return;
+      case "endpoint":
+        flow.receiveReport(frame);
+        return;
       case "hold":
         flow.sendWindow.isHeld = true;
         return;
@@ -265,9 +294,15 @@ export class Mux {
       },
       reset: (flow, code) => {
         this.#scheduler.dequeue(flow);
-        if (code === "cancelled") this.#scheduler.sendDelayed(encodeReset(flow.id, code));
+        // The protocol has no code for `link_lost`.
+        if (code === "cancelled" || code === "link_lost")
+          this.#scheduler.sendDelayed(encodeReset(flow.id, "cancelled"));
         else this.#scheduler.sendControl(encodeReset(flow.id, code));
       },
+      report: (flow, report) => {
+        if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
+      },
+      checkPath: (nowMs, withinMs) => this.#options.checkPath?.(nowMs, withinMs) ?? true,
       queued: (bytes) => {
         this.#queuedBytes += bytes;
         this.#options.memory.addQueued(bytes);

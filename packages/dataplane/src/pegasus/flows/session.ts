@@ -1,6 +1,6 @@
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
-import { ProtocolError } from "./frame.ts";
+import { type OpenRequest, ProtocolError } from "./frame.ts";
 import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type PeerLink, type Receiver } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
 import * as TIMERS from "./timers.ts";
@@ -13,7 +13,8 @@ import * as TIMERS from "./timers.ts";
  * link that falls silent is closed at once, and another line carries its channel until it has a link again.
  */
 
-export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "lostServiceIds"> {
+export interface SessionOptions
+  extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds"> {
   /** Random id that the side that dials has chosen. */
   readonly id: string;
   readonly clock: Clock;
@@ -21,7 +22,8 @@ export interface SessionOptions extends Pick<MuxOptions, "memory" | "onOpen" | "
   readonly isKept?: boolean;
   /** Called if many flows send short messages over a lossy path, with the number of message channels that they need. */
   readonly onCrowded?: (channels: number) => void;
-  readonly onClosed: (reason: string) => void;
+  /** @param lost the connections that were open, and have been reset on this side. */
+  readonly onClosed: (reason: string, lost: readonly OpenRequest[]) => void;
 }
 
 /** Bulk data avoids a line whose round trip is longer than this and twice the best line's. */
@@ -47,6 +49,8 @@ export class Session {
   #roundTripMs = 0;
   #measuredAt = Number.NEGATIVE_INFINITY;
   #lostServiceIds: readonly string[] = [];
+  #receivedAt = Number.NEGATIVE_INFINITY;
+  #pingedAt = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: SessionOptions) {
@@ -57,6 +61,7 @@ export class Session {
       defer: options.clock.defer,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
+      checkPath: (nowMs, withinMs) => this.#checkPath(nowMs, withinMs),
       onStuck: () => this.close("the other side does not read its control frames"),
       onPong: (serviceIds) => {
         this.#lostServiceIds = serviceIds;
@@ -77,7 +82,7 @@ export class Session {
 
   /** When the last bytes arrived, by the session's clock. */
   get receivedAt(): number {
-    return Math.max(...this.#lanes.map(({ heardAt }) => heardAt));
+    return this.#receivedAt;
   }
 
   /** The services whose networks the other side cannot reach, from its last PONG. */
@@ -115,6 +120,7 @@ export class Session {
     const lane = this.#lane(at);
     this.leave(at);
     this.#guarded(() => lane.join(link, received));
+    this.#receivedAt = lane.heardAt;
     this.#cancelEnd?.();
     this.#cancelEnd = undefined;
     if (at > 1 && lane.role === "bulk" && this.#version !== 2 && this.#watchedFrom === undefined) this.#beginWatching();
@@ -126,6 +132,7 @@ export class Session {
     return (chunk) => {
       if (lane.link !== link) return;
       lane.heardAt = this.#options.clock.nowMs();
+      this.#receivedAt = lane.heardAt;
       this.#guarded(() => receive(chunk));
     };
   }
@@ -141,12 +148,23 @@ export class Session {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const cancel of [this.#cancelEnd, this.#cancelWatch, this.#cancelReturn]) cancel?.();
+    const lost = this.mux.connections;
     this.mux.close();
     for (const lane of this.#lanes) {
       lane.leave(reason);
       lane.channel.close(reason);
     }
-    this.#options.onClosed(reason);
+    this.#options.onClosed(reason, lost);
+  }
+
+  /** Any bytes answer the PING. The channel sends it again over the next link, so one is enough. */
+  #checkPath(nowMs: number, withinMs: number): boolean {
+    if (this.#pingedAt > this.#receivedAt) return nowMs - this.#pingedAt < TIMERS.silenceMs + 3 * this.#roundTripMs;
+    if (nowMs - this.#receivedAt >= (this.isUp ? withinMs : TIMERS.silenceMs)) {
+      this.#pingedAt = nowMs;
+      this.mux.ping();
+    }
+    return true;
   }
 
   #begin(version: PeerLink["version"]): void {
@@ -154,6 +172,7 @@ export class Session {
     if (version === 2) return;
     for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
     this.mux.usePool();
+    if (version >= 5) this.mux.useLivenessFrames();
     const returnCredit = (): void => {
       this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, returnCredit);
       this.mux.returnUnusedCredit();

@@ -104,6 +104,18 @@ export const lastBytesReadMs = 100;
 export const hostAddressesCacheMs = 1000;
 export const loopMemoryMs = 10_000;
 
+// Evidence that a client, a server or a path is alive.
+export const evidenceRenewMs = 200;
+export const endpointRoundMs = 1000;
+/** The shortest and the longest time between the checks of an idle connection. Rounds run a little late. */
+export const endpointProbeMs = 2900;
+export const endpointProbeLongestMs = 60_000;
+/** An endpoint or a path is silent if it has not answered for this time and three round trips. */
+export const silenceMs = 1800;
+export const halfOpenBatchMs = 100;
+/** After a reboot, the LAN may work later than the link. */
+export const halfOpenAttemptsAtMs = [0, 2000, 8000, 30_000] as const;
+
 // Workers.
 export const workerStartMs = 60_000;
 export const workerAnswerMs = 10_000;

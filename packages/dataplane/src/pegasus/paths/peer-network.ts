@@ -36,6 +36,10 @@ export interface PeerNetworkOptions {
   hasFormerWorkers(): boolean;
   /** Takes a client's connection from the peer with that certificate. */
   onConnection(flow: Flow, request: OpenRequest, fingerprint: string): void;
+  /** An entry with that certificate has lost a connection that ended here. */
+  onAbortFromEntry?(request: OpenRequest, fingerprint: string): void;
+  /** An exit has lost a connection that began here. */
+  onAbortFromExit?(request: OpenRequest, peerId: string): void;
   /** A peer asked for something that this host does not do. */
   onRefused(reason: string): void;
 }
@@ -71,11 +75,13 @@ export class PeerNetwork {
       lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
       isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
       onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
+      onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
       onReverse: (connection) => this.#links.offer(connection),
       onLost: (fingerprint) => this.#lost(fingerprint),
     });
     this.#links = new LinksByPeer({
       ...{ network, worker, memory },
+      onAbort: (request, peerId) => options.onAbortFromExit?.(request, peerId),
       viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
           .filter(([relayId]) => relayId !== peerId)

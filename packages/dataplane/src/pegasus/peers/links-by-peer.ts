@@ -1,13 +1,19 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
+import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
-import { PeerLinks, type PeerLinksOptions } from "./peer-links.ts";
+import { PeerLinks } from "./peer-links.ts";
+import type { PeerLinksOptions } from "./peer-links-options.ts";
 
 /**
  * The links to the peers that this worker dials. If a peer's data plane is being replaced, its open flows stay on the
  * old session, and further flows use a new one. With many peers, links open on first use and close when they are idle.
  */
-export interface LinksByPeerOptions extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "isKept"> {
+export interface LinksByPeerOptions
+  extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "lost"> {
+  /** Called for each connection that a peer has lost with an earlier session. */
+  readonly onAbort?: (request: OpenRequest, peerId: string) => void;
   /** Called when the last link to a peer is lost. */
   readonly onDown?: (peerId: string) => void;
 }
@@ -23,6 +29,7 @@ export class LinksByPeer {
   #peersById: ReadonlyMap<string, PegasusPeer> = new Map();
   /** The peers whose links were asked for since the last look for idle ones. */
   readonly #used = new Set<string>();
+  readonly #lost = new LostConnections();
   #cancelIdleCheck: (() => void) | undefined;
   #uplinks: readonly PegasusUplink[] | undefined;
   #isRetired = false;
@@ -60,6 +67,7 @@ export class LinksByPeer {
       links.useUplinks(uplinks);
     }
     this.#peersById = peersById;
+    this.#lost.keepOnly((fingerprint) => [...peersById.values()].some((peer) => peer.tlsFingerprint === fingerprint));
     if (peersById.size > KEPT_PEERS) this.#checkIdleLater();
     else for (const peer of peersById.values()) this.#dialIfResting(peer);
   }
@@ -115,12 +123,14 @@ export class LinksByPeer {
   }
 
   #dial(peer: PegasusPeer): void {
-    const { onDown, ...options } = this.#options;
+    const { onDown, onAbort, ...options } = this.#options;
     const links: PeerLinks = new PeerLinks(
       peer,
       {
         ...options,
         isKept: this.#peersById.size <= KEPT_PEERS,
+        lost: this.#lost,
+        onAbort: (request) => onAbort?.(request, peer.peerId),
         onDown: () => onDown?.(peer.peerId),
         onGoaway: () => {
           if (this.#currentByPeer.get(peer.peerId) !== links) return;

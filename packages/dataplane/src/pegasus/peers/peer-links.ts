@@ -2,11 +2,10 @@ import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts
 import type { Clock } from "../flows/clock.ts";
 import { ProtocolError } from "../flows/frame.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
-import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
-import { type Attempt, dialPeer, ROUTED } from "./dial.ts";
+import { dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
   endSlot,
@@ -21,7 +20,8 @@ import {
   withAddressFirst,
 } from "./link-slot.ts";
 import { MuxWaiters } from "./mux-waiters.ts";
-import { type AuthenticatedSocket, type DialError, isDialError, type Network } from "./network.ts";
+import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
+import type { PeerLinksOptions } from "./peer-links-options.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
 
@@ -30,21 +30,6 @@ import { Renewal } from "./renewal.ts";
  * short messages. The first link is dialled alone, and a lost one is dialled again. If the peer dials reverse links, they are used like dialled ones. A link over
  * a relay is replaced as soon as a direct one opens.
  */
-
-export interface PeerLinksOptions {
-  readonly network: Network;
-  /** The number of this worker. */
-  readonly worker: number;
-  readonly memory: MemoryBudget;
-  /** Whether the links stay open while they are idle. */
-  readonly isKept?: boolean;
-  /** Called when the peer's data plane is being replaced and asks for a new session. */
-  readonly onGoaway?: () => void;
-  /** Returns one attempt to reach the peer over each relay. */
-  readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
-  /** Called when the last link is lost. */
-  readonly onDown?: () => void;
-}
 
 /** The most dials in a row that may reach a worker that does not serve this one. */
 const MAX_MISDIALS = 64;
@@ -222,7 +207,11 @@ export class PeerLinks {
         this.#messageChannels = Math.max(this.#messageChannels, channels);
         this.useUplinks(this.#uplinks);
       },
-      onClosed: (reason) => this.#replaceSession(reason),
+      onAbort: (request) => this.#options.onAbort?.(request),
+      onClosed: (reason, lost) => {
+        this.#options.lost?.add(this.#peer.tlsFingerprint, lost);
+        this.#replaceSession(reason);
+      },
     });
   }
 
@@ -357,7 +346,9 @@ export class PeerLinks {
     this.#misdials = 0;
     this.useUplinks(this.#uplinks);
     this.#renewal.start();
-    if (this.mux !== undefined) this.#waiting.answer(this.mux);
+    if (this.mux === undefined) return;
+    this.#options.lost?.report(this.#peer.tlsFingerprint, this.mux);
+    this.#waiting.answer(this.mux);
   }
 
   /** The first link is dialled alone, until the peer has answered. */

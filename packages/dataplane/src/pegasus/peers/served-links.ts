@@ -1,11 +1,13 @@
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
+import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
-import { decodePreface, encodeReply, PREFACE_BYTES, type Preface } from "./preface.ts";
+import { decodePreface, encodeReply, PREFACE_BYTES, type Preface, RELAY_WORKER } from "./preface.ts";
 
 /**
  * The links on which other hosts open flows, and their sessions. It disconnects hosts that are not in the plan before it reads
@@ -26,6 +28,8 @@ export interface ServedLinksOptions {
   isKnown(fingerprint: string): boolean;
   /** @param fingerprint of the certificate of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
+  /** A peer has lost a connection that it had opened in an earlier session. */
+  onAbort?(request: OpenRequest, fingerprint: string): void;
   /** A peer has dialled a reverse link: this host may use it as if it had dialled the peer. */
   onReverse(connection: AuthenticatedSocket): void;
   /** A link that a peer used has ended. */
@@ -48,6 +52,7 @@ export class ServedLinks {
   readonly #sessionsByKey = new Map<string, Session>();
   /** By fingerprint. */
   readonly #restsUntil = new Map<string, number>();
+  readonly #lost = new LostConnections();
   #isRetired = false;
 
   constructor(options: ServedLinksOptions) {
@@ -64,6 +69,7 @@ export class ServedLinks {
     for (const [key, session] of [...this.#sessionsByKey])
       if (!isKnown(key.split(" ")[0])) session.close("its peer left the plan");
     for (const link of [...this.#links]) if (!isKnown(link.fingerprint)) link.close("its peer left the plan");
+    this.#lost.keepOnly(isKnown);
   }
 
   /** Asks all peers for new sessions, which the other workers on this port serve. Serves the open ones to their end. */
@@ -149,7 +155,19 @@ export class ServedLinks {
     }
     if (roleOf(preface.channel) === "bulk") this.#bulkLinks.add(link);
     link.write(encodeReply({ type: "joined", received: session.leave(preface.channel) }));
-    return session.join(preface.channel, link, preface.received);
+    const receive = session.join(preface.channel, link, preface.received);
+    this.#reportLost(link.fingerprint);
+    return receive;
+  }
+
+  /** A session with a relay leads to a part of the peer that has no clients. */
+  #reportLost(fingerprint: string): void {
+    if (!this.#lost.has(fingerprint)) return;
+    for (const [key, session] of this.#sessionsByKey) {
+      const [owner, worker] = key.split(" ");
+      if (owner === fingerprint && Number(worker) !== RELAY_WORKER && session.isUp)
+        this.#lost.report(fingerprint, session.mux);
+    }
   }
 
   /**
@@ -178,7 +196,12 @@ export class ServedLinks {
         this.#restsUntil.set(fingerprint, this.#options.clock.nowMs() + TIMERS.reverseRestMs);
         this.#endIfUnlinked([session]);
       },
-      onClosed: () => this.#sessionsByKey.delete(key),
+      onAbort: (request) => this.#options.onAbort?.(request, fingerprint),
+      onClosed: (_reason, lost) => {
+        this.#sessionsByKey.delete(key);
+        this.#lost.add(fingerprint, lost);
+        this.#reportLost(fingerprint);
+      },
     });
     this.#sessionsByKey.set(key, session);
     return session;

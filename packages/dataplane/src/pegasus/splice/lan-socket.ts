@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { libc, SOL_SOCKET } from "../../linux/libc.ts";
 import { fdOf } from "../link/node-internals.ts";
+import type { EndpointSample } from "../liveness/watched-connection.ts";
 
 /**
  * The options that make a connection to a client or a server behave as if it led to the other one (tcp(7), socket(7)). A
@@ -69,9 +70,41 @@ export function minRoundTripMs(socket: Socket): number | undefined {
   return readInfo(socket) ? info.readUInt32LE(MIN_RTT_AT) / 1000 : undefined;
 }
 
-/** The beginning of struct tcp_info. Times are in microseconds. */
+/** Undefined if the socket is closed. */
+export function sampleEndpoint(socket: Socket): EndpointSample | undefined {
+  if (!readInfo(socket)) return undefined;
+  const hasDataInFlight = info.readUInt32LE(UNACKED_AT) > 0;
+  return {
+    quietMs: Math.min(info.readUInt32LE(LAST_DATA_MS_AT), info.readUInt32LE(LAST_ACK_MS_AT)),
+    roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
+    unansweredProbes: info.readUInt8(PROBES_AT),
+    hasDataInFlight,
+    hasUndeliveredData: hasDataInFlight || info.readUInt32LE(NOTSENT_AT) > 0,
+    receivedSegments: info.readUInt32LE(SEGMENTS_IN_AT),
+  };
+}
+
+/** Setting the idle time restarts the keepalive timer. It fires at once if the other side has been quiet for that second. */
+export function probeNow(socket: Socket): void {
+  const fd = fdOf(socket);
+  if (fd !== undefined) setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
+}
+
+/** With a user timeout, the kernel measures the silence and does not count the probes. It would also end a long pause of the reader. */
+export function tolerateSilence(socket: Socket, isOn: boolean): void {
+  const fd = fdOf(socket);
+  const limitMs = KEEP_ALIVE.probes * KEEP_ALIVE.probeEveryS * 1000;
+  if (fd !== undefined) setOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, isOn ? limitMs : 0);
+}
+
+/** The beginning of struct tcp_info. Round trips are in microseconds. */
 const info = Buffer.alloc(152);
+const PROBES_AT = 3;
 const UNACKED_AT = 24;
+const LAST_DATA_MS_AT = 52;
+const LAST_ACK_MS_AT = 56;
+const RTT_AT = 68;
+const SEGMENTS_IN_AT = 140;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
 
@@ -103,4 +136,5 @@ const TCP_KEEPIDLE = 4;
 const TCP_KEEPINTVL = 5;
 const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
+const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;

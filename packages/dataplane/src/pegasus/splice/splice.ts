@@ -5,6 +5,8 @@ import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { adoptAccepted, fdOf, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
+import type { WatchedConnection } from "../liveness/watched-connection.ts";
 import { closeWith, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
@@ -20,6 +22,8 @@ export interface SpliceJob {
   readonly watcher: SpliceWatcher;
   /** Limits how fast the splice reads the socket. Each host limits the bytes that enter its links. */
   readonly limit: Limiter;
+  /** Checks whether the client or server with this address still answers. */
+  readonly endpoint?: { readonly watch: EndpointWatch<Socket>; readonly host: bigint };
 }
 
 export type SpliceEnd =
@@ -82,6 +86,7 @@ export class Splice {
   #isBroken = false;
   /** Undefined until the socket is connected. */
   #receiveBuffer: ReceiveBuffer | undefined;
+  #watched: WatchedConnection<Socket> | undefined;
   #isPaused = false;
   #nextReadBytes = READ_BYTES;
   #state: "connecting" | "splicing" | "finished";
@@ -153,6 +158,8 @@ export class Splice {
   }
 
   #startReading(): void {
+    const { endpoint, flow } = this.#job;
+    this.#watched = endpoint?.watch.add(this.#socket, flow, endpoint.host);
     this.#receiveBuffer = new ReceiveBuffer(this.#socket, this.#job.limit.bitsPerSecond);
     this.#socket.resume();
   }
@@ -182,8 +189,12 @@ export class Splice {
       else this.#break();
     });
     socket.on("end", () => {
-      if (wasReset(socket)) socket.destroy(new Error("the other side reset the connection"));
-      else this.#fromSocket.end();
+      if (wasReset(socket)) {
+        socket.destroy(new Error("the other side reset the connection"));
+        return;
+      }
+      this.#watched?.afterEnd();
+      this.#fromSocket.end();
     });
     socket.on("close", () => {
       if (isOurs) this.#socketClosed();
@@ -194,6 +205,7 @@ export class Splice {
   /** Passes on what was read. Returns false to pause the socket. The next read overwrites the buffer. */
   #read(length: number, buffer: Uint8Array): boolean {
     if (this.#state === "finished") return false;
+    this.#watched?.afterRead();
     const piece = buffers.copy(buffer.subarray(0, length));
     this.#job.watcher.fromSocket(length);
     this.#receiveBuffer?.afterRead(length, this.#job.limit.bitsPerSecond);
@@ -217,6 +229,7 @@ export class Splice {
 
   #break(): void {
     this.#isBroken = true;
+    this.#stopWatching();
     for (const { bytes } of this.#gathered) this.#job.flow.consume(bytes.length);
     this.#gathered = [];
     this.#gatheredBytes = 0;
@@ -252,6 +265,7 @@ export class Splice {
         else this.#endSocket();
       },
       reset: (code) => this.#finish(code),
+      reported: () => this.#watched?.afterReport(),
       writable: () => {
         this.#isFlowFull = false;
         this.#resumeIfClear();
@@ -291,6 +305,7 @@ export class Splice {
       this.#job.flow.consume(bytes);
       if (!error && this.#state !== "finished") this.#job.watcher.toSocket(bytes);
     };
+    this.#watched?.beforeWrite();
     this.#socket.cork();
     for (const [at, piece] of pieces.entries())
       this.#socket.write(piece.bytes, at === pieces.length - 1 ? written : undefined);
@@ -317,13 +332,20 @@ export class Splice {
     this.#finishIfBroken();
     if (this.#state !== "splicing" || this.#isBroken) return;
     this.#writeGathered();
+    this.#watched?.beforeWrite();
     this.#socket.end();
+  }
+
+  #stopWatching(): void {
+    if (this.#watched !== undefined) this.#job.endpoint?.watch.remove(this.#watched);
+    this.#watched = undefined;
   }
 
   #finish(reason: ResetCode | undefined): void {
     if (this.#state === "finished") return;
     const wasConnecting = this.#state === "connecting";
     this.#state = "finished";
+    this.#stopWatching();
     this.#gathered = [];
     this.#fromSocket.cancel();
     if (wasConnecting) this.#socket.destroy();

@@ -8,11 +8,15 @@ import { Entry } from "../ends/entry.ts";
 import { signalExcess } from "../ends/excess-signals.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
+import { ENDPOINT_KERNEL, sendStrayAck } from "../ends/kernel-signals.ts";
 import { probeFlow } from "../ends/probe.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_BUDGET_BYTES, MemoryBudget } from "../flows/memory-budget.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
+import { systemClock } from "../link/system-network.ts";
+import { EndpointWatch } from "../liveness/endpoint-watch.ts";
+import { HalfOpenResets } from "../liveness/half-open-resets.ts";
 import { FlowLog } from "../metrics/flow-log.ts";
 import { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
@@ -75,7 +79,11 @@ export class DataPath {
       sessionWith: (peerId) => this.#network?.linksTo(peerId)?.session,
       onReports: options.onExits,
     });
+    const endpoints = new EndpointWatch(systemClock, ENDPOINT_KERNEL);
+    const halfOpen = new HalfOpenResets(systemClock, sendStrayAck);
     this.#entry = new Entry({
+      endpoints,
+      halfOpen,
       capturePort: options.capturePort,
       packetLog: options.packetLog,
       hasInnerNamespace: options.hasInnerNamespace,
@@ -86,6 +94,8 @@ export class DataPath {
       limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({
+      endpoints,
+      halfOpen,
       hasInnerNamespace: options.hasInnerNamespace,
       metrics: this.#metrics,
       shares: this.#shares,
@@ -101,6 +111,8 @@ export class DataPath {
       ...options,
       memory: path.#memory,
       onConnection: (flow, request, fingerprint) => path.#exit.open(flow, request, fingerprint),
+      onAbortFromEntry: (request, fingerprint) => path.#exit.abort(request, fingerprint),
+      onAbortFromExit: (request, peerId) => path.#entry.abort(request, peerId),
       onRefused: (reason) => path.#metrics.refuseUnmatched(reason),
     });
     await path.apply(plan);

@@ -5,13 +5,17 @@ import type { PegasusPlan, PegasusService } from "../../../src/pegasus/contract.
 import { Exit } from "../../../src/pegasus/ends/exit.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";
 import type { HostAddresses } from "../../../src/pegasus/ends/host-addresses.ts";
+import { ENDPOINT_KERNEL } from "../../../src/pegasus/ends/kernel-signals.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import type { OpenRequest } from "../../../src/pegasus/flows/frame.ts";
 import { MAX_FLOWS } from "../../../src/pegasus/flows/mux.ts";
+import { EndpointWatch } from "../../../src/pegasus/liveness/endpoint-watch.ts";
+import { HalfOpenResets } from "../../../src/pegasus/liveness/half-open-resets.ts";
 import { FlowMetrics } from "../../../src/pegasus/metrics/flow-metrics.ts";
 import { FairShares } from "../../../src/pegasus/shares/fair-shares.ts";
 import type { Limiter } from "../../../src/pegasus/splice/limiter.ts";
 import * as splices from "../../../src/pegasus/splice/splice.ts";
+import { Time } from "./lines/simulated-network.ts";
 
 const SERVICE = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const PEER = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA";
@@ -264,6 +268,8 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   const { plan, host } = context([exit({ routes }), exit({ routes, peerId: OTHER_PEER, serviceId: OTHER })]);
   const own = new Exit({
     hasInnerNamespace: true,
+    endpoints: new EndpointWatch(new Time(), ENDPOINT_KERNEL),
+    halfOpen: new HalfOpenResets(new Time(), () => {}),
     metrics: new FlowMetrics(),
     shares: new FairShares({ descriptors: 4 * MAX_FLOWS, memoryBytes: 0, divert: () => {}, now: () => 0 }),
     host,

@@ -1,10 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import {
+  encodeAbort,
   encodeAccept,
   encodeAck,
   encodeCredit,
   encodeDataHeader,
+  encodeEndpoint,
   encodeFin,
   encodeGoaway,
   encodeHold,
@@ -52,6 +54,10 @@ const encode = (frame: Frame): Buffer => {
       return encodePool(frame);
     case "return":
       return encodeReturn(frame.bytes);
+    case "abort":
+      return encodeAbort(frame.request);
+    case "endpoint":
+      return encodeEndpoint(frame.flowId, frame);
     case "hold":
       return encodeHold(frame.flowId);
     case "accept":
@@ -95,6 +101,9 @@ describe("frames", () => {
         request: { ...request("fd71:1::2", "fd71:3::2"), transparent: false, byInterface: true },
       },
       { type: "accept", flowId: 2 },
+      { type: "endpoint", flowId: 2, presence: "silent", sendsKeepalives: false },
+      { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true },
+      { type: "abort", request: request("fd71:1::2", "fd71:3::2") },
       { type: "credit", flowId: 2, bytes: 4_000_000_000 },
       { type: "fin", flowId: 2 ** 48 - 1, offset: 2 ** 33, isBroken: true },
       { type: "reset", flowId: 1, code: "connect_refused" },
@@ -143,6 +152,9 @@ describe("the decoder refuses", () => {
     ["a FIN of another length", rawHeader(5, 1, 1)],
     ["a RESET with an unknown code", Buffer.concat([rawHeader(6, 1, 1), Buffer.from([200])])],
     ["a RESET with the local code for a lost session", Buffer.concat([rawHeader(6, 1, 1), Buffer.from([9])])],
+    ["an ENDPOINT with an unknown state", Buffer.concat([rawHeader(15, 2, 1), Buffer.from([3, 0])])],
+    ["an ABORT with a flow id", rawHeader(16, 44, 1)],
+    ["an ABORT of a host's own request", Buffer.concat([rawHeader(16, 3, 0), Buffer.alloc(3)])],
     ["an OPEN with unknown flags", changed(10, 4)],
     ["an OPEN with an unknown address family", changed(11, 5)],
     ["an OPEN with the wrong address family", changed(11, 6)],

@@ -52,7 +52,7 @@ describe("over simulated lines", () => {
   test.each(SEEDS)("random cuts lose, change and reset nothing, and all links return (seed %i)", (seed) => {
     const random = randomFrom(seed);
     const lines = Array.from({ length: 1 + (seed % 3) }, () => line(2 + random(40), 2 + random(200)));
-    const version = ([4, 3, 4, 2] as const)[seed % 4] ?? 4;
+    const version = ([5, 3, 4, 2] as const)[seed % 4] ?? 5;
     const memoryBytes = (version === 2 ? 512 : 2 ** (1 + random(9))) * MB;
     const places = { owner: random(2), ...[{}, { hidden: 0 }, { hidden: 1 }][random(3)] };
     const { time, open, entry, memories, dials, stop } = simulate(lines, {
@@ -174,7 +174,7 @@ describe("over simulated lines", () => {
 
 test.each(SEEDS)("damaged frames end a session with a protocol error, or not at all (seed %i)", (seed) => {
   const random = randomFrom(seed);
-  const sizes = [0, 1, 4, 6, 7, 8, 11, 44, 52, 76];
+  const sizes = [0, 1, 2, 4, 6, 7, 8, 11, 44, 52, 76];
   let refused = 0;
   for (let round = 0; round < 300; round += 1) {
     const exit = new Session({
@@ -185,7 +185,7 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       onClosed: () => {},
     });
     const link = {
-      version: 4,
+      version: 5,
       roundTripMs: 1,
       writeBytes: 1000,
       write: () => {},
@@ -195,7 +195,7 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
     const frames = Array.from({ length: 4 }, () => {
       const length = sizes[random(sizes.length)] ?? 0;
       const payload = Array.from({ length }, () => (random(3) === 0 ? random(256) : [0, 0, 4, 1][random(4)]));
-      return Buffer.from([random(16), 0, 0, length, 0, 0, 0, 0, 0, random(3), ...payload] as number[]);
+      return Buffer.from([random(18), 0, 0, length, 0, 0, 0, 0, 0, random(3), ...payload] as number[]);
     });
     try {
       for (const bytes of [encodeSegmentHeader(random(18), 0, 100 + random(200)), ...frames]) receive(bytes);

@@ -125,11 +125,21 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
 
   /** By the client's port. */
   const expected: ((flow: Flow) => void)[] = [];
-  const entry = new LinksByPeer({ network: networkOf(0), worker: 0, memory: memories[0] });
+  /** The clients' ports of the lost connections that each side was told of. */
+  const aborted = { atEntry: [] as number[], atExit: [] as number[] };
+  const newEntry = () =>
+    new LinksByPeer({
+      network: networkOf(0),
+      worker: 0,
+      memory: memories[0],
+      onAbort: ({ source }) => aborted.atEntry.push(source.port),
+    });
+  let entry = newEntry();
   const exit = new ServedLinks({
     ...{ clock: time, worker: 0, workers: 1, memory: memories[1] },
     ...{ hasFormerWorkers: () => false, isKnown: () => true, onReverse: () => {} },
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
+    onAbort: ({ source }) => aborted.atExit.push(source.port),
     onLost: () => {
       for (const dialer of dialers) dialer.lost();
     },
@@ -144,8 +154,31 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   );
   const others = Array.from({ length: otherPeers }, (_, at) => peerOf(`other ${at}`, []));
   const peers = [peerOf("exit", addressesOf(1)), ...others];
-  entry.apply(new Map(peers.map((peer) => [peer.peerId, peer])), uplinksOf(0));
+  const applyPlan = () => entry.apply(new Map(peers.map((peer) => [peer.peerId, peer])), uplinksOf(0));
+  applyPlan();
   time.run(5000);
+
+  /** Replaces the entry by one that knows nothing. Call it while the lines are dead, so that the old one says nothing. */
+  const rebootEntry = (): void => {
+    entry.close("the host has lost its power");
+    entry = newEntry();
+    applyPlan();
+  };
+  /** Opens a flow without handlers, and runs until it has reached the exit. The clients' ports count from 1. */
+  const connect = (): { near: Flow; far: Flow } => {
+    let near: Flow | undefined;
+    let far: Flow | undefined;
+    const port = expected.push((opened) => {
+      opened.accept();
+      far = opened;
+    });
+    entry.linksTo("exit")?.whenUp(600_000, (mux) => {
+      near = mux?.open({ ...REQUEST, source: { address, port } });
+    });
+    time.run(600_000, () => far !== undefined);
+    if (near === undefined || far === undefined) throw new Error("the flow did not reach the exit");
+    return { near, far };
+  };
 
   /** Opens a flow when a link is up. `near` is set then, and `far` when the flow has reached the exit. */
   const open = (upBytes: number, downBytes: number) => {
@@ -194,7 +227,20 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   const stop = (): void => {
     for (const one of [entry, exit, ...dialers]) one.close("the test is over");
   };
-  return { time, entry, exit, memories, dials, open, talk, stop, sentBytes: () => count.bytes };
+  return {
+    time,
+    entry,
+    exit,
+    memories,
+    dials,
+    aborted,
+    open,
+    connect,
+    talk,
+    rebootEntry,
+    stop,
+    sentBytes: () => count.bytes,
+  };
 }
 
 type End = ReturnType<typeof drive>;

@@ -1,0 +1,42 @@
+import { randomInt } from "node:crypto";
+import type { Socket } from "node:net";
+import { SIGNALS, type Signal } from "../../nftables/endpoint-chains.ts";
+import { TPROXY_MARK } from "../../planning/mark.ts";
+import type { Endpoint } from "../flows/frame.ts";
+import { acceptedEndpoints } from "../link/socket.ts";
+import type { HalfOpenConnection } from "../liveness/half-open-resets.ts";
+import type { EndpointKernel } from "../liveness/watched-connection.ts";
+import { probeNow, sampleEndpoint, tolerateSilence } from "../splice/lan-socket.ts";
+import { emptySegment, sendPacket } from "./syn-packet.ts";
+
+/** Carries out the decisions of pegasus/liveness. nftables/endpoint-chains.ts has the rules that receive the signals. */
+
+export const ENDPOINT_KERNEL: EndpointKernel<Socket> = {
+  sample: sampleEndpoint,
+  probe: probeNow,
+  tolerateSilence,
+  mute: (socket, mute) => {
+    // These are the addresses of the packets that arrive.
+    const ends = acceptedEndpoints(socket);
+    if (ends !== undefined) sendSignal(`mute_${mute}`, ends.destination, ends.source, TPROXY_MARK);
+  },
+};
+
+export function renewEvidence(server: Endpoint, mark: number): void {
+  sendSignal("renew_evidence", server, server, mark);
+}
+
+export function revokeEvidence(server: Endpoint): void {
+  sendSignal("revoke_evidence", server, server, TPROXY_MARK);
+}
+
+const ACK_FLAG = 0x10;
+
+/** Its window of 0 tells the host's chain `tcp_answers` to let the reset pass that follows. */
+export function sendStrayAck({ source, destination, mark }: HalfOpenConnection): void {
+  sendPacket(emptySegment({ source, destination }, ACK_FLAG, randomInt(2 ** 32)), mark);
+}
+
+function sendSignal(signal: Signal, source: Endpoint, destination: Endpoint, mark: number): void {
+  sendPacket(emptySegment({ source, destination }, 0, SIGNALS[signal]), mark);
+}

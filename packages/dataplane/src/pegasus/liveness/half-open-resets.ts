@@ -1,0 +1,53 @@
+import type { Clock } from "../flows/clock.ts";
+import type { Endpoint } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
+
+/**
+ * Ends the half-open connections that clients and servers keep after this gateway's reboot (RFC 9293, section 3.5.1).
+ *
+ * A reset needs the exact sequence number, which was lost with the socket. So the gateway sends an ACK with a random one. The
+ * endpoint answers with the number that it expects, and the kernel, which has no such connection, resets that answer. If the same
+ * ports belong to a new connection by then, the ACK does no harm.
+ */
+
+/** A connection as this gateway's socket had it. */
+export interface HalfOpenConnection {
+  /** The address that the gateway spoke for. */
+  readonly source: Endpoint;
+  /** The client or server that still has the connection. */
+  readonly destination: Endpoint;
+  /** The mark that routes the connection's packets. */
+  readonly mark: number;
+}
+
+/** A peer cannot make this host keep more. */
+const MAX_WAITING = 65_536;
+const BATCH_SIZE = 200;
+
+export class HalfOpenResets {
+  readonly #clock: Clock;
+  readonly #sendAck: (connection: HalfOpenConnection) => void;
+  readonly #waiting: HalfOpenConnection[] = [];
+
+  constructor(clock: Clock, sendAck: (connection: HalfOpenConnection) => void) {
+    this.#clock = clock;
+    this.#sendAck = sendAck;
+  }
+
+  add(connection: HalfOpenConnection): void {
+    if (this.#waiting.length >= MAX_WAITING) return;
+    if (this.#waiting.push(connection) === 1) this.#scheduleBatch();
+  }
+
+  #scheduleBatch(): void {
+    this.#clock.after(TIMERS.halfOpenBatchMs, () => {
+      const batch = this.#waiting.splice(0, BATCH_SIZE);
+      for (const delayMs of TIMERS.halfOpenAttemptsAtMs) {
+        this.#clock.after(delayMs, () => {
+          for (const connection of batch) this.#sendAck(connection);
+        });
+      }
+      if (this.#waiting.length > 0) this.#scheduleBatch();
+    });
+  }
+}

@@ -1,0 +1,259 @@
+import { MUTE_MS } from "../../nftables/endpoint-chains.ts";
+import type { Flow } from "../flows/flow.ts";
+import type { Presence } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
+
+/**
+ * Carries TCP's signs of life across the proxy, for one connection to a client or a server (the endpoint).
+ *
+ * The gateway's kernel acknowledges data and keepalives (RFC 9293, section 3.8.4) in place of the far endpoint. So each gateway
+ * probes its own endpoint and reports a silent one. While the far endpoint or the path to it is silent, the gateway mutes the
+ * connection. It never resets it: the application's own timeouts decide, as they do behind a router.
+ */
+
+/** What the kernel drops. `acknowledgements` still lets the endpoint's data in. Resets always pass. */
+export type Mute = "nothing" | "acknowledgements" | "everything";
+
+/** The kernel's view of a connection. */
+export interface EndpointSample {
+  /** The time since the last data or acknowledgement from the endpoint. */
+  readonly quietMs: number;
+  readonly roundTripMs: number;
+  /** Keepalives and zero-window probes since the last acknowledgement. */
+  readonly unansweredProbes: number;
+  readonly hasDataInFlight: boolean;
+  /** Whether data is in flight or waits for the endpoint's window. */
+  readonly hasUndeliveredData: boolean;
+  /** All segments that have arrived, including the endpoint's keepalives. */
+  readonly receivedSegments: number;
+}
+
+export interface EndpointKernel<Socket> {
+  /** Undefined if the socket is closed. */
+  sample(socket: Socket): EndpointSample | undefined;
+  /** Sends a keepalive now, unless the socket has undelivered data. */
+  probe(socket: Socket): void;
+  /** While this is on, the kernel does not give the connection up for the number of unanswered probes. */
+  tolerateSilence(socket: Socket, isOn: boolean): void;
+  /** A mute ends by itself after {@link MUTE_MS}. */
+  mute(socket: Socket, mute: Mute): void;
+}
+
+export type WatchedFlow = Pick<Flow, "farEndpoint" | "reportEndpoint" | "checkPath">;
+
+/** `due` may wait for the host's turn. `overdue` and `requested` do not wait. */
+export type ProbeNeed = "none" | "due" | "overdue" | "requested";
+
+const MUTE_BY_PRESENCE: Readonly<Record<Presence, Mute>> = {
+  present: "nothing",
+  doubtful: "acknowledgements",
+  silent: "everything",
+};
+
+/** A connection without known keepalives is probed after this fraction of its idle time. */
+const IDLE_TIME_PER_PROBE = 8;
+
+export class WatchedConnection<Socket> {
+  readonly host: bigint;
+  readonly #kernel: EndpointKernel<Socket>;
+  readonly #socket: Socket;
+  readonly #flow: WatchedFlow;
+  #presence: Presence = "present";
+  #sendsKeepalives = false;
+  #hasAnsweredProbe = false;
+  #toleratesSilence = false;
+  #hasEnded = false;
+  /** The traffic since the last round. The handshake counts as a read. */
+  #hasRead = true;
+  #hasWritten = false;
+  /** The last round with traffic, and the last one with a read or a probe. */
+  #activeAt = 0;
+  #checkedAt = 0;
+  /** What the endpoint has yet to acknowledge, and since which round. */
+  #awaited: "nothing" | "data" | "routine_probe" | "follow_up_probe" = "nothing";
+  #awaitedSince = 0;
+  #isProbeRequested = false;
+  /** The count of segments if the endpoint sends nothing but answers to probes. Undefined after traffic. */
+  #expectedSegments: number | undefined;
+  #mute: Mute = "nothing";
+  #mutedAt = 0;
+
+  constructor(kernel: EndpointKernel<Socket>, socket: Socket, flow: WatchedFlow, host: bigint) {
+    this.#kernel = kernel;
+    this.#socket = socket;
+    this.#flow = flow;
+    this.host = host;
+  }
+
+  get hasRoutineProbe(): boolean {
+    return this.#awaited === "routine_probe";
+  }
+
+  /** Call it when data has arrived from the endpoint, before the flow gets the data. */
+  afterRead(): void {
+    this.#hasRead = true;
+    if (this.#presence === "present") return;
+    this.#setPresence("present");
+    this.#tolerateSilence(false);
+  }
+
+  /** Call it when the endpoint's FIN has arrived. */
+  afterEnd(): void {
+    this.#hasEnded = true;
+    this.afterRead();
+  }
+
+  /** Call it before data or a FIN goes to the endpoint. A muted socket could not deliver them. */
+  beforeWrite(): void {
+    this.#hasWritten = true;
+    this.#unmute();
+  }
+
+  /** Call it when the other gateway has reported on its endpoint. The next round applies a stricter mute. */
+  afterReport(): void {
+    if (this.#flow.farEndpoint().presence === "present") this.#unmute();
+  }
+
+  /** Runs one round. Returns true if the host's other connections have probably changed, too. */
+  check(now: number): boolean {
+    const hasRead = this.#hasRead;
+    this.#noteTraffic(now);
+    const before = this.#presence;
+    const isFollowUp = this.#awaited === "follow_up_probe";
+    // A muted endpoint cannot answer. If it were reported as silent, both gateways would stay muted.
+    if (this.#awaited !== "nothing" && !hasRead && this.#mute === "nothing") this.#checkAnswer(now);
+    this.#updateMute(now);
+    return this.#presence !== before && !isFollowUp;
+  }
+
+  requestProbe(): void {
+    if (this.#awaited === "nothing") this.#isProbeRequested = true;
+  }
+
+  probeNeed(now: number): ProbeNeed {
+    if (this.#awaited !== "nothing" || this.#mute !== "nothing") return "none";
+    const { sendsKeepalives } = this.#flow.farEndpoint();
+    // A program that has closed its socket would answer with a reset, although its last data may still wait for the reader.
+    if (this.#hasEnded && !sendsKeepalives && this.#presence === "present") return "none";
+    if (this.#isProbeRequested) return "requested";
+    const uncheckedMs = now - this.#checkedAt;
+    if (uncheckedMs >= TIMERS.endpointProbeLongestMs) return "overdue";
+    // The other gateway drops data until it knows that the endpoint is back.
+    if (this.#presence === "silent") return "due";
+    return uncheckedMs >= this.#probeIntervalMs(now, sendsKeepalives) ? "due" : "none";
+  }
+
+  probe(now: number, isRoutine: boolean): void {
+    this.#isProbeRequested = false;
+    this.#checkedAt = now;
+    const sample = this.#kernel.sample(this.#socket);
+    if (sample === undefined) return;
+    this.#awaited = isRoutine ? "routine_probe" : "follow_up_probe";
+    this.#awaitedSince = now;
+    this.#sendProbe(sample);
+  }
+
+  #noteTraffic(now: number): void {
+    if (!this.#hasRead && !this.#hasWritten) return;
+    this.#activeAt = now;
+    this.#expectedSegments = undefined;
+    if (this.#hasRead) {
+      this.#checkedAt = now;
+      this.#awaitedSince = now;
+    } else if (this.#awaited === "nothing") this.#awaitedSince = now;
+    if (this.#hasWritten || this.#awaited !== "nothing") this.#awaited = "data";
+    this.#hasRead = false;
+    this.#hasWritten = false;
+  }
+
+  #checkAnswer(now: number): void {
+    const sample = this.#kernel.sample(this.#socket);
+    if (sample === undefined) return;
+    const patienceMs = TIMERS.silenceMs + 3 * sample.roundTripMs;
+    if (!sample.hasDataInFlight && sample.unansweredProbes === 0) {
+      this.#hasAnsweredProbe ||= this.#expectedSegments !== undefined;
+      this.#checkedAt = Math.max(this.#checkedAt, now - sample.quietMs);
+      this.#conclude("present", sample);
+    } else if (sample.quietMs < patienceMs) this.#setPresence("present");
+    else if (this.#presence !== "present") this.#conclude(this.#absence(sample), sample);
+    // One lost packet is not silence.
+    else if (now - this.#awaitedSince >= patienceMs && (sample.hasDataInFlight || sample.unansweredProbes > 1))
+      this.#conclude(this.#absence(sample), sample);
+    else this.#sendProbe(sample);
+  }
+
+  /** Some small TCP stacks ignore keepalives. Data must still reach them, and their acknowledgement then ends the doubt. */
+  #absence({ hasUndeliveredData }: EndpointSample): Presence {
+    return this.#hasAnsweredProbe || hasUndeliveredData ? "silent" : "doubtful";
+  }
+
+  #conclude(presence: Presence, { hasUndeliveredData }: EndpointSample): void {
+    this.#awaited = "nothing";
+    this.#setPresence(presence);
+    this.#tolerateSilence(presence !== "present" && !hasUndeliveredData);
+  }
+
+  #sendProbe({ receivedSegments, hasUndeliveredData }: EndpointSample): void {
+    if (hasUndeliveredData) {
+      this.#expectedSegments = undefined;
+      return;
+    }
+    if (!this.#sendsKeepalives && receivedSegments > (this.#expectedSegments ?? receivedSegments)) {
+      this.#sendsKeepalives = true;
+      this.#report();
+    }
+    this.#expectedSegments = receivedSegments + 1;
+    this.#kernel.probe(this.#socket);
+  }
+
+  /**
+   * An application sends its first keepalive at a time that only it knows. The longer it has sent none, the less a few seconds matter.
+   * @param isWatched whether the application that depends on the check sends keepalives.
+   */
+  #probeIntervalMs(now: number, isWatched: boolean): number {
+    const byIdleTime = isWatched ? 0 : (now - this.#activeAt) / IDLE_TIME_PER_PROBE;
+    return Math.min(TIMERS.endpointProbeLongestMs, Math.max(TIMERS.endpointProbeMs, byIdleTime));
+  }
+
+  #updateMute(now: number): void {
+    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#sendsKeepalives));
+    const farPresence = isPathUp ? this.#flow.farEndpoint().presence : "silent";
+    // If both endpoints are silent, the probes must still find the one that returns.
+    const wanted = this.#presence === "present" ? MUTE_BY_PRESENCE[farPresence] : "nothing";
+    if (wanted === "nothing") {
+      this.#unmute();
+      return;
+    }
+    if (wanted === this.#mute && now - this.#mutedAt < MUTE_MS / 3) return;
+    // The far endpoint believes that its data has arrived, so the data is delivered first.
+    if (this.#mute === "nothing" && this.#kernel.sample(this.#socket)?.hasUndeliveredData !== false) return;
+    this.#mute = wanted;
+    this.#mutedAt = now;
+    this.#kernel.mute(this.#socket, wanted);
+  }
+
+  #unmute(): void {
+    if (this.#mute === "nothing") return;
+    this.#mute = "nothing";
+    this.#kernel.mute(this.#socket, "nothing");
+    // The application may have given up meanwhile, without a reset.
+    this.#awaited = "nothing";
+    this.#isProbeRequested = true;
+  }
+
+  #setPresence(presence: Presence): void {
+    if (presence === this.#presence) return;
+    this.#presence = presence;
+    this.#report();
+  }
+
+  #report(): void {
+    this.#flow.reportEndpoint({ presence: this.#presence, sendsKeepalives: this.#sendsKeepalives });
+  }
+
+  #tolerateSilence(isOn: boolean): void {
+    if (isOn === this.#toleratesSilence) return;
+    this.#toleratesSilence = isOn;
+    this.#kernel.tolerateSilence(this.#socket, isOn);
+  }
+}
