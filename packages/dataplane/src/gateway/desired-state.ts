@@ -63,7 +63,8 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     faults: [...kernel.faults, ...losses.ofLegs],
     routes,
     site,
-    outdatedFlows: () => outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures }),
+    outdatedFlows: () =>
+      outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures, hasGuard: hasTraffic(plan) }),
     returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
     // The routes to devices come and go with the plan, so they are not remembered.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),

@@ -21,6 +21,8 @@ export interface FlowContext {
   /** The networks of the host's local table. */
   readonly localNetworks: readonly string[];
   readonly capturesOwnTraffic: boolean;
+  /** Whether the host has the table whose rules stop an outdated flow. It has none if it carries no traffic. */
+  readonly hasGuard: boolean;
 }
 
 export type FlowTest = (entry: TrackedFlow) => boolean;
@@ -66,7 +68,7 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
   return carries(original, reply) || carries(reply, original);
 }
 
-function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraffic }: FlowContext): FlowTest {
+function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraffic, hasGuard }: FlowContext): FlowTest {
   const local = new Prefixes(localNetworks.flatMap((text) => parseCidr(text) ?? []));
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
@@ -78,9 +80,13 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
     });
   return (entry) => {
     const { original, reply, zone } = entry;
+    if (zone !== 0 && zone !== VETH_ZONE) return false;
+    if (!hasGuard) return [LABEL.captured, LABEL.fromVeth, LABEL.device].some((label) => entry.hasLabel(label));
     // Pegasus ends the TCP connections that it may no longer carry, and their resets need the entry.
-    if ((original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) || (zone !== 0 && zone !== VETH_ZONE)) return false;
+    if (original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) return false;
     if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
+    if (entry.hasLabel(LABEL.device) && !isDevice(table, original.source) && !isDevice(table, reply.source))
+      return true;
     // A server has begun it with an answer, so the client's packets are the replies.
     if (entry.hasLabel(LABEL.toVeth))
       return isTreatedOtherwise(legsFor(reply), !isSame(original.destination, reply.source));

@@ -69,6 +69,8 @@ export const LABEL = {
   ofInterface: 125,
   /** A trace's ping in a client's name. */
   traced: 126,
+  /** One end of the connection is a device of this host. */
+  device: 127,
 } as const;
 
 /** The host's conntrack zone for connections that come out of the veth. */

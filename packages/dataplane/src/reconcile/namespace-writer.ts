@@ -79,7 +79,8 @@ export class NamespaceWriter {
     this.#isInner = store === undefined;
   }
 
-  async apply(desired: DesiredNamespace): Promise<Applied> {
+  /** @param onLinksChanged runs after interfaces were deleted and created, while the former table and routes are still in force. */
+  async apply(desired: DesiredNamespace, onLinksChanged?: () => Promise<void>): Promise<Applied> {
     const writes = this.table.writes;
     this.#errorsByLine.clear();
     const changes = await this.#compare(desired);
@@ -89,6 +90,7 @@ export class NamespaceWriter {
       ...(this.#isInner ? inOneGroup(changes.linkRemovals) : changes.linkRemovals),
       ...changes.creations,
     ]);
+    await onLinksChanged?.();
     // Foreign settings are restored while the old table still protects them, and written when the new table does.
     await this.#setSysctls(desired.sysctls.filter(({ path, isForeign }) => !isForeign || path in this.#store.journal));
     await this.#runIp(changes.foundations);

@@ -12,6 +12,7 @@ import type { Counts } from "../nftables/nft.ts";
 import { type Allocations, allocate } from "../planning/allocation.ts";
 import type { DesiredLimit } from "../planning/desired.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import { NFT_TABLE } from "../planning/names.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
 import type { DeviceTunnel } from "../tempest/device-tunnel.ts";
@@ -132,7 +133,10 @@ export class Reconciler {
     await this.#removeOrphanedVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
     await this.#options.devices?.follow(plan.access?.devices);
-    const applied = [await this.#host.apply(this.#withClassRates(desired.host))];
+    // Once the table is gone, nothing stops a flow whose conntrack entry skips the site's NAT. So those entries go first.
+    const wasGuarded = before ? hasTraffic(before.plan) : this.#options.generation.hasTable(NFT_TABLE) === true;
+    const beforeUnguarded = wasGuarded && !hasTraffic(plan) ? () => this.#deleteOutdatedFlows() : undefined;
+    const applied = [await this.#host.apply(this.#withClassRates(desired.host), beforeUnguarded)];
     if (before === undefined) this.#removeFormerPolicies();
     await saveForBoot(state, desired.host);
     await onProtected?.(desired);

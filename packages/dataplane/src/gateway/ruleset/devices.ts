@@ -69,7 +69,8 @@ export function deviceParts(
         "ip daddr @own4 accept",
         ...forwarded.map((match) => `${match} accept`),
         ...ipv4("daddr", site.lans).map((match) => `${match} return`),
-        ...(has_internet ? [`${IS_FIRST} ${masquerade}`, "accept"] : []),
+        // NAT skips a packet without a conntrack entry, so it would leave with the device's private address.
+        ...(has_internet ? ["ct state invalid,untracked return", `${IS_FIRST} ${masquerade}`, "accept"] : []),
       ],
     },
     {
@@ -110,6 +111,12 @@ export function deviceParts(
       // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
       `iifname ${VETH_NAME} ${keepSource(4)}`,
       `ip saddr @own4 ${keepSource(4)}`,
+    ]),
+    // The second safeguard beside the routes to devices. The label lets `outdated_flows` stop a flow once its device is deleted.
+    step("device_routed", [
+      `iifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
+      `oifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
+      `oifname != { ${DEVICE_NAME}, ${VETH_NAME}, "lo" } ip daddr @devices4 drop`,
     ]),
     step("device_own", [
       `oifname != ${DEVICE_NAME} return`,

@@ -3,21 +3,21 @@ import type { RouteTable } from "../../contract/route-table.ts";
 import { joinedParts, type TableParts } from "../../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
 import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
-import { type HostConfig, type HostInfo, uplinksOf } from "../../planning/host-info.ts";
+import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
 import { bystanderExemptions } from "./bystanders.ts";
 import { deviceParts } from "./devices.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
-import { leakGuard } from "./leak-guard.ts";
+import { leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RETURN_PATH } from "./return-path.ts";
 import { lookupsFrom } from "./route-lookups.ts";
+import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps } from "./stun.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
-import { untrackedReplyChains } from "./untracked-replies.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 
 /**
@@ -45,13 +45,14 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const lookups = lookupsFrom(captures.routes);
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
+    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table.legs, routes)] },
     RETURN_PATH,
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
     { sets: [], chains: stunSteps(config) },
     ownNetworkParts({ table, captures, links, portForwards: inner.access?.portForwards ?? [], exitPolicy }),
   ];
-  if (hasExits) parts.push(UDP_ANSWERS, { sets: [], chains: untrackedReplyChains(table.legs, uplinksOf(hostInfo)) });
+  if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.legs, routes, captures));
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));

@@ -29,7 +29,7 @@ export const STAGES = [
     hook: "prerouting",
     type: "filter",
     priority: PRIORITY.conntrack - 2,
-    steps: ["veth_zoneless"],
+    steps: ["veth_zoneless", "udp_tracked"],
   },
   {
     name: "prerouting_zone",
@@ -58,7 +58,7 @@ export const STAGES = [
     hook: "prerouting",
     type: "filter",
     priority: LAST,
-    steps: ["outside", "veth_return", "device_marks"],
+    steps: ["outside", "veth_return", "untracked_return", "device_marks"],
   },
   {
     name: "input_first",
@@ -74,7 +74,7 @@ export const STAGES = [
     hook: "forward",
     type: "filter",
     priority: FIRST,
-    steps: ["clear_marks", BYSTANDERS, "forwarded", "untracked_replies", "passing", "device_forward"],
+    steps: ["clear_marks", BYSTANDERS, "forwarded", "reply_guard", "passing", "outdated_connections", "device_forward"],
   },
   {
     name: "forward_last",
@@ -97,14 +97,23 @@ export const STAGES = [
     hook: "output",
     type: "route",
     priority: LAST,
-    steps: [BYSTANDERS, "own_outside", "own_sent", "veth_own_return"],
+    steps: [BYSTANDERS, "own_outside", "own_sent", "veth_own_return", "own_untracked_return"],
   },
   {
     name: "postrouting_first",
     hook: "postrouting",
     type: "filter",
     priority: FIRST,
-    steps: ["clear_marks", "veth_routed", "trace_answered", BYSTANDERS, "leaving"],
+    steps: [
+      "clear_marks",
+      "veth_routed",
+      "trace_answered",
+      BYSTANDERS,
+      "leaving",
+      "untracked_routed",
+      "device_routed",
+      "outdated_flows",
+    ],
   },
   // The first NAT rule that matches decides. So this stage wins against the host's own source NAT, and the next one loses.
   {

@@ -23,6 +23,10 @@ export const UDP_ANSWERS: TableParts = {
     step("udp_asked", [
       `ct state new meta l4proto udp ct label ${LABEL.fromVeth} oifname != ${VETH_NAME} update @${HOST_CLIENTS} { ${REQUEST_KEY} : ct original ip saddr } update @${HOST_REQUESTS} { ${REQUEST_KEY} }`,
     ]),
+    // NAT cannot translate a reply that the owner exempts from connection tracking. Setting a zone overrides that exemption.
+    step("udp_tracked", [
+      `ct state untracked meta l4proto udp ${ANSWER_KEY} @${HOST_REQUESTS} fib daddr type local ct zone set 0`,
+    ]),
     step("udp_answered", [
       `iifname ${VETH_NAME} return`,
       // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.

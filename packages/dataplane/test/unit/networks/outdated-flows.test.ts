@@ -57,9 +57,22 @@ test.each([
   ],
   ["an answer from another port", entry("10.1.0.7 10.2.0.9", [LABEL.toVeth]), "LAN MAPPED"],
   ["a masqueraded answer", entry("10.1.0.7 10.1.0.1 10.2.0.9 10.1.0.7", [LABEL.toVeth]), "MASQUERADED"],
+  ["a flow of a deleted device", entry("100.96.0.2 10.1.0.7", [LABEL.device]), ""],
   ["one that 0.3 has mapped on the host", entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9", [LABEL.fromVeth]), ""],
 ])("the host keeps %s only under the plans that would treat it the same", (_, flow, expected) => {
   expect(keptBy((plan) => stateOf(plan).outdatedFlows().host(flow))).toBe(expected);
+});
+
+test("a host without traffic, and so without a table, keeps only the TCP connections that Arctic never carried", () => {
+  const isOutdated = stateOf({ ...LAN, services: [], access: undefined }).outdatedFlows().host;
+  const labels = [[LABEL.captured], [LABEL.fromVeth], [LABEL.device], [LABEL.outside], []];
+  expect(labels.map((own) => isOutdated(entry("10.1.0.7 10.2.0.9", own, {}, 6)))).toEqual([
+    true,
+    true,
+    true,
+    false,
+    false,
+  ]);
 });
 
 test.each([
