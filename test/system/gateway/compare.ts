@@ -98,7 +98,7 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
   const routes = choose(keysOf(ROUTES));
   // A bridge would take the only link's uplink away. A static route rightly beats a service for all addresses.
   const unfit = [...(layout === "one-armed" ? ["bridge", "proxmox"] : []), routes === "everything" ? "wide-route" : ""];
-  return {
+  const scenario: Scenario = {
     entry: choose(names.filter((name) => !unfit.includes(name))),
     exit: choose(names),
     layout,
@@ -108,6 +108,8 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
     mode: choose(["masquerading", "transparent"] as const),
     dialled: choose(["primary", "secondary"] as const),
   };
+  // A router cannot masquerade what it does not track, so it is no reference for that.
+  return scenario.exit === "notrack" ? { ...scenario, mode: "transparent" } : scenario;
 }
 
 export const scenarioText = (scenario: Scenario): string =>

@@ -126,6 +126,9 @@ const SHOREWALL = `${iptables("iptables")}
 iptables -t raw -F; for chain in PREROUTING OUTPUT; do iptables -t raw -A $chain -p tcp --dport 21 -j CT --helper ftp; done
 iptables -I FORWARD 3 -i arx-0 -p tcp --dport 10000:65535 -j DROP`;
 
+/** Exempts the server's port from connection tracking, as is usual for a busy DNS server. */
+const NOTRACK = ["dport", "sport"].map((side) => `meta l4proto { tcp, udp } th ${side} 9000 notrack`);
+
 export const CONFIGURATIONS = {
   blank: {},
   "default-drop": { rules: nft(DEFAULT_DROP), isFirewall: true },
@@ -175,7 +178,7 @@ ip route add default via 10.70.0.1 table 101`,
   "wide-route": { setup: "ip route add 10.0.0.0/8 via 10.70.0.1" },
 } as const satisfies Record<string, Configuration>;
 
-/** The others need the bystanders' bridge `vm0`, their data plane's own /etc/iproute2, or seconds to start. */
+/** The others need the bystanders' bridge `vm0`, the scenarios' ports, their data plane's own /etc/iproute2, or seconds to start. */
 export const ALL_CONFIGURATIONS = {
   ...CONFIGURATIONS,
   firewalld: { daemon: FIREWALLD, isFirewall: true },
@@ -189,6 +192,7 @@ export const ALL_CONFIGURATIONS = {
   k3s: { rules: K3S },
   frr: { setup: FRR },
   shorewall: { rules: SHOREWALL, isFirewall: true },
+  notrack: { rules: nft(["prerouting", "output"].map((hook) => chain("filter", hook, "raw", ...NOTRACK)).join("\n")) },
 } as const satisfies Record<string, Configuration>;
 
 export type ConfigurationName = keyof typeof ALL_CONFIGURATIONS;

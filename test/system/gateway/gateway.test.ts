@@ -43,7 +43,19 @@ const SAME_ADDRESS: Scenario = {
   dialled: "primary",
 };
 
-const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER, SAME_ADDRESS];
+/** The exit does not track the server's port, and no route names the clients. */
+const UNTRACKED: Scenario = {
+  entry: "notrack",
+  exit: "notrack",
+  layout: "gateways",
+  routes: "destination",
+  configured: "before",
+  event: "rules-flushed",
+  mode: "transparent",
+  dialled: "primary",
+};
+
+const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER, UNTRACKED, SAME_ADDRESS];
 
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.

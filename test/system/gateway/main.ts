@@ -1,16 +1,18 @@
 import { once } from "node:events";
 import { parseArgs } from "node:util";
 import type { Options } from "../networks/compare.ts";
+import { compareDeletions } from "../networks/deletions/compare.ts";
 import { playHistories } from "../networks/run.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
 /**
- * `npm run compare` compares Arctic with plain routers in two ways. If the arguments name only one, the other is left out.
+ * `npm run compare` compares Arctic with plain routers in three ways. If the arguments name some, the others are left out.
  *
  *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
  *     --histories N            histories with networks and rules
+ *     --deletions              deletions of devices, rules, networks and services under running flows
  *     --seed N                 the seed of the scenarios, and of the first history
  *     --jobs N                 how many scenarios or clusters run at once
  *     --settle SECONDS         how long a difference may last after a step
@@ -20,6 +22,7 @@ const { values, positionals } = parseArgs({
   options: {
     count: { type: "string" },
     histories: { type: "string" },
+    deletions: { type: "boolean", default: false },
     seed: { type: "string", default: "1" },
     jobs: { type: "string", default: "3" },
     settle: { type: "string", default: "20" },
@@ -28,13 +31,16 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 const namesScenarios = values.count !== undefined || positionals.length > 0;
+const runsAll = !namesScenarios && values.histories === undefined && !values.deletions;
 const tally = { passed: 0, failed: 0 };
-if (namesScenarios || values.histories === undefined) await compareScenarios(numberOf("count", 60));
-if (!namesScenarios || values.histories !== undefined) await compareHistories(numberOf("histories", 20));
+if (namesScenarios || runsAll) await compareScenarios(numberOf("count", 60));
+if (values.histories !== undefined || runsAll) await compareHistories(numberOf("histories", 20));
+if (values.deletions || runsAll)
+  for (const { name, differences } of await compareDeletions()) print(`deleting ${name}`, differences);
 console.log(`${tally.passed} passed, ${tally.failed} failed`);
 process.exitCode = tally.failed === 0 ? 0 : 1;
 
-function numberOf(flag: Exclude<keyof typeof values, "hold">, fallback = 0): number {
+function numberOf(flag: Exclude<keyof typeof values, "hold" | "deletions">, fallback = 0): number {
   const number = Number(values[flag] ?? fallback);
   if (Number.isInteger(number) && number >= (flag === "jobs" ? 1 : 0)) return number;
   console.error(`--${flag} ${values[flag]} is not a number that it takes`);
