@@ -17,6 +17,7 @@ import { poll, servicesAt } from "../../examples/quickstart/state.ts";
 import { specsIn } from "../../examples/quickstart/steps.ts";
 import { download, downloadTransparently, echo, startServer } from "../../examples/quickstart/traffic.ts";
 import type { Checks } from "../../examples/quickstart/view/result.ts";
+import { STAGES } from "../../packages/dataplane/src/gateway/ruleset/stages.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
@@ -29,8 +30,13 @@ const HELD_EACH = 10;
 const GATEWAYS = ["alpha", "gamma"] as const;
 const LIMIT_MS = 60_000;
 
-/** All that a data plane writes into the host's namespace, without the numbers that differ between two starts. */
-const KERNEL_STATE = `nft -s -t list ruleset; ip xfrm policy; ip -brief link | cut -d' ' -f1 | cut -d@ -f1
+/**
+ * All that a data plane writes into the host's namespace, without the numbers that differ between two starts, and the chains of
+ * the inner namespace `$1`. Each line of the ruleset names its table and chain, so that it differs from the same line elsewhere.
+ */
+const KERNEL_STATE = `nft -s -t list ruleset | awk '/^table / { table = $3; chain = "" } /^\\tchain / { chain = $2 } NF > 1 { print table, chain ":", $0 }'
+nsenter --net="$1" nft list chains | sed -n 's/^\\tchain /inner chain /p'
+ip xfrm policy; ip -brief link | cut -d' ' -f1 | cut -d@ -f1
 for family in -4 -6; do ip $family rule; ip $family route show table all | grep -v fe80::.*proto.kernel; done
 cd /proc/sys/net; grep -rs . ipv4/conf ipv6/conf ipv4/tcp_migrate_req ipv4/tcp_mtu_probing; true`;
 
@@ -101,7 +107,9 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
       networks.end(),
     );
   for (const spec of specs.filter(({ name }) => name !== "beta" || networks !== undefined))
-    await checks.need(`the kernel of ${spec.name} is as after a first start`, [], () => expectFresh(cluster, spec));
+    await checks.need(`the kernel of ${spec.name} has no old chain, and is as after a first start`, [], () =>
+      expectFresh(cluster, spec),
+    );
 }
 
 function isAtLeast(release: string, wanted: string): boolean {
@@ -197,15 +205,24 @@ async function expectWorking({ run, world, arctic }: Cluster, { name }: HostSpec
   await arctic.text("services", "delete", `by-${name}`, "--yes");
 }
 
+function isBaseChainOutsideStages(line: string): boolean {
+  const [, chain] = /^arctic(?:_way_back)? (\w+):\s+type \w+ hook /.exec(line) ?? [];
+  return chain !== undefined && !STAGES.some(({ name }) => name === chain);
+}
+
 /** Compares the upgraded host with the same host after a cleanup and a new start. */
 async function expectFresh(cluster: Cluster, spec: HostSpec): Promise<undefined> {
-  const read = async () => new Set((await command(within(spec.namespace, ["sh", "-c", KERNEL_STATE]))).split("\n"));
+  const folder = hostDirectory(cluster.run, spec.name);
+  const script = ["sh", "-c", KERNEL_STATE, "sh", join(folder, "dataplane/namespace")];
+  const read = async () => new Set((await command(within(spec.namespace, script))).split("\n"));
   await poll(LIMIT_MS, async () =>
     [...(await read())].some((line) => line.includes("former_workers")) ? "former workers still run" : undefined,
   );
   const upgraded = await read();
+  if (![...upgraded].some((line) => line.startsWith("inner chain "))) throw new Error("the inner table was not listed");
+  const strays = [...upgraded].filter(isBaseChainOutsideStages);
+  if (strays.length > 0) throw new Error(`base chains of the release are left:\n${strays.join("\n")}`);
   await stop(cluster.run, spec);
-  const folder = hostDirectory(cluster.run, spec.name);
   const flags = ["--state-dir", join(folder, "dataplane"), "--control-socket", join(folder, "dataplane.sock")];
   const program = join(checkout, "packages/dataplane/dist/main.js");
   await command(within(spec.namespace, [process.execPath, program, "--cleanup", ...flags]));
