@@ -15,6 +15,7 @@ import { backendContract } from "../../../host/test/support/backend-contract.ts"
 import { createPackedProject, type PackedProject, programsIn } from "../support/packed-project.ts";
 
 const [quickStart = ""] = programsIn("packages/team/README.md");
+const [hostExample = ""] = programsIn("packages/host/README.md");
 let project: PackedProject;
 beforeAll(() => {
   project = createPackedProject();
@@ -39,8 +40,7 @@ describe("the quick start of the README, in a project that has the packed packag
 
 describe("the host and the team, in the same project", () => {
   it("run the example of the host's README", async () => {
-    const [example = ""] = programsIn("packages/host/README.md");
-    const path = project.write("host.ts", example.replace("7946", String(await freePort())));
+    const path = project.write("host.ts", hostExample.replace("7946", String(await freePort())));
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [path], { cwd: project.folder });
     expect(stderr + stdout).toBe("{ host: '10.0.0.5', port: 443 } 2\n");
   });
@@ -126,6 +126,12 @@ describeInBrowser("in a page", () => {
       await expect.poll(async () => (await lines())[0]).toMatch(/id: 'drill',\s+value: { name: 'Drill', count: 2 }/);
       said.splice(0);
     }
+  });
+
+  it("the example of the host's README runs unchanged", async () => {
+    script = await bundle(hostExample, project.folder);
+    await page.goto("http://localhost/");
+    await expect.poll(lines).toEqual(["{ host: '10.0.0.5', port: 443 } 2"]);
   });
 
   it.each(recipes)("$name: prints the same", async ({ program, output }) => {
@@ -233,6 +239,7 @@ async function bundle(contents: string, resolveDir: string): Promise<string> {
     format: "esm",
     target: "es2023",
     write: false,
+    logLevel: "error",
   });
   return outputFiles[0]?.text ?? "";
 }
