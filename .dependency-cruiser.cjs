@@ -88,7 +88,7 @@ module.exports = {
       comment: "The agent knows the plan and the control client, which the data plane's index exports.",
       severity: "error",
       from: { path: "^packages/agent/src" },
-      to: { path: "^packages/(cli|dataplane/src/(?!index))" },
+      to: { path: "^packages/(cli/|dataplane/src/(?!index))" },
     },
     {
       name: "no-package-reaches-into-anothers-src",
