@@ -52,7 +52,8 @@ export class EndpointWatch<Socket> {
   }
 
   #runRound(): void {
-    const now = this.#clock.nowMs();
+    // Each connection stores several times. V8 needs no extra memory for small integers.
+    const now = Math.floor(this.#clock.nowMs());
     for (const connection of this.#connections) if (connection.check(now)) this.#changedHosts.add(connection.host);
     this.#sendProbes(now);
     this.#changedHosts.clear();
