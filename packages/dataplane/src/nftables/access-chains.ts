@@ -45,23 +45,30 @@ const REFUSED = markText(REFUSE_ROLE);
 const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
 
-/** Where a packet has its client's address, its server's address and its server's port. `*` stands for `ip` or `ip6`. */
+/** Where a packet has its client's address, its server's address and its server's port. */
 interface Direction {
-  readonly client: string;
-  readonly server: string;
+  readonly client: (family: 4 | 6) => string;
+  readonly server: (family: 4 | 6) => string;
   readonly port: string;
 }
-export const TO_SERVER: Direction = { client: "* saddr", server: "* daddr", port: "th dport" };
-export const TO_CLIENT: Direction = { client: "* daddr", server: "* saddr", port: "th sport" };
+export const TO_SERVER: Direction = {
+  client: (family) => `${FAMILY[family].ip} saddr`,
+  server: (family) => `${FAMILY[family].ip} daddr`,
+  port: "th dport",
+};
+export const TO_CLIENT: Direction = {
+  client: (family) => `${FAMILY[family].ip} daddr`,
+  server: (family) => `${FAMILY[family].ip} saddr`,
+  port: "th sport",
+};
 /** The client is the address that the server has answered to. Source NAT may have been undone since. */
-export const AS_ANSWERED: Direction = { ...TO_CLIENT, client: "ct reply * daddr" };
+export const AS_ANSWERED: Direction = { ...TO_CLIENT, client: (family) => `ct reply ${FAMILY[family].ip} daddr` };
 /** The flow as its client began it, before any NAT. It fits the packets of both directions. */
 export const AS_BEGUN: Direction = {
-  client: "ct original * saddr",
-  server: "ct original * daddr",
+  client: (family) => `ct original ${FAMILY[family].ip} saddr`,
+  server: (family) => `ct original ${FAMILY[family].ip} daddr`,
   port: "ct original proto-dst",
 };
-const fieldIn = (family: 4 | 6, field: string): string => field.replace("*", FAMILY[family].ip);
 
 /** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */
 const SIGNED = ["tcp option 19 exists", "tcp option 29 exists"];
@@ -96,7 +103,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
   const edition = digestOf(allowed.join("\n"));
   const cache = (family: 4 | 6) => `allowed${family}_${edition}`;
   const keyIn = (family: 4 | 6, { client, server, port }: Direction) =>
-    `${fieldIn(family, client)} . ${fieldIn(family, server)} . meta l4proto . ${port}`;
+    `${client(family)} . ${server(family)} . meta l4proto . ${port}`;
   const deciding = (name: string, direction: Direction, conditions: readonly string[]): Chain[] => [
     {
       name: `${name}_allowed`,
@@ -199,7 +206,7 @@ export class AddressSets {
         const from = this.#textOf(sources, family);
         const to = from && this.#textOf(destinations, family);
         if (to === undefined) return [];
-        const addresses = `${fieldIn(family, client)} ${from} ${fieldIn(family, server)} ${to}`;
+        const addresses = `${client(family)} ${from} ${server(family)} ${to}`;
         if (ports === undefined) return [addresses];
         return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
           const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
