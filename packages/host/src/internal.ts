@@ -1,6 +1,6 @@
 /** The parts on which @arctic/team is built. They are not for applications, and may change with any version. */
 export { clock } from "./base/clock.ts";
-export { frozen, stable } from "./base/frozen.ts";
+export { stable } from "./base/frozen.ts";
 export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-error.ts";
 export { Listeners } from "./base/listeners.ts";
 export { checkedJson, validate } from "./base/schema.ts";

@@ -1,8 +1,9 @@
 import type { JsonValue, LiveRecord, PeerId } from "@arctic/core";
 import { checkedJson, Listeners } from "@arctic/host/internal";
 import { asTeamError, TeamError } from "../base/team-error.ts";
+import type { InvalidItem, Item } from "./item-copy.ts";
 import { kindsOf } from "./item-record.ts";
-import { hasValue, type InvalidItem, type Item, Items } from "./items.ts";
+import { hasValue, Items } from "./items.ts";
 import type { CollectionOptions } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
@@ -26,7 +27,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
    */
   readonly get: (id: string, member?: string) => Output | undefined;
   /**
-   * All items in the order of their ids, frozen. Returns the same list, in constant time, until something changes.
+   * All items in the order of their ids. Returns the same frozen array until something changes. The values are copies, as with `get`.
    * @example
    * ```ts
    * const items = useSyncExternalStore(team.items.subscribe, team.items.list);

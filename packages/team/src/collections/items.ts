@@ -1,25 +1,10 @@
 import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
-import { compareTexts, frozen, SortedView, validate } from "@arctic/host/internal";
+import { compareTexts, SortedView, validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type Change, winnerOf } from "./change.ts";
+import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";
 import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
-import { Snapshot } from "./snapshot.ts";
-
-/** An item of a collection. */
-export interface Item<Value> {
-  readonly id: string;
-  readonly value: Value;
-  /** The member that last changed the item. */
-  readonly by: string;
-  readonly at: Date;
-}
-
-/** An item that this device's schema refuses. Its value is the stored JSON. */
-export interface InvalidItem extends Item<unknown> {
-  /** What the schema says about the value. */
-  readonly complaint: string;
-}
 
 /** One device's record of an item. */
 export interface Entry extends Change {
@@ -27,12 +12,7 @@ export interface Entry extends Change {
   readonly by: string;
   readonly record: LiveRecord;
   /** What the application was given of this change. A renewed record takes it over. */
-  readonly given: {
-    /** The frozen item in the lists. */
-    listed?: Item<unknown> | InvalidItem;
-    /** The copy that `get` has returned, which the application may change. */
-    copy?: Snapshot<{ readonly value: unknown } | { readonly complaint: string }>;
-  };
+  readonly given: { copy?: ItemCopy };
 }
 
 export interface ItemsOptions {
@@ -54,6 +34,8 @@ export class Items {
   #entriesByItem = new Map<string, Entry[]>();
   /** The entries that count and have a value. */
   readonly #winnerByItem = new Map<string, Entry>();
+  /** The items whose copies the application has read since the last `list`. */
+  readonly #lentKeys = new Set<string>();
   readonly #valid = new SortedView<Item<unknown>>((key) => {
     const item = this.#listed(key);
     return item && "complaint" in item ? undefined : item;
@@ -107,21 +89,42 @@ export class Items {
 
   /** An item's value, if it fits the schema. */
   get(id: string, member: string): unknown {
-    const winner = this.#winnerByItem.get(this.#keyOf(id, member));
-    if (winner === undefined) return undefined;
-    const { given, record } = winner;
-    if (!given.copy?.isIntact) given.copy = new Snapshot(validate(this.#options.schema, valueIn(record)));
-    return "value" in given.copy.value ? given.copy.value.value : undefined;
+    const key = this.#keyOf(id, member);
+    this.#dropChangedCopy(key);
+    const item = this.#listed(key);
+    return item === undefined || "complaint" in item ? undefined : item.value;
   }
 
-  /** The items that fit the schema, in the order of their ids. Returns the same frozen list until something changes. */
+  /** The items that fit the schema, in the order of their ids. Returns the same frozen array until something changes. */
   list(): readonly Item<unknown>[] {
+    this.#checkLentCopies();
     return this.#valid.list();
   }
 
   /** As `list`, for the other items. */
   invalid(): readonly InvalidItem[] {
+    this.#checkLentCopies();
     return this.#invalid.list();
+  }
+
+  #checkLentCopies(): void {
+    for (const key of this.#lentKeys) {
+      this.#dropChangedCopy(key);
+      this.#winnerByItem.get(key)?.given.copy?.takeBack();
+    }
+    this.#lentKeys.clear();
+  }
+
+  #dropChangedCopy(key: string): void {
+    const given = this.#winnerByItem.get(key)?.given;
+    if (!given?.copy?.isChanged) return;
+    delete given.copy;
+    this.#invalidate(key);
+  }
+
+  #invalidate(key: string): void {
+    this.#valid.invalidate(key);
+    this.#invalid.invalidate(key);
   }
 
   /** Finds the winner of an item. True if the item has changed. */
@@ -132,22 +135,27 @@ export class Items {
     if (after?.given === before?.given) return false;
     if (after === undefined) this.#winnerByItem.delete(key);
     else this.#winnerByItem.set(key, after);
-    this.#valid.invalidate(key);
-    this.#invalid.invalidate(key);
+    // An entry can win again, and its copy may have changed while another entry was listed.
+    delete before?.given.copy;
+    this.#lentKeys.delete(key);
+    this.#invalidate(key);
     return true;
   }
 
   #listed(key: string): Item<unknown> | InvalidItem | undefined {
     const winner = this.#winnerByItem.get(key);
     if (winner === undefined) return undefined;
-    const { id, by, record, given } = winner;
-    if (given.listed !== undefined) return given.listed;
+    winner.given.copy ??= new ItemCopy(
+      () => this.#itemOf(winner),
+      () => this.#lentKeys.add(key),
+    );
+    return winner.given.copy.item;
+  }
+
+  #itemOf({ id, by, record }: Entry): Item<unknown> | InvalidItem {
     const result = validate(this.#options.schema, valueIn(record));
     const at = timeOf(record);
-    given.listed = frozen(
-      "value" in result ? { id, value: result.value, by, at } : { id, value: valueIn(record), by, at, ...result },
-    );
-    return given.listed;
+    return "value" in result ? { id, value: result.value, by, at } : { id, value: valueIn(record), by, at, ...result };
   }
 
   #entryOf(record: LiveRecord): Entry | undefined {

@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { memoryBackend } from "@arctic/team";
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
@@ -47,19 +48,31 @@ describe("a collection", () => {
     const changes: ((value: z.infer<typeof schema>) => unknown)[] = [
       (value) => value.due.setTime(0),
       (value) => value.more.tags.push("b"),
-      (value) => delete value.more,
+      (value) => Reflect.deleteProperty(value, "more"),
       (value) => Object.assign(value.more, { added: 1 }),
+      () => tasks.list()[0]?.at.setTime(0),
     ];
     const whole = structuredClone(tasks.list());
     for (const change of changes) {
-      expect(tasks.get("t")).toBe(tasks.get("t"));
-      expect(() => change(tasks.list()[0]?.value ?? saved)).toThrow(TypeError);
+      expect(tasks.get("t")).toBe(tasks.list()[0]?.value);
       expect(tasks.list()).toBe(tasks.list());
       change(tasks.get("t") ?? saved);
       expect([tasks.get("t"), tasks.list()]).toEqual([saved, whole]);
     }
     expect(() => (tasks.list() as unknown[]).pop()).toThrow(TypeError);
-    expect(() => tasks.list()[0]?.at.setTime(0)).toThrow(TypeError);
+
+    // A listed item keeps the application's change across a later list(), so that the application can still put it.
+    const [edited] = tasks.list();
+    edited?.value.more.tags.push("edited");
+    expect(tasks.list()).toEqual(whole);
+    expect(edited?.value.more.tags).toContain("edited");
+
+    // A value that is changed long after it was read does not reach other readers.
+    const kept = tasks.list()[0]?.value;
+    tasks.list();
+    kept?.more.tags.push("late");
+    expect(tasks.list()).toEqual(whole);
+    expect(inspect(tasks.list())).toBe(inspect(whole));
   });
 
   it("deletes an item whose put has not resolved yet", async () => {
