@@ -17,9 +17,9 @@ const { values } = parseArgs({
   options: {
     part: { type: "string", multiple: true, default: Object.keys(PARTS) },
     rounds: { type: "string", default: "5" },
-    /** How many idle flows, and for how long their CPU time counts. */
+    /** How many idle flows, and for how long their CPU time counts. Pegasus probes each flow once a minute. */
     flows: { type: "string", default: "10000" },
-    seconds: { type: "string", default: "30" },
+    seconds: { type: "string", default: "60" },
     json: { type: "boolean" },
   },
 });

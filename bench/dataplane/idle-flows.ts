@@ -18,7 +18,7 @@ export interface IdleCost {
 /** Throws unless Pegasus holds every flow, and every flow still answers afterwards. */
 export async function measureIdleFlows(testbed: Testbed, flows: number, seconds: number): Promise<IdleCost> {
   const { world } = testbed;
-  const settle = (): Promise<void> => sleep((seconds / 3) * 1000);
+  const settle = (): Promise<void> => sleep((seconds / 10) * 1000);
   const workers = testbed.relays();
   await settle();
   const emptyMb = residentMb(workers);
