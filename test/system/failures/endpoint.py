@@ -6,7 +6,8 @@
 Commands arrive on standard input, one a line:
 
     reach              the client connects until that works
-    open               the client opens the established connections
+    open_early         the client opens the connection that must be idle for long
+    open               the client opens the other established connections
     warm               the client uses the ports of the connecting states, so that the gateways know them
     failed SECONDS     the failure has begun. The client makes its attempts, and gives each this long
     retry              the same as reach, but the client reports its success
@@ -28,6 +29,8 @@ import time
 # The applications give up after 18 s of silence. run.ts has the same figure.
 TIMEOUT_S = 18
 KEEPALIVE_EVERY_S = 3
+# The idle time of the slow keepalive. run.ts keeps its connection idle for this long before the failure.
+SLOW_KEEPALIVE_S = 20
 ORDER_EVERY_S = 0.25
 # Longer than the second for which Pegasus relies on a server's last accept.
 LATER_S = 2
@@ -36,7 +39,9 @@ PORT = 7000
 PORT_BY_ATTEMPT = {"connecting at once": 7001, "connecting": 7002}
 
 # What the client and the server do in each established state.
+SLOW_KEEPALIVE = "idle with slow keepalive"
 ROLES = {
+    SLOW_KEEPALIVE: ("probes slowly", "listens"),
     "idle": ("listens", "listens"),
     "idle with client keepalive": ("probes", "listens"),
     "idle with server keepalive": ("listens", "probes"),
@@ -89,11 +94,16 @@ def read_line(connection):
 def hold(connection, state, end):
     """Plays one end of an established connection, and reports its fate."""
     role = ROLES[state][end == "server"]
-    if role == "probes":
+    if role.startswith("probes"):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_EVERY_S)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_EVERY_S)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, TIMEOUT_S // KEEPALIVE_EVERY_S - 1)
+    if role == "probes":
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_EVERY_S)
+    if role == "probes slowly":
+        # The worst case for a proxy: a probe is due just after the failure. Linux counts the idle time that has passed.
+        has_failed.wait()
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, SLOW_KEEPALIVE_S)
     if role == "sends":
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TIMEOUT_S * 1000)
     if role == "pauses":
@@ -194,9 +204,12 @@ class Client:
     def reach(self):
         self.connect(PORT, "hello", 2).close()
 
+    def open_early(self):
+        spawn(hold, self.connect(PORT, SLOW_KEEPALIVE, 60), SLOW_KEEPALIVE, "client")
+
     def open(self):
         self.waiting = self.connect(PORT, "hello", 60)
-        for state in ROLES:
+        for state in ROLES.keys() - {SLOW_KEEPALIVE}:
             spawn(hold, self.connect(PORT, state, 60), state, "client")
 
     def warm(self):

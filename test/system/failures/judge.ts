@@ -17,6 +17,9 @@ export interface Cell extends Pick<Observation, "state" | "observer"> {
   readonly arctic: Observation | undefined;
 }
 
+/** The state whose keepalive has a long idle time, as endpoint.py has it. */
+export const SLOW_KEEPALIVE = { state: "idle with slow keepalive", idleS: 20 } as const;
+
 export function cellsOf(routers: readonly Observation[], arctic: readonly Observation[]): Cell[] {
   const keyOf = ({ state, observer }: Observation): string => `${state}: ${observer}`;
   const oneByKey = new Map([...routers, ...arctic].map((observation) => [keyOf(observation), observation]));
@@ -36,8 +39,10 @@ export function differs({ routers, arctic }: Cell, toleranceS: number): boolean 
 }
 
 /** Whether Arctic's side of a cell is still missing, and could yet arrive in time. */
-export function isPending({ routers, arctic }: Cell, nowS: number, toleranceS: number): boolean {
-  return routers !== undefined && arctic === undefined && nowS <= routers.seconds + toleranceS;
+export function isPending({ state, routers, arctic }: Cell, nowS: number, toleranceS: number): boolean {
+  // The wait tells a keepalive that is one idle period late from one that never fails.
+  const patienceS = toleranceS + (state === SLOW_KEEPALIVE.state ? SLOW_KEEPALIVE.idleS : 0);
+  return routers !== undefined && arctic === undefined && nowS <= routers.seconds + patienceS;
 }
 
 export function cellText({ state, observer, routers, arctic }: Cell): string {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withCleanup } from "../../support/cleanup.ts";
 import { arcticGateways, type Gateways, plainRouters } from "./gateways.ts";
 import { type Steps, stepsOf } from "./inflict.ts";
-import { type Cell, cellsOf, isPending } from "./judge.ts";
+import { type Cell, cellsOf, isPending, SLOW_KEEPALIVE } from "./judge.ts";
 import { type Failure, groupsOf, isBrief, replacesWorkers } from "./matrix.ts";
 import { Pair } from "./pair.ts";
 import type { Program } from "./programs.ts";
@@ -33,8 +33,8 @@ interface Side {
 
 /** The applications' timeout in endpoint.py. */
 const TIMEOUT_S = 18;
-/** Both ends of endpoint.py's three idle connections. */
-const IDLE_ENDS = 6;
+/** Both ends of endpoint.py's four idle connections. */
+const IDLE_ENDS = 8;
 /** The limit of the client's attempts during a brief failure. The failure ends after the last attempt. */
 const BRIEF_ATTEMPT_S = 3;
 const BRIEF_FAILURE_S = 5;
@@ -114,7 +114,10 @@ async function play(failure: Failure, routers: Side, arctic: Side, options: Opti
   const programs = options.programs.filter((program) => program.failures.includes(failure.name));
 
   await both(({ pair }) => command(pair, "reach"));
+  await both(({ pair }) => command(pair, "open_early"));
+  const idling = sleep((SLOW_KEEPALIVE.idleS - AGE_S) * 1000);
   const watchers = await allOrThrow([routers, arctic].map(({ pair }) => startPrograms(pair, programs)));
+  await idling;
   await both(({ pair }) => command(pair, "open"));
   await sleep(AGE_S * 1000);
   const [routersS = 0, arcticS = 0] = await allOrThrow(

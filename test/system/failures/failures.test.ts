@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
+import { describeUnlessMissing } from "../../support/needs.ts";
+import { cellText } from "./judge.ts";
+import { FAILURES, type FailureName } from "./matrix.ts";
+import { playFailures } from "./run.ts";
+
+/** No outcome of these depends on the machine's speed. `npm run compare -- failures` plays all, and compares the times. */
+const SAMPLE: readonly FailureName[] = [
+  "client/power-loss",
+  "server/process-stops",
+  "server/power-loss",
+  "entry/reboot",
+];
+const PATIENCE_S = 120;
+
+describeUnlessMissing(await missingForWorld(), "failures beside plain routing", () => {
+  test("applications notice a dead client, a stopped or dead server, and a gateway's reboot", async () => {
+    const failures = FAILURES.filter(({ name }) => SAMPLE.includes(name));
+    const results = await playFailures(failures, { jobs: 2, toleranceS: PATIENCE_S, programs: [] });
+    expect(results).toHaveLength(SAMPLE.length);
+    for (const result of results) {
+      if (result.kind === "broken") throw new Error(`${result.failure.name}: ${result.error}`);
+      const faults = result.verdicts.filter(({ kind }) => kind === "fault").map(({ cell }) => cellText(cell));
+      expect.soft(faults, result.failure.name).toEqual([]);
+      expect.soft(result.verdicts, result.failure.name).not.toEqual([]);
+    }
+  }, 600_000);
+});
