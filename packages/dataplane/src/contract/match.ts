@@ -1,5 +1,5 @@
 import { type Cidr, type IpAddress, maskAddress, parseCidr } from "../addresses/cidr.ts";
-import { slotNumber, slotsOf } from "./client-shares.ts";
+import { slotNumber, slotsOf } from "../addresses/client-hash.ts";
 import type { PlanRoute } from "./plan.ts";
 
 /** Orders routes, and finds those of a packet by its source and destination. */

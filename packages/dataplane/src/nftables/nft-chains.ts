@@ -1,5 +1,5 @@
+import { SHARE_SEED } from "../addresses/client-hash.ts";
 import { OVERLAY_NETWORK } from "../addresses/overlay.ts";
-import { SHARE_SEED } from "../contract/client-shares.ts";
 import { ENTRY_ROLE, EXIT_ROLE, markText, PEER_MASK, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
 import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
-import { slotNumber } from "../../src/contract/client-shares.ts";
+import { slotNumber } from "../../src/addresses/client-hash.ts";
 import { type RoutedService, rankRoutes } from "../../src/contract/match.ts";
 import { allocate, NO_ALLOCATIONS } from "../../src/planning/allocation.ts";
 import { type MatchMaps, matchMaps } from "../../src/planning/matching.ts";

@@ -1,4 +1,4 @@
-import { addressToBytes, type IpAddress } from "../addresses/cidr.ts";
+import { addressToBytes, type IpAddress } from "./cidr.ts";
 
 /**
  * Divides clients among several exits by weight. A client always gets the same exit, for TCP and everything else, because
