@@ -1,5 +1,6 @@
 import { base64urlFromBytes, createId, createIdentity, type License, rfc3339FromMs } from "@arctic/core";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { systemClock as clientClock } from "../../../../client/src/base/clock.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
 import { createAuthority } from "../../helpers/authority.ts";
@@ -86,7 +87,8 @@ describe("a host that is open to a cluster", () => {
     const [client, guestClient] = [clientOf(founder, made), clientOf(guest, guestMade)];
     try {
       // For the agents and their operator alike.
-      vi.spyOn(systemClock, "now").mockImplementation(() => Date.now() + 2 * 3_600_000);
+      for (const clock of [systemClock, clientClock])
+        vi.spyOn(clock, "now").mockImplementation(() => Date.now() + 2 * 3_600_000);
       for (const agent of [founder, guest]) await agent.restart();
       const add = () => client.addPeer({ address: guest.address() });
       await expect(add()).rejects.toMatchObject({

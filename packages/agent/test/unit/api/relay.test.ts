@@ -18,6 +18,7 @@ const request: RelayedRequest = {
 const peerWith = (outcome: object) =>
   ({
     node: { peers: { isMember: () => true, get: () => ({ reachability: "connected" }) } },
+    isFollower: () => false,
     call: async () => outcome,
   }) as unknown as LocalPeer;
 
@@ -61,7 +62,11 @@ describe("a relayed call", () => {
   it("is not left in the queue of a peer that does not answer a dial", async () => {
     const bodies: string[] = [];
     const peers = { isMember: () => true, get: () => ({ reachability: "unreachable" }) };
-    const peer = { node: { peers }, call: async (_: PeerId, body: string) => bodies.push(body) };
+    const peer = {
+      node: { peers },
+      isFollower: () => false,
+      call: async (_: PeerId, body: string) => bodies.push(body),
+    };
     await expect(relay(peer as unknown as LocalPeer, FROM, request)).rejects.toMatchObject({
       code: "PEER_UNREACHABLE",
     });
