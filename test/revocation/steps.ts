@@ -131,15 +131,15 @@ export class Steps {
   /** Rolls back to a recent change. The peer's history supplies the earlier values, and the model decides which may return. */
   async rollBack(): Promise<void> {
     const site = this.#pick(this.#cluster.running);
-    const history = await site.client.getHistory({ limit: 1000 });
-    const changes = history.changes.filter((change) => ITEMS.some(({ subject }) => subject === subjectOf(change)));
-    const target = this.#random.pick(changes.slice(0, 4));
+    const target = this.#random.pick((await changesAt(site)).slice(0, 4));
     if (target === undefined) return;
     const result = await this.#run(site, `rollback ${target.id}`, target.summary);
     if (result.error === "HISTORY_GAP" && this.#interrupted.has(site)) return this.judge.checkUnchanged(site);
     requireSuccess(result);
     const { undoes } = JSON.parse(result.stdout) as { undoes: string[] };
     const expected = new Map<Subject, Outcomes>();
+    // A received change enters the history once it is on disk, so the command may have seen more changes than the first reading.
+    const changes = await changesAt(site);
     // The oldest change of each subject comes last.
     for (const change of changes.filter(({ id }) => id === target.id || undoes.includes(id))) {
       const subject = subjectOf(change);
@@ -225,6 +225,12 @@ export class Steps {
     if (item === undefined) throw new Error("the step has nothing to choose from");
     return item;
   }
+}
+
+/** Returns the changes of the model's subjects in a site's history, the newest first. */
+async function changesAt(site: Site): Promise<Change[]> {
+  const { changes } = await site.client.getHistory({ limit: 1000 });
+  return changes.filter((change) => ITEMS.some(({ subject }) => subject === subjectOf(change)));
 }
 
 function subjectOf({ type, name }: Change): Subject {
