@@ -69,6 +69,17 @@ describeUnlessMissing(missing, "applications whose peers, paths and gateways fai
     return () => pair.world.inside(host, "nft", `delete table ${table}`);
   }
 
+  /**
+   * Lets only resets pass on the gateway's present links, as after a power loss. Its kernel would otherwise deliver the last frames
+   * of the stopped workers, which tell the other gateway that the connections have ended.
+   */
+  async function loseLinksOf(gateway: "a" | "b"): Promise<() => Promise<unknown>> {
+    const sockets = await pair.world.inside(gateway, "ss", "-Htn", "state", "established");
+    const ports = [...sockets.matchAll(/:(\d+) +\S+:(\d+)/g)].map(([, local, remote]) => `${local} . ${remote}`);
+    const match = `tcp sport . tcp dport { ${ports.join(", ")} } tcp flags & rst == 0`;
+    return deafen(gateway === "a" ? "b" : "a", match);
+  }
+
   test.each(SERVER_ADDRESSES)("a server at %s that has stopped refuses connections a second later", async (address) => {
     const { server, port } = await connect(address);
     await server.end("SIGKILL");
@@ -106,6 +117,7 @@ describeUnlessMissing(missing, "applications whose peers, paths and gateways fai
       const forEachInterface = (command: string) =>
         pair.world.inside(gateway, "sh", "-ec", `for name in lan0 wan0; do ${command}; done`);
       await forEachInterface("tc qdisc add dev $name root pfifo limit 0");
+      const restoreLinks = await loseLinksOf(gateway);
       await pair.process(gateway).end("SIGTERM");
       await pair.restart(gateway);
       const ends = connections.flatMap(({ client, server }) => [client, server]);
@@ -113,6 +125,7 @@ describeUnlessMissing(missing, "applications whose peers, paths and gateways fai
       await forEachInterface("tc qdisc del dev $name root");
       await pair.apply([routed("entry")], [routed("exit")]);
       expect(await Promise.all(ends.map(endOf))).toEqual(ends.map(() => "ECONNRESET"));
+      await restoreLinks();
     },
   );
 });
