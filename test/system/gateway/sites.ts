@@ -167,7 +167,8 @@ export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> 
 
 /**
  * Gives the exit a secondary address. Like the NAT of a gateway that dials this address, the wire drops the tunnel's packets from the
- * exit's primary one. The result tells whether any of them was a reply.
+ * exit's primary one, and those to it: a peer can learn that address from the exit's other traffic, and would rightly be answered
+ * from it. The result tells whether any dropped packet was a reply.
  */
 export async function dialAtSecondary(sites: Sites): Promise<() => Promise<string[]>> {
   await shell(sites, "exit", `ip address add ${SECONDARY_UPLINK}/24 dev wan0`);
@@ -178,6 +179,7 @@ export async function dialAtSecondary(sites: Sites): Promise<() => Promise<strin
       type filter hook prerouting priority 0;
       ${fromPrimary} @th,64,16 { 0x0101, 0x0200 } counter
       ${fromPrimary} drop
+      ip daddr ${UPLINK.exit} udp dport { 51840, 61099, 61100 } drop
     }
   }`;
   await sites.inside("wire", "nft", "-f", await sites.file("dialled.nft", table));
