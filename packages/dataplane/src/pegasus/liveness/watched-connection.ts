@@ -109,6 +109,14 @@ export class WatchedConnection<Socket> {
     this.#unmute();
   }
 
+  /**
+   * Call it before a paused socket is read again. TCP sends the window update only once. If a mute dropped it, the endpoint would
+   * wait for its next zero-window probe, which backs off to two minutes.
+   */
+  beforeResume(): void {
+    this.#unmute();
+  }
+
   /** Call it when the other gateway has reported on its endpoint. The next round applies a stricter mute. */
   afterReport(): void {
     if (this.#flow.farEndpoint().presence === "present") this.#unmute();

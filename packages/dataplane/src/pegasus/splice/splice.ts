@@ -222,7 +222,10 @@ export class Splice {
 
   #resumeIfClear(): void {
     if (this.#state !== "splicing" || this.#fromSocket.waitingBytes > 0) return;
-    if (this.#isPaused) this.#receiveBuffer?.beforeResume(this.#nextReadBytes);
+    if (this.#isPaused) {
+      this.#watched?.beforeResume();
+      this.#receiveBuffer?.beforeResume(this.#nextReadBytes);
+    }
     this.#isPaused = false;
     this.#socket.resume();
   }
