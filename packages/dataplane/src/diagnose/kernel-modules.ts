@@ -57,7 +57,8 @@ const TRIALS: readonly Trial[] = [
       {
         name: "sch_tbf",
         without: "the queues of bandwidth limits are too long",
-        line: "qdisc replace dev lo root handle 2: tbf rate 1mbit burst 15000b limit 15000b",
+        // The kernel logs a warning if the burst is below the interface's MTU.
+        line: "qdisc replace dev lo root handle 2: tbf rate 10mbit burst 100000b limit 100000b",
         isNeeded: hasLimits,
       },
     ],
