@@ -33,7 +33,8 @@ const RETURNING = [`ct direction reply ct label ${LABEL.fromVeth}`, `ct directio
  */
 const ZONELESS_RULES = FAMILIES.flatMap((family) => {
   const { ip } = FAMILY[family];
-  const [pair, flow] = [`${ip} saddr . ${ip} daddr`, `${ip} saddr . ${ip} daddr . tcp sport . tcp dport`];
+  const pair = `${ip} saddr . ${ip} daddr`;
+  const flow = `${pair} . tcp sport . tcp dport`;
   return [
     `${flow} @zoneless${family} ct zone set 0`,
     `tcp flags & (syn | ack) == syn ${pair} @helped${family} ct zone set 0`,
