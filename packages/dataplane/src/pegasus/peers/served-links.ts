@@ -41,6 +41,8 @@ export interface ServedLinksOptions {
 /** One link for each worker and channel of a peer. No peer should have more than 64 workers. */
 const MAX_LINKS_PER_PEER = 64 * MAX_CHANNELS;
 
+const ORPHANED = "the peer's worker has left it";
+
 export class ServedLinks {
   readonly #options: ServedLinksOptions;
   readonly #links = new Set<PeerLink>();
@@ -194,7 +196,7 @@ export class ServedLinks {
       lostServiceIds: () => this.#options.lostServiceIds?.(fingerprint) ?? [],
       onGoaway: () => {
         this.#restsUntil.set(fingerprint, this.#options.clock.nowMs() + TIMERS.reverseRestMs);
-        this.#endIfUnlinked([session]);
+        this.#endIfUnlinked(session);
       },
       onAbort: (request) => this.#options.onAbort?.(request, fingerprint),
       onClosed: (_reason, lost) => {
@@ -208,18 +210,26 @@ export class ServedLinks {
   }
 
   /**
-   * Ends the sessions of a peer's replaced worker that stay without a link. If that worker still serves open flows, it
-   * dials again in time.
+   * Ends the sessions of a peer's replaced worker that stay silent. After a quick reboot, such a session may still have a link that
+   * is dead. A worker that still serves open flows answers the PING, or dials again in time.
    */
   #endOrphans(owner: string): void {
-    const isOrphan = ([key, session]: [string, Session]) => key.startsWith(owner) && !session.hasLink;
-    this.#endIfUnlinked([...this.#sessionsByKey].filter(isOrphan).map(([, session]) => session));
+    const { clock } = this.#options;
+    const askedAt = clock.nowMs();
+    for (const [key, session] of this.#sessionsByKey) {
+      if (!key.startsWith(owner)) continue;
+      session.mux.ping();
+      // If this process runs late, the answer may still be queued. Read it first.
+      const endIfSilent = (): void => {
+        if (session.receivedAt < askedAt) session.close(ORPHANED);
+      };
+      clock.after(TIMERS.orphanedSessionMs, () => clock.defer(endIfSilent, "turn"));
+    }
   }
 
-  #endIfUnlinked(sessions: readonly Session[]): void {
-    if (sessions.length === 0) return;
+  #endIfUnlinked(session: Session): void {
     this.#options.clock.after(TIMERS.orphanedSessionMs, () => {
-      for (const session of sessions) if (!session.hasLink) session.close("the peer's worker has left it");
+      if (!session.hasLink) session.close(ORPHANED);
     });
   }
 

@@ -52,3 +52,12 @@ test("an outage that the session survives loses no connection, even if one was m
   time.run(60 * SECOND);
   expect(aborted).toEqual({ atEntry: [], atExit: [] });
 });
+
+test("an entry that is back before the exit has noticed the dead link learns of its lost connections", () => {
+  const { time, line, aborted, rebootEntry } = afterLineDied({});
+  rebootEntry();
+  time.run(SECOND);
+  line.dead = [];
+  time.run(60 * SECOND);
+  expect(aborted).toEqual({ atEntry: [1, 3], atExit: [] });
+});
