@@ -20,6 +20,7 @@ export {
   type Verdict,
 } from "./access/access.ts";
 export { approvedRoutes } from "./access/approval.ts";
+export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./access/device-ipv6.ts";
 export {
   type Device,
   deviceVersionsIn,
