@@ -13,6 +13,7 @@ import {
   SYSCTLS_FILE,
 } from "./reconcile/state-files.ts";
 import { DEVICE_ENDPOINTS_FILE, DEVICE_KEY_FILE } from "./tempest/device-tunnel.ts";
+import { DEVICE_HANDSHAKES_FILE } from "./tempest/devices/handshake-log.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
 import { removeTable } from "./uplinks/quick-table.ts";
@@ -43,6 +44,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     LEASES_FILE,
     DEVICE_KEY_FILE,
     DEVICE_ENDPOINTS_FILE,
+    DEVICE_HANDSHAKES_FILE,
     "dhcp-event",
     "peer-keys.json",
   ];

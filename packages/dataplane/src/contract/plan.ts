@@ -171,6 +171,14 @@ const count = z.int().min(0);
 /** The agent sends the key for devices after each connect. It is no part of the plan, which appears in bug reports. */
 export const deviceRequestSchema = z.strictObject({ private_key: tunnelKey.optional() });
 
+const handshakeHistorySchema = z.object({
+  /** Every key that has had a handshake since then is listed. */
+  complete_since: z.string(),
+  /** The time of the last handshake by public key, including keys that the interface no longer has. */
+  handshakes: z.record(z.string(), z.string()),
+});
+export type HandshakeHistory = z.infer<typeof handshakeHistorySchema>;
+
 export const deviceReportSchema = z.object({
   port,
   /** Present if this host cannot serve devices. It tells a person the remedy. */
@@ -184,6 +192,8 @@ export const deviceReportSchema = z.object({
       bytes_out: count,
     }),
   ),
+  /** Absent before 0.5. */
+  history: handshakeHistorySchema.optional(),
 });
 export type DeviceReport = z.infer<typeof deviceReportSchema>;
 

@@ -2,12 +2,13 @@ import * as z from "zod";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
+import { HandshakeLog } from "./devices/handshake-log.ts";
 import type { Wireguard } from "./wireguard.ts";
 
 export const DEVICE_KEY_FILE = "device-key.json";
 export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
 
-/** How often the devices' endpoints are saved, for a successor of a killed process. */
+/** How often the devices' endpoints and handshakes are saved, for a successor of a killed process. */
 const SAVE_EVERY_MS = 5_000;
 /** The longest delay that a timer takes. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
@@ -31,9 +32,11 @@ export interface DeviceTunnelOptions {
  */
 export class DeviceTunnel {
   readonly #options: DeviceTunnelOptions;
+  readonly #handshakes: HandshakeLog;
   #key: string | undefined;
   /** Undefined at the start, when a former data plane may have left an interface. */
   #state: "up" | "down" | undefined;
+  #hasPeers = false;
   #timer: NodeJS.Timeout | undefined;
   #saver: NodeJS.Timeout | undefined;
   #saving: Promise<void> = Promise.resolve();
@@ -42,6 +45,7 @@ export class DeviceTunnel {
 
   constructor(options: DeviceTunnelOptions) {
     this.#options = options;
+    this.#handshakes = new HandshakeLog(options.state);
   }
 
   /** Stores the private key, base64url. Returns true if the key has changed. */
@@ -68,7 +72,10 @@ export class DeviceTunnel {
       if (this.#key === undefined) throw new Error("the agent has not sent the key for devices: upgrade arctic-agent");
       await wireguard.up();
       // A device does not know that its session is lost. It would send into it for 15 seconds before its next handshake.
-      const isNew = (await wireguard.status()).size === 0;
+      const status = await wireguard.status();
+      const isNew = status.size === 0;
+      this.#handshakes.record(status);
+      if (isNew && this.#hasPeers) this.#handshakes.markGap();
       const last = isNew ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema)) : undefined;
       const peers = live.map(
         ({ public_key: publicKey, cidrs }) =>
@@ -76,7 +83,8 @@ export class DeviceTunnel {
       );
       await wireguard.configure({ privateKey: Buffer.from(this.#key, "base64url"), listenPort: port, peers });
       this.#state = "up";
-      this.#saver ??= setInterval(() => this.#saveEndpoints(), SAVE_EVERY_MS).unref();
+      this.#hasPeers = peers.length > 0;
+      this.#saver ??= setInterval(() => this.#save(), SAVE_EVERY_MS).unref();
     } catch (error) {
       this.#state = undefined;
       this.error = `devices cannot connect: ${messageOf(error)}. If another program has UDP port ${port}, set ARCTIC_DEVICE_PORT`;
@@ -86,25 +94,26 @@ export class DeviceTunnel {
   async report(): Promise<DeviceReport> {
     const { wireguard, missing, port } = this.#options;
     const status = this.#state === "up" ? await wireguard?.status() : undefined;
+    if (status !== undefined) this.#handshakes.record(status);
     const peers = [...(status ?? [])].map(([public_key, { handshakeAt, endpoint, bytesIn, bytesOut }]) => ({
       ...{ public_key, endpoint, bytes_in: bytesIn, bytes_out: bytesOut },
       handshake_at: handshakeAt === undefined ? undefined : new Date(handshakeAt).toISOString(),
     }));
-    return { port, missing, peers };
+    return { port, missing, peers, history: await this.#handshakes.history() };
   }
 
   /** Removes the interface, because only a running data plane can lock a device out. */
   async leave(): Promise<void> {
     clearTimeout(this.#timer);
-    await this.#saveEndpoints();
     await this.#remove();
   }
 
-  #saveEndpoints(): Promise<void> {
+  #save(): Promise<void> {
     const save = async () => {
       const { peers } = await this.report();
       const endpoints = Object.fromEntries(peers.map(({ public_key, endpoint }) => [public_key, endpoint]));
       if (peers.length > 0) await this.#options.state.save(DEVICE_ENDPOINTS_FILE, JSON.stringify(endpoints));
+      await this.#handshakes.save();
     };
     this.#saving = this.#saving.then(save).catch(() => {});
     return this.#saving;
@@ -113,6 +122,8 @@ export class DeviceTunnel {
   async #remove(): Promise<void> {
     clearInterval(this.#saver);
     this.#saver = undefined;
+    if (this.#state === "up") await this.#save();
+    this.#hasPeers = false;
     if (this.#state !== "down") await this.#options.wireguard?.down();
     this.#state = "down";
   }
