@@ -5,7 +5,7 @@
 import { type Cidr, formatAddress, parseAddress, parseCidr } from "../encoding/cidr.ts";
 
 /** A unique local prefix (RFC 4193). The last 32 bits of a device's IPv6 address are its IPv4 address. */
-export const DEVICE_IPV6_PREFIX = "fd61:7263:7469::/96";
+export const DEVICE_IPV6_PREFIX = "fd61:7263:7464::/96";
 
 const PREFIX = parseCidr(DEVICE_IPV6_PREFIX) as Cidr;
 
@@ -13,7 +13,7 @@ const PREFIX = parseCidr(DEVICE_IPV6_PREFIX) as Cidr;
  * Returns the IPv6 address, without a prefix length, of the device with this IPv4 address. Throws a `RangeError` for other text.
  *
  * @example
- * deviceIpv6Address("10.213.0.7"); // "fd61:7263:7469::ad5:7"
+ * deviceIpv6Address("10.213.0.7"); // "fd61:7263:7464::ad5:7"
  */
 export function deviceIpv6Address(ipv4Address: string): string {
   const address = parseAddress(ipv4Address);
