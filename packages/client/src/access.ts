@@ -1,11 +1,19 @@
 /** The client's methods for networks, rules and approvals. */
 
 import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord } from "@arctic/core";
-import { APPROVALS_REQUIRED, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
-import type { Device, DeviceInput, Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
+import type { Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
+import {
+  type Device,
+  type DeviceInput,
+  type DeviceSettings,
+  type DeviceWithTunnel,
+  issuedFileOf,
+  valueOfDefaults,
+} from "./schema/device.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Service } from "./schema/service.ts";
@@ -150,6 +158,19 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ).catch(emptyIfUnknown),
     deleteDevice: (name: string) =>
       signed("deleteDevice", { params: { name } }, (facts) => deviceStatements(nameOf(name), undefined, facts)),
+    /** Records that the file for this reply of `getDevice` or `putDevice` was handed over. `file_status` then refers to that file. */
+    recordDeviceFile: async (device: DeviceWithTunnel) => {
+      const body = issuedFileOf(device);
+      return signed("recordDeviceFile", { params: { name: device.name }, body }, () =>
+        just(`issued:${nameOf(device.name)}`, OPERATIONS.recordDeviceFile.body.parse(body)),
+      );
+    },
+    getDeviceDefaults: () => call("getDeviceDefaults"),
+    /** Replaces all defaults. Files that were handed over do not change: see each device's `file_status`. */
+    putDeviceDefaults: (body: DeviceSettings) =>
+      signed("putDeviceDefaults", { body }, () =>
+        just(DEVICE_DEFAULTS, valueOfDefaults(OPERATIONS.putDeviceDefaults.body.parse(body))),
+      ),
     putDeviceRange: (cidr: string) =>
       signed("putDeviceRange", { body: { cidr } }, () =>
         just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),

@@ -1,7 +1,8 @@
 /** Turns the agent's events into typed changes. An event only says which lists to read again, so a lost event loses no change. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, ConnectionError } from "./http/error.ts";
-import type { Device, Network, Rule } from "./schema/access.ts";
+import type { Network, Rule } from "./schema/access.ts";
+import type { Device } from "./schema/device.ts";
 import type { ClusterEvent } from "./schema/event.ts";
 import type { Peer } from "./schema/peer.ts";
 
@@ -160,7 +161,7 @@ function settingsOf(value: Resources[Type]): string {
     const { name, description, addresses, etag, state, is_down, agent_version, has_dataplane } = value;
     return JSON.stringify([name, description, addresses, etag, state, is_down, agent_version, has_dataplane]);
   }
-  const { faults, problem, state, reason, overall_state, refused_by, status, is_expired, ...settings } =
+  const { faults, problem, state, reason, overall_state, refused_by, status, file_status, is_expired, ...settings } =
     value as Network & Device;
   return JSON.stringify(settings);
 }

@@ -16,10 +16,6 @@ export { type Membership, redeemTicket } from "./redeem-ticket.ts";
 export {
   type AccessStatus,
   type AccessVerdict,
-  type Device,
-  type DeviceInput,
-  type DeviceWithTunnel,
-  deviceInputSchema,
   type Network,
   type NetworkInput,
   networkInputSchema,
@@ -38,6 +34,18 @@ export type {
   Rotated,
   Token,
 } from "./schema/credential.ts";
+export {
+  type Device,
+  type DeviceDefaults,
+  type DeviceInput,
+  type DeviceSettings,
+  type DeviceWithTunnel,
+  deviceInputSchema,
+  deviceSettingsSchema,
+  type FileFinding,
+  type FileStatus,
+  inputOfDevice,
+} from "./schema/device.ts";
 export type { Change, ClusterEvent, History } from "./schema/event.ts";
 export type { Fault, Readiness } from "./schema/health.ts";
 export type { LicenseReply } from "./schema/license.ts";

@@ -6,6 +6,7 @@ export * from "./schema/common/deprecated-fields.ts";
 export * from "./schema/common/fields.ts";
 export * from "./schema/common/operation.ts";
 export * from "./schema/credential.ts";
+export * from "./schema/device.ts";
 export * from "./schema/event.ts";
 export * from "./schema/health.ts";
 export * from "./schema/license.ts";

@@ -23,12 +23,16 @@ export { approvedRoutes } from "./access/approval.ts";
 export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./access/device-ipv6.ts";
 export {
   type Device,
+  type DeviceSettings,
   deviceVersionsIn,
   endOfDevice,
   freeAddress,
+  type IssuedFile,
   lanNameOf,
+  MTU_RANGE,
   networksOfDevice,
   selectorsInside,
+  signedPartsOfDevice,
   usualRange,
   wireguardPublicKey,
 } from "./access/devices.ts";
@@ -67,6 +71,7 @@ export {
   APPROVALS_REQUIRED,
   type Authored,
   accessFrom,
+  DEVICE_DEFAULTS,
   DEVICE_RANGE,
   foundClosedCluster,
   noProxyValue,
@@ -77,7 +82,7 @@ export {
   signNoProxy,
   signPolicy,
 } from "./access/policy.ts";
-export { readName, readPorts, readSelector } from "./access/readers.ts";
+export { readDomain, readName, readPorts, readSelector } from "./access/readers.ts";
 export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";

@@ -20,6 +20,8 @@ export interface Configuration {
   readonly peers: readonly Peer[];
 }
 
+const FILE_SETTINGS = ["routes", "dns", "search_domains", "endpoint", "mtu"];
+
 const FIELDS = {
   peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
   service: [
@@ -27,7 +29,8 @@ const FIELDS = {
     ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
   ],
   network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
-  device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", "dns", "endpoint"],
+  device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", ...FILE_SETTINGS],
+  defaults: ["name", ...FILE_SETTINGS],
   rule: ["name", "from", "to", "ports", "proxy"],
 };
 
@@ -52,8 +55,9 @@ export function configurationOf({
   networks,
   rules,
   devices = [],
+  deviceDefaults = {},
   access,
-}: ClusterView): Configuration {
+}: ClusterView & { readonly deviceDefaults?: Settings | undefined }): Configuration {
   const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
     const settings = settingsOf(type, item);
     return { type, id, settings, etag: item.etag as string | undefined };
@@ -68,10 +72,19 @@ export function configurationOf({
       return { ...subjectOf("service", service.id, { ...service, routes }), isBlocked };
     }),
     ...networks.map((network) => subjectOf("network", network.first_name ?? network.name, network)),
+    ...defaultsSubjects(deviceDefaults),
     ...devices.map((device) => subjectOf("device", device.name, device)),
     ...rules.map((rule) => subjectOf("rule", rule.name, rule)),
   ];
   return { subjects, peers };
+}
+
+/** The defaults of devices are one subject, which exists only if some default is set. */
+export function defaultsSubjects(defaults: object): Subject[] {
+  const { etag } = defaults as { readonly etag?: string };
+  const settings = settingsOf("defaults", { ...defaults, name: "of devices" });
+  const isSet = FILE_SETTINGS.some((field) => settings[field] !== undefined);
+  return isSet ? [{ type: "defaults", id: "device-defaults", settings, etag }] : [];
 }
 
 /** The peers that a service or a network depends on. */

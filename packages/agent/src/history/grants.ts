@@ -28,6 +28,8 @@ export function grantsAccess(type: string, before: Settings | undefined, after: 
   switch (type) {
     case "device":
       return before === undefined || deviceGrants(before, after);
+    case "defaults":
+      return false;
     case "network":
       return networkGrants(before as Network | undefined, after as unknown as Network, access);
     case "rule":

@@ -25,6 +25,7 @@ export interface Plan {
 const ORDER = [
   ...["delete rule", "delete device", "delete network", "delete service"],
   ...["change network", "create network", "change device", "create device", "change rule", "create rule"],
+  ...["delete defaults", "change defaults", "create defaults"],
   ...["change service", "create service", "change peer"],
 ];
 

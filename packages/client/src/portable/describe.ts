@@ -10,6 +10,9 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
     const [old, next] = [before, after].map((settings) => settings[field] ?? (field === "proxy" || undefined));
     if (JSON.stringify(old) === JSON.stringify(next)) return [];
     const label = labelOf(field);
+    // An empty list of a device overrides the cluster's default, and an absent list does not.
+    if ("public_key" in after && Array.isArray(old ?? next) && (old === undefined || next === undefined))
+      return `${label}: ${overrideText(field, old)} → ${overrideText(field, next)}`;
     // A rule without ports allows all of them.
     if (field === "ports" && (old === undefined || next === undefined))
       return `${label}: ${old ?? "all"} → ${next ?? "all"}`;
@@ -32,6 +35,11 @@ export function settingsText(settings: Settings, nameOf: (id: string) => string)
     const list = texts.map((one) => (typeof one === "string" ? nameOf(one) : plainText(one)));
     return `${labelOf(field)}: ${shortList(list)}`;
   });
+}
+
+function overrideText(field: string, list: unknown): string {
+  if (!Array.isArray(list)) return "default";
+  return shortList(list) || (field === "routes" ? "auto" : "none");
 }
 
 function labelOf(field: string): string {

@@ -1,24 +1,11 @@
-import { MOST, readName, readPorts, readSelector } from "@arctic/core/access";
-import { hostPortReader, interfaceAddressReader, readHost } from "@arctic/core/readers";
+import { MOST, readPorts, readSelector } from "@arctic/core/access";
+import { interfaceAddressReader, readHost } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, clientId, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
-import { base, type Operation } from "./common/operation.ts";
+import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { changed, named, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
+import { deviceOperations } from "./device.ts";
 import { faults } from "./health.ts";
-import { revokedKeySchema } from "./revocation.ts";
-
-/** The name of a network, a group or a rule. */
-const policyName = readBy(readName, z.string());
-
-const changed = {
-  changed_at: instant,
-  changed_by: clientId,
-  /** For `If-Match`, with its quotes. */
-  etag: z.string(),
-  /** Why it is not in force, or not wholly. */
-  problem: z.string().optional(),
-  /** The same by codes. */
-  faults,
-};
 
 export const networkInputSchema = z.strictObject({
   /** Renames an existing network. */
@@ -79,10 +66,6 @@ export function valueOfRule({ from, to, ports }: RuleInput) {
   return { from: unique(from), to: unique(to), ports: ports && unique(ports) };
 }
 
-function unique<T>(items: readonly T[]): T[] {
-  return [...new Set(items)];
-}
-
 const ruleSchema = z.object({
   name: z.string(),
   from: z.array(z.string()),
@@ -121,78 +104,6 @@ const verdictSchema = z.object({
 });
 export type AccessVerdict = z.infer<typeof verdictSchema>;
 
-/** WireGuard's own programs write base64. */
-const wireguardKey = z
-  .string()
-  .regex(/^[\w+/-]{42}[AEIMQUYcgkosw048]=?$/, "is not a WireGuard public key: use the output of wg pubkey")
-  .overwrite((text) => text.replace("=", "").replaceAll("+", "-").replaceAll("/", "_"));
-
-const ipv4Network = cidr.refine((text) => !text.includes(":") && !text.endsWith("/0"), "is not an IPv4 network");
-
-export const deviceInputSchema = z.strictObject({
-  /** Its gateway. */
-  peer_id: peerId,
-  public_key: wireguardKey,
-  /** Default: the one that it has, or else a free one of the range. */
-  address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
-  /** The LAN behind it. */
-  network: ipv4Network.optional(),
-  groups: networkInputSchema.shape.groups,
-  expires_at: z.iso.datetime().optional(),
-  /** Its resolvers. */
-  dns: z.array(ipAddress).min(1).max(MOST.resolvers).optional(),
-  /** The `host:port` at which it reaches its gateway. Default: the announced name or address. */
-  endpoint: readBy(hostPortReader(), z.string().max(260)).optional(),
-});
-export type DeviceInput = z.infer<typeof deviceInputSchema>;
-
-/** What an operator signs for a device. */
-export function valueOfDevice({ groups = [], expires_at, ...rest }: DeviceInput, address: string) {
-  return { ...rest, address, groups: unique(groups), expires_at: expires_at && new Date(expires_at).toISOString() };
-}
-
-const deviceSchema = z.object({
-  name: z.string(),
-  peer_id: peerId,
-  /** base64url. */
-  public_key: z.string(),
-  address: z.string(),
-  network: z.string().optional(),
-  groups: z.array(z.string()),
-  expires_at: instant.optional(),
-  is_expired: z.boolean(),
-  dns: z.array(z.string()).optional(),
-  endpoint: z.string().optional(),
-  ...changed,
-  /** The clients that added the device, and that gave it its present key. Absent before 0.5. */
-  added_by: clientId.optional(),
-  key_set_by: clientId.optional(),
-  /** Only in the list of its own gateway, since the start of that data plane. `bytes_in` came from the device. */
-  status: z
-    .object({
-      handshake_at: instant.optional(),
-      endpoint: z.string().optional(),
-      bytes_in: z.int(),
-      bytes_out: z.int(),
-    })
-    .optional(),
-});
-export type Device = z.infer<typeof deviceSchema>;
-
-const deviceTunnelSchema = z.object({
-  gateway_key: z.string(),
-  endpoint: z.string(),
-  /** For `AllowedIPs`. */
-  routes: z.array(z.string()),
-  /** What the rules let it reach. Without `ports`, every protocol. */
-  reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
-});
-export type DeviceTunnel = z.infer<typeof deviceTunnelSchema>;
-
-/** `tunnel` has the rest of its file. It is absent if its gateway serves no devices. */
-const deviceWithTunnelSchema = deviceSchema.extend({ tunnel: deviceTunnelSchema.optional() });
-export type DeviceWithTunnel = z.infer<typeof deviceWithTunnelSchema>;
-
 const routes = z
   .array(z.strictObject({ route_id: z.int().min(1), source_cidr: cidr.optional(), dest_cidr: cidr.optional() }))
   .max(256);
@@ -212,10 +123,6 @@ const grantSchema = z.strictObject({
 });
 export type Grant = z.infer<typeof grantSchema>;
 
-const read = { ...base, method: "GET", access: "access.read" } as const;
-const write = { ...base, access: "access.write", effect: "write" } as const;
-const withoutReply = { reply: undefined, status: 204 } as const;
-const named = { params: z.strictObject({ name: policyName }), condition: "IfMatch" } as const;
 const approval = {
   ...write,
   ...withoutReply,
@@ -252,54 +159,7 @@ export const accessOperations = {
     license: "exempt",
     summary: "Deletes a network that no rule names",
   },
-  listDevices: {
-    ...read,
-    path: "/v1/devices",
-    license: "exempt",
-    summary: "All devices of the cluster, and the range for new ones",
-    query: z.strictObject(pageQuery),
-    reply: z.object({
-      devices: z.array(deviceSchema),
-      range: z.string().optional(),
-      is_range_set: z.boolean(),
-      next_cursor: nextCursor,
-    }),
-  },
-  getDevice: {
-    ...read,
-    path: "/v1/devices/{name}",
-    params: named.params,
-    summary: "One device, with what its file needs",
-    reply: deviceWithTunnelSchema,
-  },
-  putDevice: {
-    ...write,
-    ...named,
-    method: "PUT",
-    path: "/v1/devices/{name}",
-    summary: "Adds a device, or replaces the one of that name",
-    /** Whether to accept a revoked key. Default: only if the request adds the device. */
-    query: z.strictObject({ reinstate: z.enum(["true", "false"]).optional() }),
-    body: deviceInputSchema,
-    reply: deviceWithTunnelSchema.extend({ reinstated: revokedKeySchema.optional() }),
-  },
-  deleteDevice: {
-    ...write,
-    ...named,
-    ...withoutReply,
-    method: "DELETE",
-    path: "/v1/devices/{name}",
-    license: "exempt",
-    summary: "Deletes a device, and stops its connections",
-  },
-  putDeviceRange: {
-    ...write,
-    ...withoutReply,
-    method: "PUT",
-    path: "/v1/access/device-range",
-    summary: "Sets the range that new devices get their addresses from",
-    body: z.strictObject({ cidr: ipv4Network }),
-  },
+  ...deviceOperations,
   getAccess: {
     ...read,
     path: "/v1/access",

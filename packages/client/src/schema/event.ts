@@ -60,7 +60,7 @@ const changeSchema = z.object({
   by: z.string().optional(),
   /** For a person: the client's name, or its id if it has none. */
   by_name: z.string(),
-  /** `peer`, `service`, `network`, `device`, `range`, `rule`, `approval`, `setting`, `client` or `license`. */
+  /** `peer`, `service`, `network`, `device`, `range`, `defaults`, `rule`, `approval`, `setting`, `client` or `license`. */
   type: z.string(),
   subject_id: z.string(),
   name: z.string(),

@@ -13,20 +13,15 @@ import {
   policySubjectOf,
   removalSubject,
   type Subject,
+  signedPartsOfDevice,
   signPolicy,
   versionIdOf,
   withNames,
 } from "@arctic/core/access";
 import * as z from "zod";
-import {
-  type DeviceInput,
-  type NetworkInput,
-  type RuleInput,
-  valueOfDevice,
-  valueOfNetwork,
-  valueOfRule,
-} from "../schema/access.ts";
+import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
+import { type DeviceInput, valueOfDevice } from "../schema/device.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {
@@ -114,7 +109,7 @@ export function deviceStatements(name: string, body: DeviceInput | undefined, fa
     const input = network && { cidr: network.cidr, peer_ids: [...network.peer_ids], groups: [...network.groups] };
     return { subject: `network:${one}`, value: input && valueOfNetwork(input), notes: { for_device: true } };
   });
-  return [{ subject: `device:${name}`, value }, ...forOldPeers];
+  return [{ subject: `device:${name}`, ...(value ? signedPartsOfDevice(value) : { value }) }, ...forOldPeers];
 }
 
 /** The statements that sign the kept version of a conflict again. */
@@ -125,9 +120,9 @@ export function dismissalStatements(subject: Subject, value: object | undefined,
   return [{ subject, value }];
 }
 
-/** Whether the statement is a version of its subject. The others only accompany a rule or a device. */
+/** Whether the statement is a version of its subject. The others only accompany a rule or a device, and never conflict. */
 export function isVersion({ subject, notes = {} }: Statement): boolean {
-  return !subject.startsWith("proxy:") && !("for_device" in notes);
+  return !/^(proxy|issued):/.test(subject) && !("for_device" in notes);
 }
 
 /** Gives the statements their basis, and appends the removals for a deletion and for the keys that end. */

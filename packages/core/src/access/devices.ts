@@ -3,7 +3,7 @@ import { msFromRfc3339 } from "../base/time.ts";
 import { x25519PublicKey } from "../crypto/x25519.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
 import { type Cidr, formatAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
-import { hasShape, listOf, matching, optional, text } from "../encoding/shape.ts";
+import { hasShape, integer, listOf, matching, object, optional, type Shaped, text } from "../encoding/shape.ts";
 import { idOf, instant, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
@@ -11,8 +11,19 @@ import type { LiveRecord } from "../registry/record.ts";
 import { contains, overlaps } from "./match.ts";
 import { exactly, groupsShape, MOST, type Network, type Rule } from "./values.ts";
 
+/** The settings of WireGuard files: the cluster's defaults, or those by which a device overrides them. */
+export interface DeviceSettings {
+  /** Empty: the routes follow from the networks and rules. */
+  readonly routes?: readonly string[] | undefined;
+  readonly dns?: readonly string[] | undefined;
+  readonly search_domains?: readonly string[] | undefined;
+  /** The gateway's `host:port`, if that is not the announced one. */
+  readonly endpoint?: string | undefined;
+  readonly mtu?: number | undefined;
+}
+
 /** A laptop, a phone or a router that an operator has signed. */
-export interface Device {
+export interface Device extends DeviceSettings {
   readonly name: string;
   /** Its gateway. */
   readonly peer_id: PeerId;
@@ -24,10 +35,10 @@ export interface Device {
   readonly network?: string | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
-  /** For its file: its resolvers, and its gateway's `host:port` if that is not the announced one. */
-  readonly dns?: readonly string[] | undefined;
-  readonly endpoint?: string | undefined;
 }
+
+/** The MTUs that a file may set: from the least that IPv4 hosts must accept, to that of the gateway's interface. */
+export const MTU_RANGE = { least: 576, most: 1420 } as const;
 
 const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsWith("/0"), "not an IPv4 network");
 
@@ -43,6 +54,54 @@ export const deviceShape = exactly({
 });
 
 export const deviceRangeShape = exactly({ cidr: ipv4Network });
+
+const route = matching((one) => parseCidr(one) !== undefined, "not a canonical CIDR");
+const resolvers = listOf(text(1, 45), MOST.resolvers);
+const searchDomains = listOf(text(1, 254), MOST.searchDomains);
+const mtu = integer(MTU_RANGE.least, MTU_RANGE.most);
+
+const SETTINGS = {
+  routes: optional(listOf(route, MOST.routes)),
+  dns: optional(resolvers),
+  search_domains: optional(searchDomains),
+  endpoint: optional(text(1, 260)),
+  mtu: optional(mtu),
+};
+const settingsShape = object(SETTINGS);
+
+/** Reads signed settings, and returns none if they are malformed. Settings grant no access, so unknown fields are left out. */
+export function deviceSettingsFrom(signed: unknown): DeviceSettings {
+  if (!hasShape(settingsShape, signed)) return {};
+  return Object.fromEntries(Object.entries(signed).filter(([field]) => Object.hasOwn(SETTINGS, field)));
+}
+
+/**
+ * Splits a device into the value of its record, and the further fields of that record's body. A 0.4 peer discards a value with an
+ * unknown field or an empty `dns`, but it ignores the note `file`. One record keeps an edit atomic.
+ */
+export function signedPartsOfDevice(device: Omit<Device, "name">): { value: object; notes: object | undefined } {
+  const { routes, dns, search_domains, mtu, ...rest } = device;
+  const hasResolver = dns !== undefined && dns.length > 0;
+  const file = { routes, dns: hasResolver ? undefined : dns, search_domains, mtu };
+  return {
+    value: { ...rest, dns: hasResolver ? dns : undefined },
+    notes: Object.values(file).some((setting) => setting !== undefined) ? { file } : undefined,
+  };
+}
+
+export const issuedFileShape = object({
+  public_key: key32,
+  address: text(1, 15),
+  gateway_key: key32,
+  endpoint: text(1, 260),
+  routes: listOf(route, MOST.issuedRoutes),
+  dns: resolvers,
+  search_domains: searchDomains,
+  mtu,
+});
+
+/** The content of a WireGuard file that an operator has handed over, without its private key. */
+export type IssuedFile = Shaped<typeof issuedFileShape>;
 
 /** The name of the network for the LAN behind a device. */
 export const lanNameOf = (device: string): string => `${device.slice(0, 59)}.lan`;

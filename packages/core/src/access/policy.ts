@@ -10,7 +10,17 @@ import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versio
 import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
-import { type Device, deviceRangeShape, deviceShape, endOfDevice, networksOfDevice } from "./devices.ts";
+import {
+  type Device,
+  type DeviceSettings,
+  deviceRangeShape,
+  deviceSettingsFrom,
+  deviceShape,
+  endOfDevice,
+  type IssuedFile,
+  issuedFileShape,
+  networksOfDevice,
+} from "./devices.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
 import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
 import { type Basis, basisOf, type Edit, isDeletion } from "./versions/basis.ts";
@@ -19,9 +29,10 @@ import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions
 
 /** What a policy record is about. An approval is named by its service's id. */
 export type Subject =
-  | `${"network" | "name" | "device" | "rule" | "proxy" | "approval"}:${string}`
+  | `${"network" | "name" | "device" | "issued" | "rule" | "proxy" | "approval"}:${string}`
   | RemovalSubject
   | typeof DEVICE_RANGE
+  | typeof DEVICE_DEFAULTS
   | typeof APPROVALS_REQUIRED;
 
 /** Once a record of this subject counts, every service needs an approval. */
@@ -29,6 +40,9 @@ export const APPROVALS_REQUIRED = "setting:approvals";
 
 /** The range that new devices get their addresses from. */
 export const DEVICE_RANGE = "setting:device-range";
+
+/** The settings of the WireGuard files of devices that do not override them. */
+export const DEVICE_DEFAULTS = "setting:device-defaults";
 
 /** Who last changed something, and when. */
 export interface Authored {
@@ -50,6 +64,8 @@ export class Policy {
   readonly devices: readonly (Device & Authored)[];
   /** `undefined` if no operator has set one. */
   readonly deviceRange: string | undefined;
+  /** Empty if no operator has set any. */
+  readonly deviceDefaults: DeviceSettings;
   /** When the next device expires. This object is outdated from then on. */
   readonly validUntil: Millis;
   /** By name. */
@@ -88,7 +104,11 @@ export class Policy {
         ),
       )
       .sort((a, b) => (a.name < b.name ? -1 : 1));
-    this.devices = this.#valuesOf("device:", deviceShape);
+    this.devices = this.#valuesOf("device:", deviceShape).map((device) => ({
+      ...overridesIn(this.#versions.inForce(`device:${device.name}`)),
+      ...device,
+    }));
+    this.deviceDefaults = deviceSettingsFrom(this.#versions.inForce(DEVICE_DEFAULTS)?.record.body.value);
     this.validUntil = Math.min(...this.devices.map(endOfDevice).filter((end) => end > now));
     const range: unknown = this.#versions.inForce(DEVICE_RANGE)?.record.body.value;
     this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
@@ -126,7 +146,7 @@ export class Policy {
   /** The subjects with a discarded version, in the order of their names. */
   get conflicts(): readonly Conflict[] {
     this.#conflicts ??= this.#versions
-      .conflicts((edit): JsonObject => (this.#isUnproxied(edit) ? { proxy: false } : {}))
+      .conflicts((edit): JsonObject => (this.#isUnproxied(edit) ? { proxy: false } : (overridesIn(edit) as JsonObject)))
       .sort((a, b) => (a.subject < b.subject ? -1 : 1));
     return this.#conflicts;
   }
@@ -135,6 +155,17 @@ export class Policy {
   get revokedKeys(): ReadonlyMap<string, RevokedKey> {
     this.#revokedKeys ??= this.#versions.revokedKeys();
     return this.#revokedKeys;
+  }
+
+  /** The latest file that was handed over for the device's present key. A file for another key does not count. */
+  issuedFileOf({ name, public_key }: Pick<Device, "name" | "public_key">): (IssuedFile & Authored) | undefined {
+    const files = this.#versions.editsOf(`issued:${name}`).flatMap((edit) => {
+      const value: unknown = edit.record.body.value;
+      return hasShape(issuedFileShape, value) && value.public_key === public_key
+        ? { ...value, ...authorship(edit) }
+        : [];
+    });
+    return files.at(-1);
   }
 
   originOfDevice(name: string): DeviceOrigin | undefined {
@@ -273,6 +304,11 @@ export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: Clus
   const head = { kind, id, version, customerId };
   const founding = issueRecord(crypto, operator, head, { body: { ...body, requires_approval: true } });
   return { clusterId: `clu_${ulidOf(operator.clientId)}`, records: [founding, admitPeer(by, peer)] };
+}
+
+/** The settings that a device's record has beside its value. */
+function overridesIn(edit: Edit | undefined): DeviceSettings {
+  return edit?.subject.startsWith("device:") ? deviceSettingsFrom(edit.record.body.file) : {};
 }
 
 function publicKeyIn(value: object | undefined): string | undefined {

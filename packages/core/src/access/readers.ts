@@ -1,5 +1,5 @@
 /** Reads ports, names and the sides of rules as people write them. */
-import { readNetwork } from "../readers/networks.ts";
+import { readHost, readNetwork } from "../readers/networks.ts";
 import { accepted, ambiguous, plainText, type Reading, refused } from "../readers/reader.ts";
 import { formatPorts, ICMPV6, PROTOCOLS, parsePorts } from "./match.ts";
 import { ALL, isName } from "./values.ts";
@@ -29,6 +29,13 @@ export function readName(given: unknown): Reading<string> {
   const text = plainText(given).toLowerCase();
   if (isName(text)) return accepted(text);
   return refused("is not a name: use up to 63 letters, digits, - _ and ., with at least one letter");
+}
+
+/** Reads a DNS search domain. It becomes lower case, and loses a final dot. */
+export function readDomain(given: unknown): Reading<string> {
+  const host = readHost(given);
+  if (host.ok && !/:|^[\d.]+$/.test(host.value)) return accepted(host.value.replace(/\.$/, ""));
+  return refused("is not a domain, such as corp.example");
 }
 
 /** Reads one side of a rule: `all`, a network, a group or a CIDR. */

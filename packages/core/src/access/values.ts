@@ -48,8 +48,18 @@ export interface Rule {
 /** As a side of a rule: every network except the internet and devices. */
 export const ALL = "all";
 
-/** The longest lists in networks and rules. */
-export const MOST = { gateways: 8, groups: 32, selectors: 48, ports: 64, names: 64, resolvers: 4 } as const;
+/** The longest lists in networks, rules and devices. */
+export const MOST = {
+  gateways: 8,
+  groups: 32,
+  selectors: 48,
+  ports: 64,
+  names: 64,
+  resolvers: 4,
+  searchDomains: 6,
+  routes: 64,
+  issuedRoutes: 256,
+} as const;
 
 /** True for the name of a network, a group or a rule. It cannot be mistaken for an address. */
 export function isName(text: string): boolean {

@@ -4,6 +4,7 @@ import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
+import { defaultsSubjects } from "../../history/configuration.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
@@ -28,6 +29,7 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   network: "access.read",
   device: "access.read",
   range: "access.read",
+  defaults: "access.read",
   rule: "access.read",
   client: "credentials.read",
 };
@@ -84,6 +86,12 @@ function policySubjects(policy: Policy): Subject[] {
         record: undefined,
       };
     }),
+    ...defaultsSubjects(policy.deviceDefaults).map(({ type, id, settings }) => ({
+      type,
+      id,
+      settings: JSON.stringify(settings),
+      record: undefined,
+    })),
     ...policy.rules.map((rule) => subjectOf("rule", rule)),
     ...(policy.changedAt(APPROVALS_REQUIRED) > 0
       ? [{ type: "setting", id: "approvals", settings: "{}", record: undefined }]

@@ -12,6 +12,7 @@ import { Problem, problemFromError } from "../http/problem.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
+import { deviceDefaultsHandlers } from "../policy/device-files.ts";
 import { deviceHandlers } from "../policy/devices.ts";
 import { networkHandlers } from "../policy/networks.ts";
 import { traceHandlers } from "../policy/trace.ts";
@@ -56,6 +57,7 @@ const HANDLERS: Handlers = {
   ...serviceHandlers,
   ...networkHandlers,
   ...deviceHandlers,
+  ...deviceDefaultsHandlers,
   ...conflictHandlers,
   ...approvalHandlers,
   ...checkHandlers,

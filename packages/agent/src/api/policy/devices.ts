@@ -16,7 +16,7 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import type { DeviceReport } from "@arctic/dataplane";
-import { deviceServiceOf, tunnelOfDevice } from "../../network/device-files.ts";
+import { deviceServiceOf } from "../../network/device-files.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { fault } from "../../problems/catalog.ts";
@@ -27,19 +27,30 @@ import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 import { addressesInRules, checkInheritedRules } from "./address-reuse.ts";
+import { deviceFilesOf } from "./device-files.ts";
 import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
 
 export const deviceHandlers: Pick<
   Handlers,
-  "listDevices" | "getDevice" | "putDevice" | "deleteDevice" | "putDeviceRange" | "listRevokedKeys"
+  "listDevices" | "getDevice" | "putDevice" | "deleteDevice" | "recordDeviceFile" | "putDeviceRange" | "listRevokedKeys"
 > = {
   listDevices: async (call) => {
     const peer = call.peer();
     const sorted = peer.policy.devices.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    const { items, ...next } = pageOf(sorted, ({ name }) => name, call.query);
-    const [seen, now] = [await statusOf(call, items), call.context.clock.now()];
-    const devices = items.map((device) => ({ ...deviceFrom(peer, device, now), status: seen(device) }));
-    return reply({ devices, range: rangeOf(peer), is_range_set: peer.policy.deviceRange !== undefined, ...next });
+    const { items } = pageOf(sorted, ({ name }) => name, call.query);
+    const seen = await statusOf(call, items);
+    const now = call.context.clock.now();
+    const range = rangeOf(peer);
+    const files = deviceFilesOf(peer, range, now);
+    const devices = fitting(
+      items.map((device) => ({
+        ...deviceFrom(peer, device, now),
+        status: seen(device),
+        file_status: files.statusOf(device),
+      })),
+    );
+    const { next_cursor } = pageOf(sorted, ({ name }) => name, { ...call.query, limit: devices.length });
+    return reply({ devices, range, is_range_set: peer.policy.deviceRange !== undefined, next_cursor });
   },
   getDevice: (call) => reply(withTunnel(call)),
   putDevice: async (call) => {
@@ -61,6 +72,14 @@ export const deviceHandlers: Pick<
       );
     }
     return reply({ ...withTunnel(call), reinstated });
+  },
+  recordDeviceFile: (call) => {
+    const { name, public_key } = existing("device", call.params.name, call.peer().policy.devices);
+    if (public_key !== call.body.public_key)
+      throw new Problem("PRECONDITION_FAILED", `the device ${name} has another key than this file: make a new file`);
+    enact(call, `issued:${name}`, call.body);
+    const { tunnel: _, ...device } = withTunnel(call);
+    return reply(device);
   },
   listRevokedKeys: ({ peer, query }) => {
     const sorted = [...peer().policy.revokedKeys.values()].sort((a, b) => (a.public_key < b.public_key ? -1 : 1));
@@ -131,8 +150,20 @@ function reinstatedKey({ peer, params, query, body }: Call<"putDevice">, isNew: 
 function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">) {
   const peer = call.peer();
   const device = existing("device", call.params.name, peer.policy.devices);
-  const tunnel = tunnelOfDevice(device, peer.bodyOf(device.peer_id), peer.policy.access, rangeOf(peer));
-  return { ...deviceFrom(peer, device, call.context.clock.now()), tunnel };
+  const now = call.context.clock.now();
+  const files = deviceFilesOf(peer, rangeOf(peer), now);
+  return { ...deviceFrom(peer, device, now), file_status: files.statusOf(device), tunnel: files.tunnelOf(device) };
+}
+
+/** A page has to fit into a relayed answer. */
+const MAX_PAGE_CHARS = 350_000;
+
+function fitting(devices: readonly Device[]): Device[] {
+  let chars = 0;
+  return devices.filter((device) => {
+    chars += JSON.stringify(device).length;
+    return chars <= MAX_PAGE_CHARS;
+  });
 }
 
 /** Only its gateway knows a device's handshakes and traffic. */

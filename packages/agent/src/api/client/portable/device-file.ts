@@ -5,6 +5,12 @@ import { wireguardPublicKey } from "@arctic/core/access";
 /** A NAT forgets a silent device, and servers could then no longer reach it. */
 const KEEPALIVE_S = 25;
 
+/** A 0.4 agent names no MTU. */
+const DEFAULT_MTU = 1280;
+
+/** wg-quick and NetworkManager name the interface after the file, and Linux allows 15 characters. */
+const INTERFACE_NAME = /^[\w=+.-]{1,15}$/;
+
 const base64 = (bytes: Uint8Array = new Uint8Array()): string => btoa(String.fromCharCode(...bytes));
 
 /** Draws a device's keys. The private one is in WireGuard's own form, and belongs only into {@link deviceFile}. */
@@ -18,19 +24,23 @@ export const wireguardKeyText = (key: string): string => base64(bytesFromBase64u
 
 /** The device's file for wg-quick(8). `undefined` if its gateway serves no devices. */
 export function deviceFile(
-  { address, dns, tunnel }: DeviceWithTunnel,
+  { address, dns: ownResolvers = [], tunnel }: DeviceWithTunnel,
   privateKey: string | undefined,
 ): string | undefined {
   if (tunnel === undefined) return undefined;
-  const values = [address, tunnel.endpoint, ...tunnel.routes, ...(dns ?? [])];
+  const { ipv6_address, mtu = DEFAULT_MTU } = tunnel;
+  const addresses = [`${address}/32`, ...(ipv6_address === undefined ? [] : [`${ipv6_address}/128`])];
+  const dns = [...(tunnel.dns ?? ownResolvers), ...(tunnel.search_domains ?? [])];
+  const values = [...addresses, tunnel.endpoint, ...tunnel.routes, ...dns, String(mtu)];
   // wg-quick runs the commands of a file as root, and these values come from another host.
   if (values.some((value) => !/^[\w.:/[\]-]+$/.test(value)))
     throw new TypeError("the agent's answer is not fit for a WireGuard file");
   return [
     "[Interface]",
     privateKey === undefined ? "# PrivateKey = the device's own" : `PrivateKey = ${privateKey}`,
-    `Address = ${address}/32`,
-    ...(dns === undefined ? [] : [`DNS = ${dns.join(", ")}`]),
+    `Address = ${addresses.join(", ")}`,
+    ...(dns.length === 0 ? [] : [`DNS = ${dns.join(", ")}`]),
+    `MTU = ${mtu}`,
     "",
     "[Peer]",
     `PublicKey = ${wireguardKeyText(tunnel.gateway_key)}`,
@@ -39,6 +49,16 @@ export function deviceFile(
     `PersistentKeepalive = ${KEEPALIVE_S}`,
     "",
   ].join("\n");
+}
+
+/** Whether wg-quick and NetworkManager accept a file of this name, which has no folder. */
+export function isUsableFileName(fileName: string): boolean {
+  return fileName.endsWith(".conf") && INTERFACE_NAME.test(fileName.slice(0, -".conf".length));
+}
+
+/** A usable name for the file of this device. */
+export function deviceFileName(name: string): string {
+  return `${name.slice(0, 15).replace(/[._-]+$/, "")}.conf`;
 }
 
 /** What the rules let a device reach, in a sentence. */

@@ -49,7 +49,14 @@ export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
 export { conflictText } from "../../../problems/conflict-text.ts";
 export type { ClusterProblem } from "../../../problems/problem.ts";
-export { createDeviceKeys, deviceFile, reachText, wireguardKeyText } from "./device-file.ts";
+export {
+  createDeviceKeys,
+  deviceFile,
+  deviceFileName,
+  isUsableFileName,
+  reachText,
+  wireguardKeyText,
+} from "./device-file.ts";
 export { accessOf, type Preview, previewOf } from "./preview.ts";
 export { isUnknownField } from "./refusals.ts";
 export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

@@ -1,0 +1,130 @@
+/** The WireGuard files of devices: their content, their state, and the cluster's defaults for them. */
+import {
+  type DeviceDefaults,
+  type DeviceTunnel,
+  type FileFinding,
+  type FileStatus,
+  valueOfDefaults,
+} from "@arctic/client/schema";
+import { canonicalJson, type PeerId } from "@arctic/core";
+import { DEVICE_DEFAULTS, type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
+import { formatCidr } from "@arctic/core/cidr";
+import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
+import { outdatedReasons, revisionOf } from "../../devices/outdated.ts";
+import { fileWarnings } from "../../devices/warnings.ts";
+import { deviceServiceOf } from "../../network/device-files.ts";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { jsonFromBody } from "../../peer/own-record.ts";
+import { parseHostPort } from "../../transport/address.ts";
+import { enact, needsWrite } from "../access/enact.ts";
+import { checkConditions, etagOf } from "../http/conditions.ts";
+import { type Handlers, reply } from "../resources/context.ts";
+import { checkTraffic } from "./check.ts";
+
+export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDeviceDefaults"> = {
+  getDeviceDefaults: (call) => reply(defaultsOf(call.peer())),
+  putDeviceDefaults: (call) => {
+    const { etag, ...before } = defaultsOf(call.peer());
+    // Empty defaults have a tag, but they do not exist for `If-None-Match`.
+    const isEmpty = Object.keys(before).length === 0;
+    checkConditions(
+      isEmpty ? { ...call.conditions, if_none_match: undefined } : call.conditions,
+      etag,
+      "the set of defaults for devices",
+    );
+    const value = valueOfDefaults(call.body);
+    if (needsWrite(call.peer(), DEVICE_DEFAULTS, before, value)) enact(call, DEVICE_DEFAULTS, value);
+    return reply(defaultsOf(call.peer()));
+  },
+};
+
+function defaultsOf({ policy: { deviceDefaults } }: LocalPeer): DeviceDefaults {
+  return { ...deviceDefaults, etag: etagOf(canonicalJson(jsonFromBody(deviceDefaults))) } as DeviceDefaults;
+}
+
+/** Answers for one request. Both methods return `undefined` if the device's gateway serves no devices. */
+export interface DeviceFiles {
+  tunnelOf(device: Device): DeviceTunnel | undefined;
+  /** An expired device has no status either, because no rule applies to it. */
+  statusOf(device: Device): FileStatus | undefined;
+}
+
+export function deviceFilesOf(peer: LocalPeer, range: string | undefined, now: number): DeviceFiles {
+  const { policy } = peer;
+  const source: FileSource = {
+    access: policy.access,
+    devices: policy.devices,
+    defaults: policy.deviceDefaults,
+    range,
+    gatewayOf: memoized((id: PeerId) => gatewayOf(peer, id)),
+  };
+  const freshFileOf = freshFilesOf(source);
+  const revisionOfFile = memoized(revisionOf);
+  const warningsByFile = new Map<FreshFile, FileFinding[]>();
+  // Following a connection computes the plans of its gateways, so do it once for each gateway and resolver.
+  const isCarriedByPath = new Map<string, boolean>();
+
+  const warningsOf = (device: Device, file: FreshFile): FileFinding[] => {
+    const isCarried = (traffic: Traffic): boolean => {
+      const path = `${device.peer_id} ${traffic.destination.value}`;
+      if (!isCarriedByPath.has(path)) isCarriedByPath.set(path, checkTraffic(peer, traffic).is_allowed);
+      return isCarriedByPath.get(path) === true;
+    };
+    const warnings = warningsByFile.get(file) ?? fileWarnings(source, device, file, isCarried);
+    warningsByFile.set(file, warnings);
+    return warnings;
+  };
+
+  return {
+    tunnelOf: (device) => {
+      const file = freshFileOf(device);
+      return file && tunnelFrom(file, device, source);
+    },
+    statusOf: (device) => {
+      const file = endOfDevice(device) > now ? freshFileOf(device) : undefined;
+      if (file === undefined) return undefined;
+      const issued = policy.issuedFileOf(device);
+      const reasons = issued === undefined ? [] : outdatedReasons(issued, file, device.address);
+      return {
+        state: issued === undefined ? "unrecorded" : reasons.length > 0 ? "outdated" : "current",
+        issued_at: issued?.changed_at,
+        reasons,
+        warnings: warningsOf(device, file),
+        revision: `${revisionOfFile(file)}-${device.address}`,
+      };
+    },
+  };
+}
+
+function gatewayOf(peer: LocalPeer, id: PeerId): DeviceGateway | undefined {
+  const body = peer.bodyOf(id);
+  const service = deviceServiceOf(body);
+  const hosts = body?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
+  if (body === undefined || service === undefined || hosts.length === 0) return undefined;
+  const uplinkAddresses = gatewayReportOf(peer, id)?.port_forwards ?? [];
+  return { name: body.name, publicKey: service.public_key, port: service.port, hosts, uplinkAddresses };
+}
+
+function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: FileSource): DeviceTunnel {
+  const connections = access.connections((from) => from.device === name);
+  return {
+    gateway_key: file.gateway.publicKey,
+    endpoint: file.endpoint,
+    // IPv6 is not carried, and must not go round a full tunnel. Without an IPv6 address, some systems ignore the route.
+    routes: [...file.routes.map(formatCidr), ...(file.isFullTunnel ? ["::/0"] : [])],
+    ipv6_address: file.isFullTunnel ? deviceIpv6Address(address) : undefined,
+    dns: [...file.dns],
+    search_domains: [...file.searchDomains],
+    mtu: file.mtu,
+    reaches: connections.map(({ to, ports }) => ({ to, ports: ports && [...ports] })),
+  };
+}
+
+function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
+  const valueByKey = new Map<K, V>();
+  return (key) => {
+    if (!valueByKey.has(key)) valueByKey.set(key, compute(key));
+    return valueByKey.get(key) as V;
+  };
+}

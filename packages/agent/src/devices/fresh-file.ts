@@ -1,0 +1,182 @@
+/** Derives the WireGuard file that a device would get now, from the policy and its gateway's records. Pure. */
+import type { PeerId } from "@arctic/core";
+import { type Access, contains, type Device, type DeviceSettings, type Selection } from "@arctic/core/access";
+import type { Cidr } from "@arctic/core/cidr";
+import { hostPortText, parseHostPort } from "../transport/address.ts";
+import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
+
+/** A gateway that serves devices. */
+export interface DeviceGateway {
+  readonly name: string;
+  readonly publicKey: string;
+  readonly port: number;
+  /** The names and addresses that it announces. */
+  readonly hosts: readonly string[];
+  /** The addresses of its uplinks. */
+  readonly uplinkAddresses: readonly string[];
+}
+
+/** The parts of a cluster that files depend on. */
+export interface FileSource {
+  readonly access: Access;
+  readonly devices: readonly Device[];
+  readonly defaults: DeviceSettings;
+  readonly range: string | undefined;
+  /** Returns `undefined` if the peer serves no devices. */
+  gatewayOf(peer: PeerId): DeviceGateway | undefined;
+}
+
+/** A file without the device's own key and address. Devices with the same gateway, settings and rules share one. */
+export interface FreshFile {
+  readonly gateway: DeviceGateway;
+  readonly endpoint: string;
+  /** False if a setting names the endpoint. */
+  readonly isEndpointAnnounced: boolean;
+  /** IPv4. A full tunnel has the single route `0.0.0.0/0`. */
+  readonly routes: readonly Cidr[];
+  /** False if a setting names the routes. */
+  readonly areRoutesDerived: boolean;
+  readonly isFullTunnel: boolean;
+  readonly dns: readonly string[];
+  readonly searchDomains: readonly string[];
+  readonly mtu: number;
+  /** The addresses that rules connect with the device, in either direction. */
+  readonly connected: readonly Cidr[];
+  /** The networks that the derived routes are for. */
+  readonly networks: readonly Cidr[];
+}
+
+/** The smallest MTU of IPv6. With WireGuard's headers it also fits through mobile networks that drop fragments. */
+const DEFAULT_MTU = 1280;
+
+const EVERYTHING: Cidr = { family: 4, network: 0n, prefix: 0 };
+
+/** Returns a lookup that derives each distinct file once. It returns `undefined` if the device's gateway serves no devices. */
+export function freshFilesOf(source: FileSource): (device: Device) => FreshFile | undefined {
+  const directions = source.access.rules.flatMap(({ name, from, to }) => [
+    { id: `from ${name}`, devices: devicesIn(from), otherSide: to },
+    { id: `to ${name}`, devices: devicesIn(to), otherSide: from },
+  ]);
+  const fileByKey = new Map<string, FreshFile | undefined>();
+  return (device) => {
+    const { name, peer_id, network, routes, dns, search_domains, endpoint, mtu } = device;
+    const own = directions.filter(({ devices }) => devices.has(name));
+    const key = JSON.stringify([peer_id, network, routes, dns, search_domains, endpoint, mtu, own.map(({ id }) => id)]);
+    if (!fileByKey.has(key)) {
+      const otherSides = own.flatMap(({ otherSide }) => otherSide);
+      fileByKey.set(key, freshFile(source, device, otherSides));
+    }
+    return fileByKey.get(key);
+  };
+}
+
+/** The `host:port` that the device's file names. */
+export function endpointOf(device: Device, defaults: DeviceSettings, { hosts, port }: DeviceGateway): string {
+  const [host = ""] = hosts.toSorted((a, b) => rankOf(a) - rankOf(b));
+  return device.endpoint ?? defaults.endpoint ?? hostPortText({ host, port });
+}
+
+export function hostOf(endpoint: string): string {
+  return parseHostPort(endpoint)?.host.toLowerCase() ?? "";
+}
+
+/** Whether only devices at the host's own site can reach or resolve it. */
+export function isPrivateHost(host: string): boolean {
+  if (host.includes(":")) return !/^[23][0-9a-f]{3}:/.test(host);
+  const [address] = hostRoutes([host]);
+  if (address !== undefined) return !isPublic(address);
+  return /^[^.]*$|\.(local|localdomain|lan|internal|home\.arpa)$/.test(host.replace(/\.$/, ""));
+}
+
+/** The IPv4 addresses among the texts, as networks of one address. */
+export function hostRoutes(hosts: readonly string[]): Cidr[] {
+  return cidrsFrom(hosts.map((host) => `${host}/32`));
+}
+
+function devicesIn(side: readonly Selection[]): Set<string> {
+  return new Set(side.flatMap(({ networks }) => networks.flatMap(({ device }) => device ?? [])));
+}
+
+/** A device on the road can use a public name or IPv4 address, seldom IPv6, and never a private address. */
+function rankOf(host: string): number {
+  const kind = host.includes(":") ? 2 : hostRoutes([host]).length;
+  return isPrivateHost(host.toLowerCase()) ? 3 + kind : kind;
+}
+
+/** @param otherSides the selections that rules connect with the device */
+function freshFile(source: FileSource, device: Device, otherSides: readonly Selection[]): FreshFile | undefined {
+  const { defaults } = source;
+  const gateway = source.gatewayOf(device.peer_id);
+  if (gateway === undefined) return undefined;
+  const endpoint = endpointOf(device, defaults, gateway);
+  const connected = connectedAddresses(device, otherSides);
+  const networks = networksToRoute(source, device, connected);
+  const endpoints = endpointAddresses(hostOf(endpoint), gateway, networks);
+  const given = cidrsFrom(device.routes ?? defaults.routes ?? []);
+  const wanted =
+    given.length > 0
+      ? given
+      : [...networks.map((one) => summaryOf(one, endpoints)), ...otherSides.flatMap(internetRoutes)];
+  const isFullTunnel = wanted.some(({ prefix }) => prefix === 0);
+  const dns = device.dns ?? defaults.dns ?? [];
+  const mtu = device.mtu ?? defaults.mtu ?? DEFAULT_MTU;
+  return {
+    gateway,
+    endpoint,
+    isEndpointAnnounced: (device.endpoint ?? defaults.endpoint) === undefined,
+    // WireGuard's programs keep the endpoint out of a default route by themselves, but not out of other routes.
+    routes: isFullTunnel ? [EVERYTHING] : subtract(outermost(wanted), endpoints),
+    areRoutesDerived: given.length === 0,
+    isFullTunnel,
+    dns,
+    // wg-quick replaces all resolvers with those of the line `DNS`, even if that line has only domains.
+    searchDomains: dns.length === 0 ? [] : (device.search_domains ?? defaults.search_domains ?? []),
+    // Linux refuses an IPv6 address on an interface with a smaller MTU.
+    mtu: isFullTunnel ? Math.max(mtu, DEFAULT_MTU) : mtu,
+    connected,
+    networks,
+  };
+}
+
+/** A mapped network of the device's own gateway also answers at its real addresses, which its resolver may return. */
+function connectedAddresses({ peer_id, network }: Device, otherSides: readonly Selection[]): Cidr[] {
+  const addresses = otherSides.flatMap(({ addresses, networks }) => {
+    const ownMapped = networks.filter(({ as, peer_ids }) => as !== undefined && peer_ids.includes(peer_id));
+    return [...addresses, ...cidrsFrom(ownMapped.map(({ cidr }) => cidr))];
+  });
+  return subtract(outermost(addresses.filter(({ family }) => family === 4)), cidrsFrom([network ?? ""]));
+}
+
+/**
+ * Private networks are routed even without a rule, so that a later rule needs no new file. A public network is routed only with
+ * a rule, because the device may reach it across the internet.
+ */
+function networksToRoute({ access, range = "" }: FileSource, device: Device, connected: readonly Cidr[]): Cidr[] {
+  const others = access.networks.filter(
+    ({ isInternet, cidr, device: owner }) => !isInternet && !(owner === device.name && cidr === device.network),
+  );
+  const texts = others.flatMap(({ cidr, as = cidr, peer_ids }) =>
+    peer_ids.includes(device.peer_id) ? [as, cidr] : as,
+  );
+  const isConnected = (network: Cidr) => connected.some((part) => contains(network, part));
+  return outermost(cidrsFrom([range, ...texts]).filter((network) => !isPublic(network) || isConnected(network)));
+}
+
+/** A rule to the whole internet makes a full tunnel. A rule to a part of it routes exactly that part. */
+function internetRoutes({ selector, networks: [network], addresses }: Selection): readonly Cidr[] {
+  if (!network?.isInternet || network.addresses.family !== 4) return [];
+  const [part = EVERYTHING] = cidrsFrom([selector]);
+  return part.prefix === 0 ? [EVERYTHING] : addresses;
+}
+
+/**
+ * The addresses that must stay outside the tunnel. A name may resolve to any address of the gateway. It resolves to a private
+ * address in a network only for a device in that network, where the local subnet wins.
+ */
+function endpointAddresses(host: string, gateway: DeviceGateway, networks: readonly Cidr[]): Cidr[] {
+  const literal = hostRoutes([host]);
+  if (literal.length > 0 || host.includes(":")) return literal;
+  return hostRoutes([...gateway.hosts, ...gateway.uplinkAddresses]).filter(
+    (address) => isPublic(address) || !networks.some((network) => contains(network, address)),
+  );
+}

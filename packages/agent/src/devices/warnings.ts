@@ -1,0 +1,135 @@
+/** The checks of a file before it is handed over. Pure. */
+import type { FILE_WARNING_CODES, FileFinding } from "@arctic/client/schema";
+import { contains, type Device, PROTOCOLS, type Traffic } from "@arctic/core/access";
+import { type Cidr, type IpAddress, parseAddress } from "@arctic/core/cidr";
+import { endpointOf, type FileSource, type FreshFile, hostOf, hostRoutes, isPrivateHost } from "./fresh-file.ts";
+import { cidrsFrom, cidrsText, isPublic, publicPartOf, subtract, yieldsTo } from "./routes.ts";
+
+/** Whether the gateways carry a connection that the rules allow. */
+export type IsCarried = (traffic: Traffic) => boolean;
+
+const DNS_PORT = 53;
+const LOOPBACK = cidrsFrom(["127.0.0.0/8"]);
+
+/** Returns what would go wrong with the file. The result holds for every device that shares the file. */
+export function fileWarnings(source: FileSource, device: Device, file: FreshFile, isCarried: IsCarried): FileFinding[] {
+  const resolvers = file.dns.flatMap((resolver) => {
+    const [cause, detail] = resolverProblem(source, device, file, resolver, isCarried) ?? [];
+    if (cause === undefined) return [];
+    return warning(
+      "resolver_unreachable",
+      { resolver, cause },
+      `the device cannot reach the resolver ${resolver}: ${detail}`,
+    );
+  });
+  if (file.isFullTunnel && file.dns.length === 0)
+    resolvers.push(
+      warning(
+        "resolver_missing",
+        {},
+        "this full tunnel has no resolver, and it may cut off that of the local network. Name one with --dns.",
+      ),
+    );
+  return [...endpointWarnings(source, file), ...routeWarnings(file), ...resolvers];
+}
+
+function warning(code: (typeof FILE_WARNING_CODES)[number], facts: FileFinding["facts"], message: string): FileFinding {
+  return { code, facts, message };
+}
+
+function endpointWarnings(source: FileSource, { endpoint, gateway }: FreshFile): FileFinding[] {
+  const warnings: FileFinding[] = [];
+  if (isPrivateHost(hostOf(endpoint)))
+    warnings.push(
+      warning(
+        "endpoint_private",
+        { endpoint },
+        `the endpoint ${endpoint} is private, so a device on the internet cannot reach it. Give the public address or name with --endpoint.`,
+      ),
+    );
+  const rival = source.devices
+    .flatMap((device) => {
+      const other = source.gatewayOf(device.peer_id);
+      const hasOtherKey = other !== undefined && other.publicKey !== gateway.publicKey;
+      return hasOtherKey && endpointOf(device, source.defaults, other) === endpoint ? other : [];
+    })
+    .at(0);
+  if (rival !== undefined)
+    warnings.push(
+      warning(
+        "endpoint_shared",
+        { endpoint, gateway: rival.name },
+        `devices of ${rival.name} also use the endpoint ${endpoint}, but only one gateway can answer there. Give each gateway's devices their own with --endpoint.`,
+      ),
+    );
+  return warnings;
+}
+
+function routeWarnings({
+  routes,
+  networks,
+  connected,
+  areRoutesDerived,
+  isFullTunnel,
+  endpoint,
+}: FreshFile): FileFinding[] {
+  const warnings: FileFinding[] = [];
+  const hidden = cidrsText(areRoutesDerived ? networks.filter((network) => !yieldsTo(routes, network)) : []);
+  if (hidden !== "")
+    warnings.push(
+      warning(
+        "endpoint_in_network",
+        { endpoint, networks: hidden },
+        `the endpoint ${endpoint} is in or next to ${hidden}, so no wider route is possible. A device in that network loses its neighbours while the tunnel is on.`,
+      ),
+    );
+  // A full tunnel also takes in the public networks of the cluster, as it should.
+  const lost = cidrsText(
+    isFullTunnel && areRoutesDerived ? [] : subtract(publicPartOf(routes), [...connected, ...networks]),
+  );
+  if (lost !== "")
+    warnings.push(
+      warning(
+        "routes_not_allowed",
+        { routes: lost },
+        `the routes take in the public addresses ${lost}, which no rule allows, so the device loses them. Allow them, or choose other routes with --routes.`,
+      ),
+    );
+  return warnings;
+}
+
+function resolverProblem(
+  { access }: FileSource,
+  device: Device,
+  file: FreshFile,
+  resolver: string,
+  isCarried: IsCarried,
+): readonly [cause: string, detail: string] | undefined {
+  const [host] = hostRoutes([resolver]);
+  if (host === undefined) return file.isFullTunnel ? ["ipv6", "a full tunnel carries no IPv6."] : undefined;
+  const isIn = (networks: readonly Cidr[]) => networks.some((network) => contains(network, host));
+  if (isIn([...LOOPBACK, ...cidrsFrom([device.network ?? "", `${device.address}/32`])])) return undefined;
+  if (!isIn(file.routes))
+    return isPublic(host) ? undefined : ["no_route", "the file has no route to this private address."];
+
+  const source = parseAddress(device.address) as IpAddress;
+  const traffic = { source, destination: asRulesSeeIt(host, device, access), protocol: PROTOCOLS.udp, port: DNS_PORT };
+  const { to, rules } = access.check(traffic);
+  if (to === undefined) return ["no_network", "it is in none of the cluster's networks."];
+  if (rules.length === 0) return ["no_rule", `no rule allows udp/${DNS_PORT} to it in the network ${to.name}.`];
+  if (isCarried(traffic)) return undefined;
+  return [
+    "refused",
+    `a gateway refuses it. A gateway's own address needs exit_allow_host there. See arctic access check DEVICE ${resolver} udp/${DNS_PORT}`,
+  ];
+}
+
+/** Rules use the mapped addresses, but a device also reaches the networks of its own gateway at their real addresses. */
+function asRulesSeeIt(host: Cidr, { peer_id }: Device, { networks }: FileSource["access"]): IpAddress {
+  for (const { cidr, addresses, as, peer_ids } of networks) {
+    const [real] = as !== undefined && peer_ids.includes(peer_id) ? cidrsFrom([cidr]) : [];
+    if (real !== undefined && contains(real, host))
+      return { family: 4, value: host.network - real.network + addresses.network };
+  }
+  return { family: 4, value: host.network };
+}

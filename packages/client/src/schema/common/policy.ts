@@ -1,0 +1,29 @@
+/** What the schemas and operations of networks, devices and rules share. */
+import { readName } from "@arctic/core/access";
+import * as z from "zod";
+import { faults } from "./fault.ts";
+import { clientId, instant, readBy } from "./fields.ts";
+import { base } from "./operation.ts";
+
+/** The name of a network, a group or a rule. */
+export const policyName = readBy(readName, z.string());
+
+export const changed = {
+  changed_at: instant,
+  changed_by: clientId,
+  /** For `If-Match`, with its quotes. */
+  etag: z.string(),
+  /** Why it is not in force, or not wholly. */
+  problem: z.string().optional(),
+  /** The same by codes. */
+  faults,
+};
+
+export function unique<T>(items: readonly T[]): T[] {
+  return [...new Set(items)];
+}
+
+export const read = { ...base, method: "GET", access: "access.read" } as const;
+export const write = { ...base, access: "access.write", effect: "write" } as const;
+export const withoutReply = { reply: undefined, status: 204 } as const;
+export const named = { params: z.strictObject({ name: policyName }), condition: "IfMatch" } as const;

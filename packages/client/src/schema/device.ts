@@ -1,0 +1,274 @@
+/** Devices, the settings of their WireGuard files, and whether the file that a device has is still good. */
+import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
+import { hostPortReader, readHost } from "@arctic/core/readers";
+import * as z from "zod";
+import { faultSchema } from "./common/fault.ts";
+import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { changed, named, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
+import { revokedKeySchema } from "./revocation.ts";
+
+const resolver = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
+const endpoint = readBy(hostPortReader(), z.string().max(260));
+const searchDomains = z.array(readBy(readDomain, z.string())).max(MOST.searchDomains);
+const mtu = integer(MTU_RANGE.least, MTU_RANGE.most);
+
+/** The cluster's defaults, or the settings by which one device overrides them. */
+export const deviceSettingsSchema = z.strictObject({
+  /** IPv4 networks for `AllowedIPs`. `0.0.0.0/0` is a full tunnel. Empty: Arctic derives them from the networks and rules. */
+  routes: z
+    .array(cidr.refine((text) => !text.includes(":"), "is not an IPv4 network"))
+    .max(MOST.routes)
+    .optional(),
+  /** The resolvers. Empty: the device keeps those of its local network. */
+  dns: z.array(resolver).max(MOST.resolvers).optional(),
+  /** They have an effect only together with a resolver. */
+  search_domains: searchDomains.optional(),
+  /** The `host:port` at which a device reaches its gateway. Default: the gateway's announced name or address. */
+  endpoint: endpoint.optional(),
+  /** Default: 1280. */
+  mtu: mtu.optional(),
+});
+export type DeviceSettings = z.infer<typeof deviceSettingsSchema>;
+
+/** The same fields in a reply. */
+const deviceSettingsReply = {
+  routes: z.array(z.string()).optional(),
+  dns: z.array(z.string()).optional(),
+  search_domains: z.array(z.string()).optional(),
+  endpoint: z.string().optional(),
+  mtu: z.int().optional(),
+};
+
+const deviceDefaultsSchema = z.object({ ...deviceSettingsReply, etag: z.string() });
+export type DeviceDefaults = z.infer<typeof deviceDefaultsSchema>;
+
+/** What an operator signs for the defaults. An empty list is the same as no default. */
+export function valueOfDefaults({ routes, dns, search_domains, endpoint, mtu }: DeviceSettings): DeviceSettings {
+  const filled = (list: string[] | undefined) => (list?.length ? list : undefined);
+  return { routes: filled(routes), dns: filled(dns), search_domains: filled(search_domains), endpoint, mtu };
+}
+
+/** The parts of a fresh file that the agent derives. Agents before 0.5 send only the first four. */
+const deviceTunnelSchema = z.object({
+  gateway_key: z.string(),
+  endpoint: z.string(),
+  /** For `AllowedIPs`. */
+  routes: z.array(z.string()),
+  /** What the rules let it reach. Without `ports`, every protocol. */
+  reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
+  dns: z.array(z.string()).optional(),
+  search_domains: z.array(z.string()).optional(),
+  mtu: z.int().optional(),
+  /** Present in a full tunnel. */
+  ipv6_address: z.string().optional(),
+});
+export type DeviceTunnel = z.infer<typeof deviceTunnelSchema>;
+
+const key = z.string().regex(/^[\w-]{43}$/, "is not a key in base64url");
+
+/** The content of a file that was handed over, without its private key. */
+const issuedFileSchema = z.strictObject({
+  public_key: key,
+  address: z.ipv4(),
+  gateway_key: key,
+  endpoint: z.string().min(1).max(260),
+  routes: z.array(cidr).max(MOST.issuedRoutes),
+  dns: z.array(resolver).max(MOST.resolvers),
+  search_domains: searchDomains,
+  mtu,
+});
+export type IssuedFile = z.infer<typeof issuedFileSchema>;
+
+/** Why a file no longer works as a fresh file would. */
+export const OUTDATED_CODES = [
+  "gateway_key_changed",
+  "endpoint_changed",
+  "address_changed",
+  "routes_missing",
+  "routes_surplus",
+  "routes_too_narrow",
+  "dns_changed",
+  "mtu_lowered",
+] as const;
+
+/** What would go wrong with a fresh file. */
+export const FILE_WARNING_CODES = [
+  "endpoint_private",
+  "endpoint_shared",
+  "endpoint_in_network",
+  "resolver_missing",
+  "resolver_unreachable",
+  "routes_not_allowed",
+] as const;
+
+/** A reason or a warning. `message` says the same for a person, and is equal for all devices with the same finding. */
+const fileFindingSchema = faultSchema.extend({ message: z.string() });
+export type FileFinding = z.infer<typeof fileFindingSchema>;
+
+const fileStatusSchema = z.object({
+  /** `unrecorded`: no file is on record for the device's present key. Releases before 0.5 recorded none. */
+  state: z.enum(["current", "outdated", "unrecorded"]),
+  issued_at: instant.optional(),
+  /** Why the file is outdated, by {@link OUTDATED_CODES}. */
+  reasons: z.array(fileFindingSchema),
+  /** By {@link FILE_WARNING_CODES}. */
+  warnings: z.array(fileFindingSchema),
+  /** Changes whenever the device needs something else from its file. An unrecorded file may then be outdated. */
+  revision: z.string(),
+});
+export type FileStatus = z.infer<typeof fileStatusSchema>;
+
+/** WireGuard's own programs write base64. */
+const wireguardKey = z
+  .string()
+  .regex(/^[\w+/-]{42}[AEIMQUYcgkosw048]=?$/, "is not a WireGuard public key: use the output of wg pubkey")
+  .overwrite((text) => text.replace("=", "").replaceAll("+", "-").replaceAll("/", "_"));
+
+const ipv4Network = cidr.refine((text) => !text.includes(":") && !text.endsWith("/0"), "is not an IPv4 network");
+
+export const deviceInputSchema = z.strictObject({
+  /** Its gateway. */
+  peer_id: peerId,
+  public_key: wireguardKey,
+  /** Default: the one that it has, or else a free one of the range. */
+  address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
+  /** The LAN behind it. */
+  network: ipv4Network.optional(),
+  groups: z.array(policyName).max(MOST.groups).optional(),
+  expires_at: z.iso.datetime().optional(),
+  // Each of these overrides the cluster's default.
+  ...deviceSettingsSchema.shape,
+});
+export type DeviceInput = z.infer<typeof deviceInputSchema>;
+
+/** What an operator signs for a device. */
+export function valueOfDevice({ groups = [], expires_at, ...rest }: DeviceInput, address: string) {
+  return { ...rest, address, groups: unique(groups), expires_at: expires_at && new Date(expires_at).toISOString() };
+}
+
+const deviceSchema = z.object({
+  name: z.string(),
+  peer_id: peerId,
+  /** base64url. */
+  public_key: z.string(),
+  address: z.string(),
+  network: z.string().optional(),
+  groups: z.array(z.string()),
+  expires_at: instant.optional(),
+  is_expired: z.boolean(),
+  ...deviceSettingsReply,
+  ...changed,
+  /** Absent before 0.5, if the device has expired, and if its gateway serves no devices. */
+  file_status: fileStatusSchema.optional(),
+  /** The clients that added the device, and that gave it its present key. Absent before 0.5. */
+  added_by: clientId.optional(),
+  key_set_by: clientId.optional(),
+  /** Only in the list of its own gateway, since the start of that data plane. `bytes_in` came from the device. */
+  status: z
+    .object({
+      handshake_at: instant.optional(),
+      endpoint: z.string().optional(),
+      bytes_in: z.int(),
+      bytes_out: z.int(),
+    })
+    .optional(),
+});
+export type Device = z.infer<typeof deviceSchema>;
+
+/** The body of a `putDevice` that leaves the device as it is. */
+export function inputOfDevice(device: Device): DeviceInput {
+  const fields = Object.entries(device).filter(([field]) => Object.hasOwn(deviceInputSchema.shape, field));
+  return Object.fromEntries(fields) as DeviceInput;
+}
+
+/** `tunnel` has the rest of its file. It is absent if its gateway serves no devices. */
+const deviceWithTunnelSchema = deviceSchema.extend({ tunnel: deviceTunnelSchema.optional() });
+export type DeviceWithTunnel = z.infer<typeof deviceWithTunnelSchema>;
+
+/** The content of the file that is made from this reply. Throws a TypeError if the reply lacks it, as those of 0.4 agents do. */
+export function issuedFileOf({ name, public_key, address, tunnel }: DeviceWithTunnel): IssuedFile {
+  if (tunnel?.mtu === undefined)
+    throw new TypeError(
+      `the file of ${name} cannot be recorded: the agent is older than 0.5, or the gateway serves no devices`,
+    );
+  const { gateway_key, endpoint, routes, dns = [], search_domains = [], mtu } = tunnel;
+  return { public_key, address, gateway_key, endpoint, routes, dns, search_domains, mtu };
+}
+
+/** A part of `accessOperations`. */
+export const deviceOperations = {
+  listDevices: {
+    ...read,
+    path: "/v1/devices",
+    license: "exempt",
+    summary: "All devices of the cluster, and the range for new ones",
+    query: z.strictObject(pageQuery),
+    reply: z.object({
+      devices: z.array(deviceSchema),
+      range: z.string().optional(),
+      is_range_set: z.boolean(),
+      next_cursor: nextCursor,
+    }),
+  },
+  getDevice: {
+    ...read,
+    path: "/v1/devices/{name}",
+    params: named.params,
+    summary: "One device, with what its file needs",
+    reply: deviceWithTunnelSchema,
+  },
+  putDevice: {
+    ...write,
+    ...named,
+    method: "PUT",
+    path: "/v1/devices/{name}",
+    summary: "Adds a device, or replaces the one of that name",
+    /** Whether to accept a revoked key. Default: only if the request adds the device. */
+    query: z.strictObject({ reinstate: z.enum(["true", "false"]).optional() }),
+    body: deviceInputSchema,
+    reply: deviceWithTunnelSchema.extend({ reinstated: revokedKeySchema.optional() }),
+  },
+  deleteDevice: {
+    ...write,
+    ...named,
+    ...withoutReply,
+    method: "DELETE",
+    path: "/v1/devices/{name}",
+    license: "exempt",
+    summary: "Deletes a device, and stops its connections",
+  },
+  recordDeviceFile: {
+    ...write,
+    method: "PUT",
+    path: "/v1/devices/{name}/file",
+    params: named.params,
+    summary: "Records the file that was handed to a device, so that Arctic can tell when it is outdated",
+    body: issuedFileSchema,
+    reply: deviceSchema,
+  },
+  getDeviceDefaults: {
+    ...read,
+    path: "/v1/access/device-defaults",
+    license: "exempt",
+    summary: "The routes, resolvers, search domains, endpoint and MTU of devices that have none of their own",
+    reply: deviceDefaultsSchema,
+  },
+  putDeviceDefaults: {
+    ...write,
+    method: "PUT",
+    path: "/v1/access/device-defaults",
+    condition: "IfMatch",
+    summary: "Replaces the defaults of devices",
+    body: deviceSettingsSchema,
+    reply: deviceDefaultsSchema,
+  },
+  putDeviceRange: {
+    ...write,
+    ...withoutReply,
+    method: "PUT",
+    path: "/v1/access/device-range",
+    summary: "Sets the range that new devices get their addresses from",
+    body: z.strictObject({ cidr: ipv4Network }),
+  },
+} as const satisfies Record<string, Operation>;
