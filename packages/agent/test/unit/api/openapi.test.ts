@@ -52,6 +52,7 @@ describe("the OpenAPI document", () => {
       "approveService",
       "createCredential",
       "initCluster",
+      "putDeviceDefaults",
       "reopen",
       "rotateClusterCredentials",
       "updatePeer",
