@@ -15,6 +15,7 @@ import {
   valueOfDefaults,
 } from "./schema/device.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
+import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Service } from "./schema/service.ts";
 import { grantOf, grantOfWhole, withApproval } from "./signing/service-grant.ts";
@@ -190,6 +191,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
+    /** Whether each device is connected. The answering peer asks the gateways. Needs an agent of 0.5. */
+    allDeviceStates: (): Promise<DeviceState[]> =>
+      allPages(
+        (query) => call("listDeviceStates", { query }),
+        (page) => page.states,
+      ),
 
     listConflicts: (query: QueryOf<"listConflicts"> = {}) => call("listConflicts", { query }),
     /** All pages of `listConflicts`. Empty if the agent is older than 0.5. */

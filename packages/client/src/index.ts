@@ -51,7 +51,7 @@ export type { Fault, Readiness } from "./schema/health.ts";
 export type { LicenseReply } from "./schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export { PROBLEM_CODES, type ProblemCode } from "./schema/problem.ts";
-export type { Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
+export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
 export type { Conflict, RevokedKey } from "./schema/revocation.ts";
 export {
   type CreateService,

@@ -1,19 +1,21 @@
 import { isIP } from "node:net";
-import type { TraceRequest } from "@arctic/agent/client";
-import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readPorts } from "@arctic/core/access";
+import type { Device, Peer, TraceRequest } from "@arctic/agent/client";
+import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readName, readPorts } from "@arctic/core/access";
 import { usageFailure, valueFrom } from "../host/failure.ts";
+import { isEnded, withName } from "../session/pick.ts";
 
 /** The connection to trace, from the words of the command line. */
 export interface Target {
   readonly source:
     | { readonly type: "any" }
     | { readonly type: "address"; readonly address: string }
-    /** Any client of this peer. */
-    | { readonly type: "peer"; readonly name: string };
+    /** Any client of the peer with this name, or else the device with this name. */
+    | { readonly type: "name"; readonly name: string };
+  /** Its destination is an address or the name of a device. */
   readonly request: Pick<TraceRequest, "destination" | "port" | "protocol">;
 }
 
-/** Throws a usage failure if the destination is not an address. */
+/** Throws a usage failure if the destination is neither an address nor a name. */
 export function targetFrom(
   {
     address,
@@ -37,7 +39,7 @@ export function targetFrom(
       source === undefined
         ? { type: "any" }
         : isIP(source) === 0
-          ? { type: "peer", name: source }
+          ? { type: "name", name: source }
           : { type: "address", address: source },
     request: { destination: host, protocol: chosen, ...(port === undefined ? {} : { port }) },
   };
@@ -60,14 +62,36 @@ function flowFrom(words: string | undefined): Partial<Pick<TraceRequest, "port" 
 
 function partsOf(text: string): { readonly host: string; readonly port: number | undefined } {
   if (isIP(text) !== 0) return { host: text, port: undefined };
-  const [, bracketed, plain, digits] = /^(?:\[([^\]]+)\]|([\d.]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
-  const host = bracketed ?? plain ?? "";
+  const [, bracketed, plain, digits] = /^(?:\[([^\]]+)\]|([\w.-]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
+  const host = bracketed ?? plain?.toLowerCase() ?? "";
   const port = digits === undefined ? undefined : Number(digits);
-  if (isIP(host) !== 0 && (port === undefined || (port >= 1 && port <= 65535))) return { host, port };
-  throw usageFailure(
-    `"${text}" is not an address.`,
-    "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443. Clients resolve names themselves.",
-  );
+  if ((isIP(host) !== 0 || readName(host).ok) && (port === undefined || (port >= 1 && port <= 65535)))
+    return { host, port };
+  throw notADestination(text);
 }
+
+/** Replaces the names of devices by their addresses. Throws a usage failure if the destination names no device. */
+export function withAddresses(
+  { source, request }: Target,
+  devices: readonly Pick<Device, "name" | "address">[],
+  peers: readonly Peer[],
+): Target {
+  const addressOf = (name: string) => withName(devices, name)[0]?.address;
+  const destination = isIP(request.destination) === 0 ? addressOf(request.destination) : request.destination;
+  if (destination === undefined) throw notADestination(request.destination);
+  const live = peers.filter((peer) => !isEnded(peer));
+  const isDevice = source.type === "name" && withName(live, source.name).length === 0;
+  const address = isDevice ? addressOf(source.name) : undefined;
+  return {
+    source: address === undefined ? source : { type: "address", address },
+    request: { ...request, destination },
+  };
+}
+
+const notADestination = (text: string) =>
+  usageFailure(
+    `"${text}" is not an address or a device.`,
+    "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443, or a name from arctic devices list. Clients resolve names of hosts themselves.",
+  );
 
 export { joinHops } from "@arctic/agent/client/portable";

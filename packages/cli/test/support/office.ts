@@ -39,7 +39,7 @@ export async function startOffice(size: number) {
     dataplane.close();
     rmSync(home, { recursive: true, force: true });
   };
-  return { cluster, agent, client, founder, colleague, at, remove };
+  return { cluster, agent, client, dataplane, founder, colleague, at, remove };
 }
 
 export type Office = Awaited<ReturnType<typeof startOffice>>;

@@ -1,11 +1,12 @@
 import { MOST, readPorts, readSelector } from "@arctic/core/access";
-import { interfaceAddressReader, readHost } from "@arctic/core/readers";
+import { interfaceAddressReader } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
 import { changed, named, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
 import { deviceOperations } from "./device.ts";
 import { faults } from "./health.ts";
+import { addressOrDevice, deviceEndsSchema } from "./report.ts";
 
 export const networkInputSchema = z.strictObject({
   /** Renames an existing network. */
@@ -89,8 +90,6 @@ const accessSchema = z.object({
 });
 export type AccessStatus = z.infer<typeof accessSchema>;
 
-const ipAddress = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
-
 const verdictSchema = z.object({
   is_allowed: z.boolean(),
   /** The networks of the two ends. Absent if an address is in none. */
@@ -99,6 +98,8 @@ const verdictSchema = z.object({
   rules: z.array(z.string()),
   /** The services that carry it, whatever the rules say. */
   services: z.array(z.string()),
+  /** Present if an end is a device. */
+  devices: deviceEndsSchema.optional(),
   /** The verdict in a sentence. */
   reason: z.string(),
 });
@@ -198,7 +199,11 @@ export const accessOperations = {
     ...read,
     path: "/v1/access/check",
     summary: "Whether a connection is allowed, and by which rules",
-    query: z.strictObject({ source: ipAddress, destination: ipAddress, port: readBy(readPorts, z.string()) }),
+    query: z.strictObject({
+      source: addressOrDevice,
+      destination: addressOrDevice,
+      port: readBy(readPorts, z.string()),
+    }),
     reply: verdictSchema,
   },
   requireApproval: {

@@ -1,6 +1,6 @@
-import { readHost } from "@arctic/core/readers";
+import { readAddressOrName } from "@arctic/core/access";
 import * as z from "zod";
-import { choice, instant, integer, peerId, readBy, serviceId } from "./common/fields.ts";
+import { choice, instant, integer, nextCursor, pageQuery, peerId, readBy, serviceId } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts";
 import { checkSchema, faults } from "./health.ts";
@@ -8,7 +8,9 @@ import { peerStateSchema } from "./peer.ts";
 import { serviceStateSchema } from "./service.ts";
 
 const count = z.int().min(0);
-const address = readBy(readHost, z.union([z.ipv4(), z.ipv6()]));
+
+/** An IP address, or the name of a device. */
+export const addressOrDevice = readBy(readAddressOrName, z.string());
 
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs all read scopes. */
 const reportQuery = z.strictObject({ detail: choice(["state", "host", "texts"]).optional() });
@@ -77,10 +79,37 @@ const reportSchema = z.object({
 });
 export type Report = z.infer<typeof reportSchema>;
 
+const stateWith = <Code extends string, Facts extends z.ZodRawShape>(code: Code, facts: Facts) =>
+  z.object({ device: z.string(), code: z.literal(code), facts: z.object(facts), text: z.string() });
+
+const gateway = z.string();
+
+/** Whether a device is connected, and if not, why. `gateway` is a peer's name, and `text` is the state in a sentence. */
+const deviceStateSchema = z.discriminatedUnion("code", [
+  stateWith("connected", { gateway, handshake_at: instant }),
+  stateWith("disconnected", { gateway, handshake_at: instant }),
+  /** Its gateway has run since the device got its key, and has had no handshake with that key. */
+  stateWith("never_connected", { gateway }),
+  /** Its gateway knows no handshake, but may have missed or forgotten one before `since`. */
+  stateWith("not_seen", { gateway, since: instant }),
+  stateWith("expired", { expires_at: instant, handshake_at: instant.optional() }),
+  /** An older network or device has its name or its address. */
+  stateWith("in_conflict", { conflict: z.string(), handshake_at: instant.optional() }),
+  stateWith("unknown", { gateway, cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
+]);
+export type DeviceState = z.infer<typeof deviceStateSchema>;
+
+/** The states of the devices at the ends of a connection. An address in the LAN behind a device counts as that device. */
+export const deviceEndsSchema = z.object({
+  source: deviceStateSchema.optional(),
+  destination: deviceStateSchema.optional(),
+});
+export type DeviceEnds = z.infer<typeof deviceEndsSchema>;
+
 const traceRequestSchema = z.strictObject({
   /** The client. Default: the answering host's own address in one of its networks. */
-  source: address.optional(),
-  destination: address,
+  source: addressOrDevice.optional(),
+  destination: addressOrDevice,
   port: integer(1, 65535).optional(),
   protocol: choice(["tcp", "udp", "icmp"]),
   /** The answering peer checks its end of this service. Default: the service that takes the connection there. */
@@ -99,6 +128,10 @@ export type Hop = z.infer<typeof hopSchema>;
 
 const traceSchema = z.object({
   source: z.string().optional(),
+  /** The server's address. Absent before 0.5. */
+  destination: z.string().optional(),
+  /** Present at the entry if an end is a device, and if the caller has the scope `access.read`. */
+  devices: deviceEndsSchema.optional(),
   service_id: serviceId.optional(),
   /** The gateway that the connection leaves at, if an access rule takes it. Its service has no record. */
   exit: z.object({ id: peerId, name: z.string() }).optional(),
@@ -119,6 +152,15 @@ export const reportOperations = {
     summary: "The answering peer's state, its links, and what is wrong on its host",
     query: reportQuery,
     reply: reportSchema,
+  },
+  listDeviceStates: {
+    ...base,
+    method: "GET",
+    path: "/v1/access/device-states",
+    access: "access.read",
+    summary: "Whether each device is connected, and its last handshake; the answering peer asks the gateways",
+    query: z.strictObject(pageQuery),
+    reply: z.object({ states: z.array(deviceStateSchema), next_cursor: nextCursor }),
   },
   createDashboardLink: {
     ...base,

@@ -1,4 +1,5 @@
 /** Reads ports, names and the sides of rules as people write them. */
+import { parseAddress } from "../encoding/cidr.ts";
 import { readHost, readNetwork } from "../readers/networks.ts";
 import { accepted, ambiguous, plainText, type Reading, refused } from "../readers/reader.ts";
 import { formatPorts, ICMPV6, PROTOCOLS, parsePorts } from "./match.ts";
@@ -36,6 +37,15 @@ export function readDomain(given: unknown): Reading<string> {
   const host = readHost(given);
   if (host.ok && !/:|^[\d.]+$/.test(host.value)) return accepted(host.value.replace(/\.$/, ""));
   return refused("is not a domain, such as corp.example");
+}
+
+/** Reads one end of a connection: an IP address, or the name of a device. */
+export function readAddressOrName(given: unknown): Reading<string> {
+  const host = readHost(given);
+  if (host.ok && parseAddress(host.value) !== undefined) return host;
+  const name = readName(given);
+  if (name.ok) return name;
+  return host.ok ? refused("is neither an IP address nor the name of a device") : host;
 }
 
 /** Reads one side of a rule: `all`, a network, a group or a CIDR. */

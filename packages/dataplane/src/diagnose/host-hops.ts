@@ -106,3 +106,7 @@ async function routeOf(runner: Runner, packet: readonly string[]): Promise<Route
 }
 
 export const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
+
+export const ok = (name: Hop["name"], text: string): Hop => ({ name, status: "ok", text });
+
+export const unknown = (name: Hop["name"], text: string): Hop => ({ name, status: "unknown", text });

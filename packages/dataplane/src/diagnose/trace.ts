@@ -8,39 +8,35 @@ import {
   routeText,
   type Verdict,
 } from "../contract/decide.ts";
-import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
-import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { ProbeOutcome } from "../pegasus/contract.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
-import { isEchoAnswered } from "./echo.ts";
+import { type DestinationContext, destinationHop, routeBackText } from "./destination-hops.ts";
 import {
   type Client,
   entryHop,
   exitHop,
   failing,
   type HostContext,
+  ok,
   siteHop,
   type TracedConnection,
+  unknown,
 } from "./host-hops.ts";
 
 /** The host's state and the probes that a trace uses. */
-export interface TraceContext extends HostContext, Pick<HostInfo, "links" | "routes"> {
+export interface TraceContext extends HostContext, DestinationContext, Pick<HostInfo, "links" | "routes"> {
   readonly plan: NetworkPlan;
   readonly routing: RouteTableInput;
-  /** Whether the services' traffic crosses the veth. */
-  readonly hasVeth: boolean;
   readonly observation: Observation;
   /** The reason why this host cannot carry the service's traffic of this kind. */
   readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
-  readonly host: HostFacts;
-  readonly deleteFlows: DeleteFlows;
 }
 
 /** Any port that a client could use. */
@@ -129,12 +125,12 @@ function clientsFor(
 }
 
 async function hopsWithinSite(connection: TracedConnection, table: RouteTable, context: TraceContext): Promise<Hop[]> {
-  const { source, destination, protocol } = connection;
+  const { source, destination, protocol, port } = connection;
   const entry = await siteHop(connection, context);
   if (entry.status === "failing") return [entry];
-  if (protocol !== "icmp") return [entry, unknown("destination", "not tested: within one site, only a ping is tried")];
   const isMasqueraded = isDevice(table, source) && isMasqueradedForDevices(table, destination);
-  return [entry, await echoHop(isMasqueraded ? undefined : source, destination, context)];
+  const client = isMasqueraded ? undefined : source;
+  return [entry, await destinationHop({ client, server: destination, protocol, port }, context)];
 }
 
 const NO_INNER_NAMESPACE =
@@ -162,13 +158,27 @@ async function entryHops(
     transparent: service.fully_transparent,
     byInterface: route === undefined,
   });
-  const hops = hopsOfProbe(outcome, connection, peerName(service, context.plan));
+  const hops = hopsOfProbe(
+    outcome,
+    connection,
+    peerName(service, context.plan),
+    service.fully_transparent ? source : undefined,
+  );
   return [captured, ...hops.map((hop) => (hop.name === "link" && hop.status === "ok" ? (tunnel ?? hop) : hop))];
 }
 
-/** The result of a probe flow for each hop after the entry. Pure. */
-export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: TracedConnection, exit: string): Hop[] {
+/**
+ * The result of a probe flow for each hop after the entry. Pure.
+ * @param client undefined if the server sees the exit's address
+ */
+export function hopsOfProbe(
+  outcome: ProbeOutcome,
+  { destination, port }: TracedConnection,
+  exit: string,
+  client?: IpAddress,
+): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
+  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If it has another default router, ${routeBackText(client, exit)}` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
@@ -184,25 +194,23 @@ export function hopsOfProbe(outcome: ProbeOutcome, { destination, port }: Traced
     return [
       link,
       unknown("exit", `${exit} has not refused it`),
-      failing(
-        "destination",
-        `${to} did not answer within ${Math.round(outcome.afterMs / 1000)} s: is the host up, and do its answers lead back to ${exit}?`,
-      ),
+      failing("destination", `${to} did not answer within ${Math.round(outcome.afterMs / 1000)} s: ${ifSilent}`),
     ];
   const { code } = outcome;
   if (code === "link_lost" || code === "stopping" || code === "overloaded")
     return [failing("link", `${exit} dropped it (${code.replace("_", " ")}): try again`)];
   if (code === "not_admitted" || code === "cancelled") return [link, failing("exit", `${exit} does not let it out`)];
-  return [link, ok("exit", `${exit} lets it out`), failing("destination", `${to} ${CONNECT_FAILURES[code]}`)];
+  const failure = code === "connect_timeout" ? `did not answer the exit: ${ifSilent}` : CONNECT_FAILURES[code];
+  return [link, ok("exit", `${exit} lets it out`), failing("destination", `${to} ${failure}`)];
 }
 
-const CONNECT_FAILURES: Readonly<Record<Extract<ResetCode, `connect_${string}`>, string>> = {
-  connect_refused: "refused the connection: does a server listen there?",
-  connect_unreachable:
-    "cannot be reached from the exit: it has no route there, or the host is down. Check: ip route get ADDRESS",
-  connect_timeout: "did not answer the exit: is the host up, and do its answers lead back there?",
-  connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
-};
+const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${string}`>, "connect_timeout">, string>> =
+  {
+    connect_refused: "refused the connection: does a server listen there?",
+    connect_unreachable:
+      "cannot be reached from the exit: it has no route there, or the host is down. Check: ip route get ADDRESS",
+    connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
+  };
 
 function tunnelHop(service: PlanService, { plan, observation }: TraceContext): Hop {
   const peer = peerName(service, plan);
@@ -233,43 +241,9 @@ async function exitHops(
     : unknown("exit", NO_INNER_NAMESPACE);
   if (exit.status === "failing" || protocol === "tcp") return [exit];
   const client = verdict.legs[0].fullyTransparent ? connection.source : undefined;
-  if (protocol === "icmp") return [exit, await echoHop(client, server, context)];
-  return [exit, unknown("destination", "not tested: a UDP server answers only the requests of its own protocol")];
-}
-
-/** @param client undefined if the server sees this host's address. */
-async function echoHop(client: IpAddress | undefined, server: IpAddress, context: TraceContext): Promise<Hop> {
-  const own = await ownEchoHop(formatAddress(server), context);
-  if (client === undefined || context.host.isHostAddress(server)) return own;
-  const [from, to] = [formatAddress(client), formatAddress(server)];
-  // Only the host table that comes with the veth drops the answer.
-  const isAnswered = context.hasVeth
-    ? await isEchoAnswered(client, server, context.deleteFlows).catch(() => undefined)
-    : undefined;
-  if (isAnswered === true) return ok("destination", `${to} answers echo requests from ${from}`);
-  if (own.status === "failing") return own;
-  if (isAnswered === undefined)
-    return unknown("destination", `not tested: the exit cannot send in the name of ${from}`);
-  const remedy =
-    "give it a route to the client by this gateway, open its firewall, or use arctic networks update NAME --masquerade";
-  return failing("destination", `no answer of ${to} to ${from} comes back to the exit: ${remedy}`);
-}
-
-async function ownEchoHop(to: string, { runner }: TraceContext): Promise<Hop> {
-  const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", "0.2", "-W", "1", to]);
-  if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
-  if (code === 127) return unknown("destination", "not tested: the exit has no program ping");
-  return failing("destination", `${to} does not answer the exit's echo requests: is the host up?`);
+  return [exit, await destinationHop({ client, server, protocol, port: connection.port }, context)];
 }
 
 function peerName({ peer_id }: PlanService, plan: NetworkPlan): string {
   return plan.peers.find((peer) => peer.peer_id === peer_id)?.name ?? peer_id;
-}
-
-function ok(name: Hop["name"], text: string): Hop {
-  return { name, status: "ok", text };
-}
-
-function unknown(name: Hop["name"], text: string): Hop {
-  return { name, status: "unknown", text };
 }

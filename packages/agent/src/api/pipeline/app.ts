@@ -10,6 +10,7 @@ import { withEtagHeader } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
+import { answerHandshakes } from "../policy/handshakes.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
@@ -27,7 +28,7 @@ import { answerTokenRequest } from "./token-endpoint.ts";
 export interface Api {
   /** Answers an HTTP request. */
   answer(message: IncomingMessage, response: ServerResponse): Promise<void>;
-  /** Answers a request that a member relays over its link. */
+  /** Answers a request that a member relays over its link, or its question about handshakes. */
   answerRelayed(from: PeerId, body: string): Promise<string>;
 }
 
@@ -65,6 +66,7 @@ export function createApi(context: ApiContext): Api {
     if (answer !== undefined) return answer;
     throw new Error("streams are not relayed");
   };
+  const answerRequest = createRelayAnswerer(perform);
   return {
     async answer(message, response) {
       const incoming = incomingFromHttp(message, response);
@@ -73,7 +75,7 @@ export function createApi(context: ApiContext): Api {
       const answer = await reply(incoming);
       if (answer !== undefined) writeAnswer(answer, response);
     },
-    answerRelayed: createRelayAnswerer(perform),
+    answerRelayed: async (from, body) => (await answerHandshakes(context, from, body)) ?? answerRequest(from, body),
   };
 }
 

@@ -13,6 +13,7 @@ import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
 import { deviceDefaultsHandlers } from "../policy/device-files.ts";
+import { deviceStateHandlers } from "../policy/device-states.ts";
 import { deviceHandlers } from "../policy/devices.ts";
 import { networkHandlers } from "../policy/networks.ts";
 import { traceHandlers } from "../policy/trace.ts";
@@ -58,6 +59,7 @@ const HANDLERS: Handlers = {
   ...networkHandlers,
   ...deviceHandlers,
   ...deviceDefaultsHandlers,
+  ...deviceStateHandlers,
   ...conflictHandlers,
   ...approvalHandlers,
   ...checkHandlers,

@@ -1,4 +1,5 @@
 /** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
+import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { type Followed, followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
@@ -10,10 +11,28 @@ import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { liveServices } from "../resources/service-records.ts";
+import { endOf, isAbsent, isLockedOut, statesAtEnds } from "./device-ends.ts";
 
 export const checkHandlers: Pick<Handlers, "checkAccess"> = {
-  checkAccess: (call) => reply(checkTraffic(call.peer(), trafficFrom(call.query))),
+  checkAccess: async (call) => {
+    const peer = call.peer();
+    const source = endOf(peer, call.query.source);
+    const destination = endOf(peer, call.query.destination);
+    const traffic = trafficFrom({ ...call.query, source: source.address, destination: destination.address });
+    const devices = await statesAtEnds(call.context, peer, source, destination);
+    return reply(withDevices(checkTraffic(peer, traffic), devices));
+  },
 };
+
+/** A device that is locked out overrules the rules. An absent device does not, but the reason mentions it. */
+function withDevices(verdict: Followed, devices: DeviceEnds | undefined): AccessVerdict {
+  const states = [...new Set([devices?.source ?? [], devices?.destination ?? []].flat())];
+  const lockOuts = states.filter(isLockedOut).map(({ text }) => text);
+  const absences = states.filter(isAbsent).map(({ text }) => `${verdict.is_allowed ? "but" : "also,"} ${text}`);
+  if (lockOuts.length === 0) return { ...verdict, devices, reason: [verdict.reason, ...absences].join("; ") };
+  const reason = `not allowed: ${lockOuts.join("; ")}`;
+  return { ...verdict, devices, is_allowed: false, rules: [], services: [], reason };
+}
 
 export function checkTraffic(peer: LocalPeer, traffic: Traffic): Followed {
   const hopById = new Map<PeerId, Hop>();

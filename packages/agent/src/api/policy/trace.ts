@@ -1,16 +1,17 @@
 /** Answers `trace`. The data plane tries the connection, and the records explain why nothing takes it. */
 
-import type { Hop, Trace, TraceRequest } from "@arctic/client/schema";
+import type { DeviceEnds, DeviceState, Hop, Trace, TraceRequest } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { PROTOCOLS } from "@arctic/core/access";
 import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
-import { type Handlers, reply } from "../resources/context.ts";
+import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane, hasScope } from "../resources/report.ts";
 import { checkTraffic } from "./check.ts";
+import { endOf, isAbsent, isLockedOut, statesAtEnds } from "./device-ends.ts";
 
 const TRACING = ["access.read", "services.read", "services.write"] as const;
 
@@ -19,20 +20,65 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
     if (!TRACING.some((scope) => hasScope(call, scope)))
       throw new Problem("FORBIDDEN", `a trace needs one of the scopes ${TRACING.join(", ")}`);
     const peer = call.peer();
-    const { dataplane: sync, identity } = peer;
-    const stopped = planFaultOf(peer, identity.peerId);
-    if (stopped !== undefined) {
-      const isExit = sync.planned.some(
-        ({ service_id, role }) => service_id === call.body.service_id && role === "exit",
-      );
-      return reply({ source: call.body.source, hops: [failing(isExit ? "exit" : "entry", stopped)] });
-    }
-    const trace = await askDataplane(call, (dataplane) => dataplane.trace(call.body));
-    const taking = networkEntries(sync.planned).find(({ service_id }) => service_id === trace.service_id);
-    const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
-    return reply(withAdvice(peer, call.body, withExitFault(peer, { ...trace, exit } as Trace)));
+    const maySeeDevices = hasScope(call, "access.read");
+    const { body } = call;
+    if (!maySeeDevices && [body.source, body.destination].some((text) => text !== undefined && !parseAddress(text)))
+      throw new Problem("FORBIDDEN", "a trace by a device's name needs the scope access.read");
+    const source = body.source === undefined ? undefined : endOf(peer, body.source);
+    const destination = endOf(peer, body.destination);
+    const request = { ...body, ...(source && { source: source.address }), destination: destination.address };
+    const isExit = peer.dataplane.planned.some(
+      ({ service_id, role }) => service_id === request.service_id && role === "exit",
+    );
+    // The entry reports on the devices at both ends.
+    const devices = maySeeDevices && !isExit ? await statesAtEnds(call.context, peer, source, destination) : undefined;
+    const trace = lockedOutTrace(devices) ?? withDevices(await traceHere(call, request, isExit), devices);
+    return reply({ source: request.source, ...trace, destination: request.destination, devices });
   },
 };
+
+async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boolean): Promise<Trace> {
+  const peer = call.peer();
+  const stopped = planFaultOf(peer, peer.identity.peerId);
+  if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", stopped)] };
+  const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
+  const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
+  const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
+  return withAdvice(peer, request, withExitFault(peer, { ...trace, exit } as Trace));
+}
+
+/** The data plane does not know a device that is locked out, so it would only give misleading advice. */
+function lockedOutTrace({ source, destination }: DeviceEnds = {}): Trace | undefined {
+  if (source !== undefined && isLockedOut(source)) return { hops: [failing("entry", source.text)] };
+  if (destination !== undefined && isLockedOut(destination))
+    return { hops: [failing("destination", destination.text)] };
+  return undefined;
+}
+
+/** The gateway sends its probes in the client's name, so they pass even if the client has no tunnel. */
+function withDevices(trace: Trace, { source, destination }: DeviceEnds = {}): Trace {
+  let { hops } = trace;
+  if (source !== undefined && isAbsent(source)) hops = failAt(hops, "entry", source.text);
+  else if (source !== undefined) hops = hops.map((hop) => (hop.name === "entry" ? withState(hop, source) : hop));
+  const hasAnswered = trace.hops.some(({ name, status }) => name === "destination" && status === "ok");
+  if (destination !== undefined && isAbsent(destination) && !hasAnswered)
+    hops = failAt(hops, "destination", destination.text);
+  return { ...trace, hops };
+}
+
+function withState(hop: Hop, { code, text }: DeviceState): Hop {
+  if (hop.status === "failing") return hop;
+  return { ...hop, status: code === "unknown" ? "unknown" : hop.status, text: `${text}; ${hop.text}` };
+}
+
+/** Ends the hops with this failure. If an earlier hop has failed, that hop's text also names this failure. */
+function failAt(hops: readonly Hop[], name: "entry" | "destination", text: string): Hop[] {
+  const before = hops.filter((hop) => (name === "entry" ? hop.name === "service" : hop.name !== name));
+  // A failure at the entry is the gateway's own. A failure at the destination follows from the device's absence.
+  const failure = [...before, ...hops.filter((hop) => hop.name === "entry")].find(({ status }) => status === "failing");
+  if (failure === undefined) return [...before, failing(name, text)];
+  return [...before.filter((hop) => hop !== failure), { ...failure, text: `${failure.text}; also, ${text}` }];
+}
 
 const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
 

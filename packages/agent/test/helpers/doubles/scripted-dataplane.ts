@@ -1,6 +1,6 @@
 import { createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import type { GatewayReport, NetworkPlan, PathRepair, ProbedMachines } from "@arctic/dataplane";
+import type { DeviceReport, GatewayReport, NetworkPlan, PathRepair, ProbedMachines, Trace } from "@arctic/dataplane";
 
 /** A control socket that answers as a data plane does, and changes no kernel. */
 export interface ScriptedDataplane {
@@ -9,6 +9,10 @@ export interface ScriptedDataplane {
   repairs: readonly PathRepair[];
   /** Without one it serves no devices. */
   devicePort?: number;
+  /** What it has seen of its devices. */
+  deviceReport?: Partial<DeviceReport>;
+  /** Its answer to every trace. */
+  trace?: Trace | undefined;
   /** The last ones that the agent sent. */
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
@@ -42,7 +46,9 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
     if (method === "apply") dataplane.plan = params.plan;
     if (method === "apply" || method === "observe") return OBSERVATION;
     if (method === "repairs") return dataplane.report && dataplane.repairs;
-    if (method === "devices" && dataplane.devicePort !== undefined) return { port: dataplane.devicePort, peers: [] };
+    if (method === "devices" && dataplane.devicePort !== undefined)
+      return { port: dataplane.devicePort, peers: [], ...dataplane.deviceReport };
+    if (method === "trace") return dataplane.trace;
     if (method !== "gateway") return undefined;
     dataplane.twins = params.twins;
     return dataplane.report;

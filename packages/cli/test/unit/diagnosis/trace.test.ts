@@ -2,7 +2,7 @@ import type { Hop, Trace } from "@arctic/agent/client";
 import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
-import { targetFrom } from "../../../src/diagnosis/trace.ts";
+import { targetFrom, withAddresses } from "../../../src/diagnosis/trace.ts";
 import { failureOf } from "../../support/failure-of.ts";
 import { samplePeer } from "../../support/samples.ts";
 
@@ -14,14 +14,26 @@ describe("the connection to trace", () => {
     [["alpha", "fd71:3::5"], undefined, "alpha icmp fd71:3::5 undefined"],
   ] as const)("%j", ([address, destination], protocol, expected) => {
     const { source, request } = targetFrom({ address, destination }, protocol);
-    const from = source.type === "any" ? "any" : source.type === "peer" ? source.name : source.address;
+    const from = source.type === "any" ? "any" : source.type === "name" ? source.name : source.address;
     expect(`${from} ${request.protocol} ${request.destination} ${request.port}`).toBe(expected);
   });
 
   test("needs an address, and a port for TCP", () => {
-    expect(failureOf(() => targetFrom({ address: "example.org:443" }, undefined)).next).toContain("resolve names");
+    const named = targetFrom({ address: "example.org:443" }, undefined);
+    expect(failureOf(() => withAddresses(named, [], [])).next).toContain("resolve names");
     expect(failureOf(() => targetFrom({ address: "10.71.3.5:70000" }, undefined)).exitCode).toBe(2);
     expect(failureOf(() => targetFrom({ address: "10.71.3.5" }, "tcp")).next).toContain("10.71.3.5:443");
+  });
+
+  test("takes devices by name, but a peer's name keeps its meaning as the source", () => {
+    const devices = ["alpha", "laptop"].map((name, at) => ({ name, address: `10.213.0.${at}` }));
+    const resolved = (address: string, destination: string) =>
+      withAddresses(targetFrom({ address, destination }, undefined), devices, [samplePeer("alpha")]);
+    expect(resolved("Laptop", "Alpha:22")).toEqual({
+      source: { type: "address", address: "10.213.0.1" },
+      request: { destination: "10.213.0.0", protocol: "tcp", port: 22 },
+    });
+    expect(resolved("alpha", "laptop").source).toEqual({ type: "name", name: "alpha" });
   });
 
   test("enters at the peer with the narrowest network around the client", () => {

@@ -14,14 +14,14 @@ interface Tracer {
 /** Traces a connection at its entry, and then at its exit. If the exit does not answer, its hop counts as not tested. */
 export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: TraceRequest): Promise<Trace> {
   const near = await tracer.trace(entry, request);
-  const { service_id, source = request.source } = near;
+  const { service_id, source = request.source, destination = request.destination } = near;
   if (service_id === undefined) return { ...near, hops: joinHops(near.hops, []) };
   // A way between networks has no record, so the lookup fails if the entry has not named its exit.
   const exit = near.exit ?? (await tracer.exitOf(service_id).catch(() => undefined));
   const far =
     exit === undefined
       ? [exitHop("unknown", "not tested: the entry has not named its exit. Try again, or see arctic status")]
-      : await hopsAtExit(tracer, exit, { ...request, source, service_id });
+      : await hopsAtExit(tracer, exit, { ...request, source, destination, service_id });
   return { ...near, hops: joinHops(near.hops, far) };
 }
 

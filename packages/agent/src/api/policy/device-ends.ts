@@ -1,0 +1,56 @@
+/** Finds the devices at the ends of a connection that `access check` or `trace` is asked about. */
+import type { DeviceEnds, DeviceState } from "@arctic/client/schema";
+import { parseAddress } from "@arctic/core";
+import type { Device } from "@arctic/core/access";
+import { isInCidr, parseCidr } from "@arctic/core/cidr";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { Problem } from "../http/problem.ts";
+import type { ApiContext } from "../resources/context.ts";
+import { bodyOf, liveServices } from "../resources/service-records.ts";
+import { statesOfDevices } from "./device-states.ts";
+
+/** One end of a connection. `device` is present if the address is a device's, or lies in the LAN behind one. */
+export interface End {
+  readonly address: string;
+  readonly device: Device | undefined;
+}
+
+/** Resolves an IP address or a device's name. Throws Problem if no device has that name. */
+export function endOf(peer: LocalPeer, text: string): End {
+  const { policy } = peer;
+  const address = parseAddress(text);
+  if (address === undefined) {
+    const device = policy.devices.find(({ name }) => name === text);
+    if (device !== undefined) return { address: device.address, device };
+    throw new Problem("INVALID_REQUEST", `${text} is neither an IP address nor a device: see arctic devices list`);
+  }
+  const site = policy.access.networks.find(({ isInternet, addresses }) => !isInternet && isInCidr(addresses, address));
+  if (site !== undefined) return { address: text, device: policy.devices.find(({ name }) => name === site.device) };
+  const isIn = (cidr = "") => [parseCidr(cidr) ?? []].flat().some((network) => isInCidr(network, address));
+  // A service may have taken over the LAN of a device that is no longer in force.
+  const isServed = liveServices(peer)
+    .flatMap((record) => bodyOf(record).routes)
+    .some(({ source_cidr, dest_cidr }) => isIn(source_cidr) || isIn(dest_cidr));
+  const device = policy.devices.find((one) => one.address === text || (!isServed && isIn(one.network)));
+  return { address: text, device };
+}
+
+export async function statesAtEnds(
+  context: ApiContext,
+  peer: LocalPeer,
+  source: End | undefined,
+  destination: End,
+): Promise<DeviceEnds | undefined> {
+  const devices = [source?.device ?? [], destination.device ?? []].flat();
+  if (devices.length === 0) return undefined;
+  const states = await statesOfDevices(context, peer, devices);
+  const stateOf = (end: End | undefined) => states.find(({ device }) => device === end?.device?.name);
+  return { source: stateOf(source), destination: stateOf(destination) };
+}
+
+/** Whether its gateway refuses the device, whatever the rules say. */
+export const isLockedOut = ({ code }: DeviceState): boolean => code === "expired" || code === "in_conflict";
+
+/** Whether the device is admitted, but has no session with its gateway. */
+export const isAbsent = ({ code }: DeviceState): boolean =>
+  code === "never_connected" || code === "not_seen" || code === "disconnected";

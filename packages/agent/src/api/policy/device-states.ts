@@ -1,0 +1,133 @@
+/** Says whether a device is connected, and if not, why. `access check`, `trace` and the dashboard all show this one state. */
+import type { DeviceState } from "@arctic/client/schema";
+import { type PeerId, versionAt } from "@arctic/core";
+import { basisOf, type Device, endOfDevice, policySubjectOf } from "@arctic/core/access";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { pageOf } from "../http/page.ts";
+import { type ApiContext, type Handlers, reply } from "../resources/context.ts";
+import { askHandshakes, type HandshakeAnswer } from "./handshakes.ts";
+
+export const deviceStateHandlers: Pick<Handlers, "listDeviceStates"> = {
+  listDeviceStates: async (call) => {
+    const peer = call.peer();
+    const sorted = peer.policy.devices.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    const { items, ...next } = pageOf(sorted, ({ name }) => name, call.query);
+    return reply({ states: await statesOfDevices(call.context, peer, items), ...next });
+  },
+};
+
+/** The states of up to 1,000 devices, in their order. Asks each of their gateways once. */
+export async function statesOfDevices(
+  context: ApiContext,
+  peer: LocalPeer,
+  devices: readonly Device[],
+): Promise<DeviceState[]> {
+  const gatewaysByDevice = new Map(devices.map((device) => [device, gatewaysOf(peer, device)]));
+  const answerByGateway = new Map<PeerId, HandshakeAnswer>();
+  await Promise.all(
+    [...new Set([...gatewaysByDevice.values()].flat())].map(async (gateway) => {
+      const served = devices.filter((device) => gatewaysByDevice.get(device)?.includes(gateway));
+      const keys = served.map(({ public_key }) => public_key);
+      answerByGateway.set(gateway, await askHandshakes(context, peer, gateway, keys));
+    }),
+  );
+  const records = Map.groupBy(peer.node.registry.live("policy"), ({ id }) => policySubjectOf(id));
+  return devices.map((device) => {
+    const answers = (gatewaysByDevice.get(device) ?? []).flatMap((id) => {
+      const answer = answerByGateway.get(id);
+      return answer === undefined ? [] : { gateway: peer.nameOf(id) || id, answer };
+    });
+    const connection = connectionOf(device, answers, keySetAt(device, records.get(`device:${device.name}`) ?? []));
+    const state = lockOutOf(device, connection, peer, context.clock.now()) ?? connection;
+    return { device: device.name, ...state, text: stateText(device.name, state) };
+  });
+}
+
+/** The gateway that has the device's session comes first. The other gateways of its LANs may have had the session before. */
+function gatewaysOf({ policy: { access, networks } }: LocalPeer, { name, peer_id }: Device): PeerId[] {
+  const present = access.select(name).networks.find(({ device }) => device === name)?.peer_ids ?? [];
+  const lans = networks.filter(({ cidr, peer_ids }) => !cidr.endsWith("/0") && peer_ids.includes(peer_id));
+  return [...new Set([...present, peer_id, ...lans.flatMap(({ peer_ids }) => peer_ids)])];
+}
+
+type PolicyRecord = ReturnType<LocalPeer["node"]["registry"]["live"]>[number];
+
+/** When the device got its key. `undefined` if that record is gone, or if the key may have been used before or elsewhere. */
+function keySetAt({ public_key, peer_id }: Device, records: readonly PolicyRecord[]): number | undefined {
+  const deviceIn = ({ body }: PolicyRecord) => body.value as Partial<Device> | undefined;
+  const withKey = records.filter((record) => deviceIn(record)?.public_key === public_key);
+  const [first] = withKey.sort((a, b) => a.version - b.version);
+  const basis = first && basisOf(first);
+  if (first === undefined || basis === undefined || basis.key_set_by !== undefined) return undefined;
+  const isReinstated = Object.keys(basis.key_removals ?? {}).length > 0;
+  const hasMoved = withKey.some((record) => deviceIn(record)?.peer_id !== peer_id);
+  return isReinstated || hasMoved ? undefined : versionAt(first.version);
+}
+
+type Finding = DeviceState extends infer State
+  ? State extends unknown
+    ? Omit<State, "device" | "text">
+    : never
+  : never;
+
+interface GatewayAnswer {
+  readonly gateway: string;
+  readonly answer: HandshakeAnswer;
+}
+
+/** @param answers the answer of the device's present gateway first */
+function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[], keySetAt = -Infinity): Finding {
+  const [latest] = answers
+    .flatMap(({ gateway, answer }) => {
+      const handshake = answer.type === "seen" ? answer.handshakes.find(({ key }) => key === public_key) : undefined;
+      return handshake === undefined ? [] : { gateway, ...handshake };
+    })
+    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  if (latest?.is_live) return { code: "connected", facts: { gateway: latest.gateway, handshake_at: latest.at } };
+  const { gateway, answer } = answers[0] as GatewayAnswer;
+  if (answer.type === "unknown") return { code: "unknown", facts: { gateway, cause: answer.cause } };
+  if (latest !== undefined)
+    return { code: "disconnected", facts: { gateway: latest.gateway, handshake_at: latest.at } };
+  const isAlwaysWatched = answers.every(
+    (one) => one.answer.type === "seen" && Date.parse(one.answer.complete_since) <= keySetAt,
+  );
+  if (isAlwaysWatched) return { code: "never_connected", facts: { gateway } };
+  return { code: "not_seen", facts: { gateway, since: answer.complete_since } };
+}
+
+/** The state of a device that its gateway does not admit. */
+function lockOutOf(device: Device, { facts }: Finding, { policy }: LocalPeer, now: number): Finding | undefined {
+  const last = "handshake_at" in facts ? { handshake_at: facts.handshake_at } : {};
+  if (device.expires_at !== undefined && endOfDevice(device) <= now)
+    return { code: "expired", facts: { expires_at: device.expires_at, ...last } };
+  const conflict = policy.access.conflictOf(device.name);
+  return conflict === undefined ? undefined : { code: "in_conflict", facts: { conflict, ...last } };
+}
+
+const CAUSES = {
+  gateway_down: "is down",
+  no_answer: "did not answer",
+  no_dataplane: "does not reach its data plane",
+  outdated: "runs an older version of Arctic",
+} as const;
+
+function stateText(name: string, { code, facts }: Finding): string {
+  const time = (instant: string) => instant.replace(/\.\d+Z$/, "Z");
+  const remedy = "Turn its tunnel on, and check that it has its latest file and reaches the file's endpoint by UDP";
+  switch (code) {
+    case "connected":
+      return `${name} is connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}`;
+    case "disconnected":
+      return `${name} is not connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}. ${remedy}`;
+    case "never_connected":
+      return `${name} has never connected: ${facts.gateway} has had no handshake with its present key. ${remedy}`;
+    case "not_seen":
+      return `${name} is not connected: ${facts.gateway} has had no handshake with it since ${time(facts.since)}, and has no record of an earlier one. ${remedy}`;
+    case "expired":
+      return `${name} expired at ${time(facts.expires_at)}. To renew it: arctic devices update ${name} --expires 30d`;
+    case "in_conflict":
+      return `${name} is not in force, because it ${facts.conflict}`;
+    case "unknown":
+      return `the handshakes of ${name} are unknown, because its gateway ${facts.gateway} ${CAUSES[facts.cause]}`;
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Asks a gateway about its devices' handshakes, over the link between two members. The question needs no operator's token, so
+ * any peer can answer for any device. The answer holds times only: no endpoints and no traffic.
+ */
+import { type PeerId, parseJson, rfc3339FromMs } from "@arctic/core";
+import * as z from "zod";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isDown } from "../../peer/state-report.ts";
+import type { ApiContext } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
+
+const instant = z.iso.datetime();
+
+const questionSchema = z.object({ question: z.literal("handshakes"), keys: z.array(z.string().max(43)).max(1_000) });
+
+const answerSchema = z.discriminatedUnion("type", [
+  z.object({
+    type: z.literal("seen"),
+    /** Every asked key that has had a handshake since then is listed. */
+    complete_since: instant,
+    /** `is_live`: the handshake's session is still valid. */
+    handshakes: z.array(z.object({ key: z.string(), at: instant, is_live: z.boolean() })),
+  }),
+  z.object({ type: z.literal("unknown"), cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
+]);
+
+/** What a gateway has seen of some keys, or why that is unknown. */
+export type HandshakeAnswer = z.infer<typeof answerSchema>;
+
+/** WireGuard's Reject-After-Time. A connected device renews its session every two minutes. */
+const SESSION_MS = 180_000;
+const ANSWER_LIMIT_MS = 5_000;
+
+/** Resolves within a few seconds, and never rejects. */
+export async function askHandshakes(
+  context: ApiContext,
+  peer: LocalPeer,
+  gateway: PeerId,
+  keys: readonly string[],
+): Promise<HandshakeAnswer> {
+  let cancel = (): void => {};
+  const timeout = new Promise<HandshakeAnswer>((resolve) => {
+    cancel = context.clock.after(ANSWER_LIMIT_MS, () => resolve({ type: "unknown", cause: "no_answer" }));
+  });
+  const answer = gateway === peer.identity.peerId ? ownHandshakes(context, keys) : askMember(peer, gateway, keys);
+  return Promise.race([answer, timeout]).finally(cancel);
+}
+
+/** Answers another agent's question. Returns `undefined` if the text is not such a question. */
+export async function answerHandshakes(context: ApiContext, from: PeerId, text: string): Promise<string | undefined> {
+  const question = parsed(questionSchema, text);
+  if (question === undefined || context.peer()?.isFollower(from) !== false) return undefined;
+  return JSON.stringify(await ownHandshakes(context, question.keys));
+}
+
+async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string[]): Promise<HandshakeAnswer> {
+  const view = peer.node.peers.get(gateway);
+  if (view === undefined || !peer.node.peers.isMember(gateway) || isDown(view))
+    return { type: "unknown", cause: "gateway_down" };
+  const outcome = await peer.call(gateway, JSON.stringify({ question: "handshakes", keys }));
+  if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
+  // A 0.4 agent takes the question for a malformed relayed request.
+  return parsed(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
+}
+
+async function ownHandshakes(context: ApiContext, keys: readonly string[]): Promise<HandshakeAnswer> {
+  const report = await askDataplane({ context }, (dataplane) => dataplane.devices({})).catch(() => undefined);
+  if (report === undefined) return { type: "unknown", cause: "no_dataplane" };
+  const now = context.clock.now();
+  const presentByKey = new Map(report.peers.map(({ public_key, handshake_at }) => [public_key, handshake_at]));
+  const rememberedByKey = new Map(Object.entries(report.history?.handshakes ?? {}));
+  const handshakes = keys.flatMap((key) => {
+    const present = presentByKey.get(key);
+    const at = present ?? rememberedByKey.get(key);
+    return at === undefined ? [] : { key, at, is_live: present !== undefined && now - Date.parse(at) < SESSION_MS };
+  });
+  if (report.history === undefined && handshakes.length === 0) return { type: "unknown", cause: "outdated" };
+  return { type: "seen", complete_since: report.history?.complete_since ?? rfc3339FromMs(now), handshakes };
+}
+
+function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
+  try {
+    return schema.safeParse(parseJson(text)).data;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,129 @@
+import type { DeviceState } from "@arctic/agent/client";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { type Office, startOffice } from "../../support/office.ts";
+
+const SERVER = "10.1.0.5";
+const ago = (ms: number) => new Date(Date.now() - ms).toISOString();
+const HOUR_MS = 3_600_000;
+
+describe("a help desk asks a peer that is not the devices' gateway", () => {
+  let office: Office;
+  let laptop: { readonly address: string; readonly public_key: string };
+  const check = (words: string) => office.founder.run(`access check ${words} --peer peer-1`);
+  const trace = (words: string) => office.founder.run(`trace ${words}`);
+  const stateOf = async (name: string): Promise<DeviceState | undefined> =>
+    (await office.cluster.at(1).client.allDeviceStates()).find(({ device }) => device === name);
+  const gatewaySaw = (seen: { since: string; remembered?: string; present?: string }) => {
+    const { public_key } = laptop;
+    const peer = { public_key, bytes_in: 0, bytes_out: 0, handshake_at: seen.present };
+    const handshakes = seen.remembered === undefined ? {} : { [public_key]: seen.remembered };
+    office.dataplane.deviceReport = { peers: [peer], history: { complete_since: seen.since, handshakes } };
+  };
+  const change = async (line: string) => {
+    const device = await office.founder.json(line);
+    await office.cluster.settle();
+    return device;
+  };
+
+  beforeAll(async () => {
+    office = await startOffice(2);
+    const names = ["service", "entry", "destination"] as const;
+    office.dataplane.trace = { hops: names.map((name) => ({ name, status: "ok", text: "works" })) };
+    laptop = await change("devices add laptop --peer peer-0 --group staff --network 10.9.0.0/24");
+    await change("access allow --from staff --to hq --ports tcp/80");
+    await change("access allow --from hq --to laptop --ports tcp/22");
+  });
+  afterAll(() => office.remove());
+  beforeEach(() => gatewaySaw({ since: ago(HOUR_MS) }));
+
+  test("a name, an address and an address behind the device give the same finding", async () => {
+    for (const end of ["laptop", "LAPTOP", laptop.address, "10.9.0.7"]) {
+      const allowed = { code: 0, stdout: expect.stringMatching(/^allowed by .*; but laptop has never connected/) };
+      expect(await check(`${end} ${SERVER} tcp/80`)).toMatchObject(allowed);
+      expect(await check(`${SERVER} ${end} tcp/22`)).toMatchObject(allowed);
+      expect(await trace(`${end} ${SERVER} tcp/80`)).toMatchObject({
+        code: 1,
+        stdout: expect.stringMatching(/✓ route.*\n.*✗ entry +laptop has never connected/),
+      });
+    }
+    const refused = await check(`laptop ${SERVER} tcp/81`);
+    expect(refused).toMatchObject({ code: 1, stdout: expect.stringMatching(/no access rule.*never connected/) });
+  });
+
+  test("the API takes names, and returns each state with its facts", async () => {
+    const devices = { source: { device: "laptop", code: "never_connected", facts: { gateway: "peer-0" } } };
+    expect(await office.client.checkAccess({ source: "laptop", destination: SERVER, port: "tcp/80" })).toMatchObject({
+      is_allowed: true,
+      devices,
+    });
+    expect(await office.client.trace({ source: "laptop", destination: SERVER, protocol: "icmp" })).toMatchObject({
+      source: laptop.address,
+      devices,
+    });
+  });
+
+  test("an unknown name is not mistaken for a refusal", async () => {
+    expect(await check(`nobody ${SERVER} icmp`)).toMatchObject({ code: 2, stderr: expect.stringContaining("nobody") });
+    expect((await trace(`nobody ${SERVER}`)).stderr).toContain('no peer or device "nobody"');
+    expect(await trace(`laptop nobody:80`)).toMatchObject({ code: 2 });
+  });
+
+  test("a trace to an absent device names it, unless the device has just answered", async () => {
+    expect(await trace(`${SERVER} laptop:22`)).toMatchObject({ code: 0 });
+    const working = office.dataplane.trace;
+    office.dataplane.trace = { hops: [{ name: "destination", status: "failing", text: "is the host up?" }] };
+    const { stdout } = await trace(`${SERVER} laptop:22`);
+    office.dataplane.trace = working;
+    expect(stdout).toMatch(/✗ destination +laptop has never connected/);
+  });
+
+  test("a gateway claims only what it has observed", async () => {
+    gatewaySaw({ since: ago(0) });
+    expect(await stateOf("laptop")).toMatchObject({ code: "not_seen", text: expect.not.stringContaining("never") });
+    const recently = ago(10_000);
+    gatewaySaw({ since: ago(0), remembered: recently });
+    expect(await stateOf("laptop")).toMatchObject({ code: "disconnected", facts: { handshake_at: recently } });
+    gatewaySaw({ since: ago(HOUR_MS), present: ago(HOUR_MS / 2) });
+    expect(await stateOf("laptop")).toMatchObject({ code: "disconnected" });
+    office.dataplane.deviceReport = {};
+    expect(await stateOf("laptop")).toMatchObject({ code: "unknown", facts: { cause: "outdated" } });
+    gatewaySaw({ since: ago(HOUR_MS), present: recently });
+    expect(await trace(`laptop ${SERVER} tcp/80`)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("laptop is connected"),
+    });
+  });
+
+  test("an edit does not restart the observation, and a new key does", async () => {
+    const restartedAt = ago(0);
+    await change("devices update laptop --group staff,sales");
+    expect(await stateOf("laptop")).toMatchObject({ code: "never_connected" });
+    gatewaySaw({ since: restartedAt });
+    expect(await stateOf("laptop")).toMatchObject({ code: "not_seen" });
+    gatewaySaw({ since: restartedAt, remembered: ago(HOUR_MS) });
+    laptop = await change("devices update laptop --new-key");
+    expect(await stateOf("laptop")).toMatchObject({ code: "never_connected" });
+  });
+
+  test("an expired device is named at either end, with no advice about rules or networks", async () => {
+    const { peer_id } = office.cluster.at(0).made;
+    const { address, public_key } = laptop;
+    const expires_at = ago(1_000);
+    await office.client.putDevice("laptop", { peer_id, public_key, address, network: "10.9.0.0/24", expires_at });
+    await office.cluster.settle();
+    for (const end of ["laptop", address, "10.9.0.7"])
+      for (const ends of [`${end} ${SERVER} tcp/80`, `${SERVER} ${end} tcp/22`])
+        for (const { code, stdout } of [await check(ends), await trace(ends)]) {
+          expect([code, stdout]).toEqual([1, expect.stringContaining("laptop expired at")]);
+          expect(stdout).not.toMatch(/networks add|access allow/);
+        }
+  });
+
+  test("a gateway that cannot be asked is named", async () => {
+    await change("devices update laptop --expires never");
+    await office.agent.agent.stop();
+    await expect
+      .poll(() => stateOf("laptop"), { timeout: 60_000 })
+      .toMatchObject({ code: "unknown", facts: { gateway: "peer-0", cause: "gateway_down" } });
+  });
+});
